@@ -113,6 +113,11 @@ export class EntryReader {
     return this.#reader.foundSeq;
   }
 
+  /** Of what `has` found just now: the length of the value. */
+  get valueBytes(): number {
+    return this.#reader.foundValueBytes(this.#key);
+  }
+
   /** The newest sequence number that reads see. */
   get visibleSeq(): number {
     return this.#visibleSeq();

@@ -29,7 +29,9 @@ import type { TombstoneSet } from './range-tombstones.js';
 import type { TombstoneRun } from './tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from './tree-version.js';
 import { ValueMemory } from './value-memory.js';
+import { VALUE_RECORD_HEADER_BYTES } from './vlog/format.js';
 import type { ValueLogReader } from './vlog/reader.js';
+import { pointerLength } from './vlog/value-pointer.js';
 
 /** The sources of reads, newest first. Replaced, never changed, when one of them changes. */
 export class ReadState {
@@ -322,6 +324,13 @@ export class PointReader {
   /** As foundExpiresAt: the sequence number. */
   get foundSeq(): number {
     return this.#best.seq;
+  }
+
+  /** As foundExpiresAt, after `has`: the length of the value. */
+  foundValueBytes(key: KeyBuffer): number {
+    const { kind, bytes, start, length } = this.#best;
+    if (kind !== KIND_VALUE_POINTER) return length;
+    return pointerLength(bytes, start) - VALUE_RECORD_HEADER_BYTES - key.length;
   }
 
   #isExpired(entry: LookupResult, atMs: number): boolean {

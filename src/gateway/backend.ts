@@ -1,11 +1,13 @@
 /**
- * The store under the gateway: atomic read-modify-write of a set of keys, scans, expiry. Commands are written once
- * against this; an embedded database implements it with everything at hand (nothing to wait for but the commit), a
+ * The store under the gateway: atomic read-modify-write of a set of keys, scans, expiry. Commands see it through
+ * keyspace/keyspace.ts; an embedded database implements it with everything at hand (nothing to wait for but the commit), a
  * cluster client with reads ahead of `body` and retries around it.
  *
- * A key is 0 ... KEY_BYTES_MAX bytes, compared as bytes. A value is a string of bytes and maybe the wall time in
+ * A key is the row key of keyspace/row-keys.ts, which also says its database: 0 ... KEY_BYTES_MAX bytes, compared as bytes.
+ * A value is a string of bytes and maybe the wall time in
  * milliseconds at which it is gone; an expired value is absent for everybody from that millisecond on.
  */
+import type { BoundedSpan } from './keyspace/row-keys.js';
 import type { BorrowedBytes } from './reply.js';
 
 export interface StoredValue {
@@ -39,6 +41,8 @@ export interface View {
   get(key: Uint8Array): StoredValue | undefined;
   /** As `get`, of the value alone, for the reply to a command that asks for nothing else. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;
+  /** As `get`, for the type and the expiry: of a value longer than HEAD_BYTES_MAX it may leave out the bytes. */
+  peek(key: Uint8Array): StoredValue | undefined;
   /** Without reading the value, where the store can. */
   has(key: Uint8Array): boolean;
   /**
@@ -55,6 +59,21 @@ export interface View {
   alterByte?(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined;
   /** Was it there? */
   delete(key: Uint8Array): boolean;
+
+  /**
+   * Rows that are not keys. They do not expire, and are neither counted nor watched. A conflict is not seen in them: whoever
+   * changes one also changes the key that leads to it.
+   */
+  getRow(key: Uint8Array): Uint8Array | undefined;
+  putRow(key: Uint8Array, value: Uint8Array): void;
+  /** Also for a key that is absent: an expired value then stays away, whatever happens to the clock. */
+  deleteRow(key: Uint8Array): void;
+  /** These keys or rows are read next. */
+  prefetch?(keys: readonly Uint8Array[]): void;
+  /** The rows of a collection that was made just now: nothing is stored there. */
+  markUnused?(span: BoundedSpan): void;
+  /** In [0, 1). A body that runs again gets the same numbers. */
+  random(): number;
 }
 
 /** Keys by numbers, for clients; scan-cursors.ts. */
@@ -69,23 +88,35 @@ export class PassedKeys {
   constructor(readonly key: Uint8Array) {}
 }
 
-/** The whole store as of one moment; for bodies that ask for ALL_KEYS. */
+/** Live keys of a database, and how many of them expire. */
+export interface KeyCounts {
+  readonly keys: number;
+  readonly expiring: number;
+}
+
+export interface RowPage {
+  readonly keys: readonly Uint8Array[];
+  /** Where the next page starts; undefined: there is none. */
+  readonly next: Uint8Array | undefined;
+}
+
+/** Whole databases as of one moment. */
 export interface KeyspaceView extends View {
   /** Live keys, exactly, without a scan. */
-  size(): number;
+  size(db: number): number;
   /** Those of them that expire. */
-  expiring(): number;
+  expiring(db: number): number;
   /**
    * Live keys in byte order from the first one that is greater than `after` (all, when undefined), changes of this
    * view included. Keys are copies.
    */
-  keysAfter(after: Uint8Array | undefined): Iterable<Uint8Array>;
+  keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array>;
   /** As keysAfter, and tells where it is when it has found nothing for long. */
-  stepsAfter?(after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys>;
+  stepsAfter?(db: number, after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys>;
   /** Some live key, any; undefined when there is none. `random` gives numbers in [0, 1). */
-  randomKey(random: () => number): Uint8Array | undefined;
+  randomKey(db: number, random: () => number): Uint8Array | undefined;
   /** Deletes every key. */
-  clear(): void;
+  clear(db: number): void;
   /** Where SCAN keeps its places, for all views of a store. Without, it tells all keys at once. */
   readonly cursors?: CursorStore;
 }
@@ -153,7 +184,7 @@ export interface Backend {
 
   /**
    * The value of the key bytes[start, start + length), which is not empty, as GET tells it: valid until the next call of the
-   * store. UNSETTLED: it may have a change that is not committed, and nothing was looked up or counted. `wallMs` as above.
+   * store. UNSETTLED: it may have a change that is not committed, or is no plain string; nothing was counted. `wallMs` as above.
    */
   find?(
     bytes: Uint8Array,
@@ -191,13 +222,25 @@ export interface Backend {
    * anew as of a later moment.
    * @throws NokvError (rejects) when a write that may have been seen fails
    */
-  visitKeys?(visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void>;
+  visitKeys?(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void>;
 
   /** `randomKey` of a view, where that is cheaper than with a count of all keys. */
-  drawKey?(random: () => number): Promise<Uint8Array | undefined>;
+  drawKey?(db: number, random: () => number): Promise<Uint8Array | undefined>;
 
-  /** `size` and `expiring` of a view, maybe of a while ago, where an exact count takes long. */
-  aboutCounts?(): Promise<{ readonly keys: number; readonly expiring: number }>;
+  /** `size` and `expiring` of each database, maybe of a while ago, where an exact count takes long. */
+  aboutCounts?(): Promise<readonly KeyCounts[]>;
+
+  /** The keys of committed rows in a span, `max` at most. */
+  listRows(span: BoundedSpan, max: number): Promise<RowPage>;
+
+  /** Deletes rows that nobody reads or writes any more, not all at one moment. */
+  dropRows(spans: readonly BoundedSpan[]): Promise<void>;
+
+  /** Counts the databases that were cleared. */
+  readonly clears?: number;
+
+  /** Set by the server: told of each key that was counted out as expired, when that is committed. */
+  onExpired?: ((key: Uint8Array) => void) | undefined;
 
   /** Everything acknowledged so far survives a power loss once it resolves (once a second under `everysec`). */
   sync(): Promise<void>;

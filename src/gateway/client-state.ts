@@ -3,6 +3,7 @@ import type { ReplyMode } from './client.js';
 import type { Protocol } from './resp-writer.js';
 
 export class ClientState {
+  db: number;
   protocol: Protocol;
   replyMode: ReplyMode;
   name: string;
@@ -10,10 +11,11 @@ export class ClientState {
   clientLibVersion: string;
   isNoEvict: boolean;
   isNoTouch: boolean;
-  /** It has selected a database that is not there: nothing of the one that is here is for it. */
+  /** It has selected a database that is not there: it gets no data of another one. */
   isAstray: boolean;
 
   constructor() {
+    this.db = 0;
     this.protocol = 2;
     this.replyMode = 'on';
     this.name = '';
@@ -26,6 +28,7 @@ export class ClientState {
 
   /** As RESET does: the library stays the one it was. */
   protected forgetState(): void {
+    this.db = 0;
     this.protocol = 2;
     this.replyMode = 'on';
     this.name = '';

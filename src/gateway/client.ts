@@ -16,8 +16,8 @@ import type { Transaction } from './transaction.js';
 
 export interface SessionCommand extends CommandSpec {
   readonly kind: 'session';
-  /** Later commands of the same client need not wait for its promise. */
-  readonly isPassable?: boolean;
+  /** Later commands of the same client need not wait for its promise. Asked before it runs. */
+  isPassable?(client: Client): boolean;
   /** Why it is not even queued in a transaction: those behind it would do harm. */
   refuse?(client: Client, args: readonly Buffer[]): RedisError | undefined;
   /** Later commands of the same client wait for a promise, unless it is passable. Throws RedisError. */
@@ -44,6 +44,8 @@ export interface Client {
   readonly inputBytes: number;
   readonly outputBytes: number;
   readonly transaction: Transaction<Command>;
+  /** The selected database. */
+  db: number;
   protocol: Protocol;
   replyMode: ReplyMode;
   name: string;

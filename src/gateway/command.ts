@@ -1,22 +1,29 @@
 /**
  * What a command is: its entry in COMMAND, and how it runs. Two kinds: data commands see keys and values through a
- * view and nothing else, so they run alike alone, in MULTI, embedded and in a cluster; connection commands (HELLO,
+ * keyspace and nothing else, so they run alike alone, in MULTI, embedded and in a cluster; connection commands (HELLO,
  * MULTI, CLIENT, INFO ...) see the session (session.ts).
  *
  * `args[0]` is the name as the client wrote it. Arguments lie in the connection's input until the command returned:
  * what must live longer is copied (a view copies what it is given).
  */
-import {
-  type Backend,
-  COUNT_NONE,
-  type Counting,
-  type KeyspaceView,
-  type View,
-} from './backend.js';
-import type { Reply } from './reply.js';
+import { type Backend, COUNT_NONE, type Counting } from './backend.js';
+import type { Keyspace } from './keyspace/keyspace.js';
+import { AbortedError, RedisError, type Reply } from './reply.js';
 
 export type CommandGroup =
-  'connection' | 'generic' | 'string' | 'bitmap' | 'transactions' | 'server';
+  | 'connection'
+  | 'generic'
+  | 'string'
+  | 'bitmap'
+  | 'hash'
+  | 'list'
+  | 'set'
+  | 'sorted-set'
+  | 'stream'
+  | 'pubsub'
+  | 'scripting'
+  | 'transactions'
+  | 'server';
 
 /** Redis' own flag words, as COMMAND INFO lists them. */
 export type CommandFlag =
@@ -33,6 +40,11 @@ export type CommandFlag =
   | 'skip_slowlog'
   | 'allow_busy'
   | 'no_async_loading'
+  | 'blocking'
+  | 'movablekeys'
+  | 'pubsub'
+  | 'may_replicate'
+  | 'no_mandatory_keys'
   | 'no_multi';
 
 export interface CommandSpec {
@@ -43,6 +55,8 @@ export interface CommandSpec {
   readonly flags: readonly CommandFlag[];
   /** Where the keys are, as COMMAND says it: [0, 0, 0] for none; last -1 is the last argument. */
   readonly keys: readonly [first: number, last: number, step: number];
+  /** All keys of a call, where `keys` cannot say it. None for bad arguments. */
+  readonly findKeys?: (args: readonly Buffer[]) => Buffer[];
   readonly group: CommandGroup;
   /** One sentence, for COMMAND DOCS and `nokv redis compat`. */
   readonly summary: string;
@@ -53,8 +67,8 @@ export interface CommandSpec {
 export interface KeyCommand extends CommandSpec {
   readonly kind: 'keys';
   readonly counting: Counting;
-  /** Synchronous, without effects but through the view; throws RedisError. */
-  run(view: View, args: readonly Buffer[]): Reply;
+  /** Synchronous, without effects but through the keyspace; throws RedisError. */
+  run(keyspace: Keyspace, args: readonly Buffer[]): Reply;
 }
 
 export interface KeyspaceCommand extends CommandSpec {
@@ -65,27 +79,25 @@ export interface KeyspaceCommand extends CommandSpec {
    */
   readonly runSlowly?: (
     backend: Backend,
+    db: number,
     args: readonly Buffer[],
     random: () => number,
     isWanted: () => boolean,
   ) => Promise<Reply> | undefined;
-  /** As KeyCommand.run; `random` gives numbers in [0, 1). */
-  run(view: KeyspaceView, args: readonly Buffer[], random: () => number): Reply;
+  /** As KeyCommand.run. */
+  run(keyspace: Keyspace, args: readonly Buffer[]): Reply;
 }
 
 export type DataCommand = KeyCommand | KeyspaceCommand;
 
-/** Runs it on a view of its keys; `keysOf` (key-positions.ts) has asked for all of them where it needs all. */
-export function runData(
-  command: DataCommand,
-  view: View,
-  args: readonly Buffer[],
-  random: () => number,
-): Reply {
-  if (command.kind === 'keys') {
-    view.counting = command.counting;
-    return command.run(view, args);
+/** @throws RedisError when it has changed nothing, else AbortedError */
+export function runData(command: DataCommand, keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const { writes } = keyspace;
+  keyspace.view.counting = command.kind === 'keys' ? command.counting : COUNT_NONE;
+  try {
+    return command.run(keyspace, args);
+  } catch (error) {
+    if (error instanceof RedisError && keyspace.writes !== writes) throw new AbortedError(error);
+    throw error;
   }
-  view.counting = COUNT_NONE;
-  return command.run(view as KeyspaceView, args, random);
 }

@@ -5,6 +5,7 @@
 import { GIB, MIB } from '../base/limits.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { matchesGlob } from './glob-pattern.js';
+import { DATABASES } from './keyspace/row-keys.js';
 import { BULK_BYTES_MAX } from './resp-reader.js';
 
 /** always: every write waits for the disk. everysec: the disk has it within a second. no: when the system likes. */
@@ -73,6 +74,7 @@ export class GatewayConfig {
     this.onChange = () => undefined;
     this.#settings = new Map([
       ...this.#changing(),
+      ...tuningSettings(),
       ...fixedSettings({ 'client-output-buffer-limit': this.#outputLimit(), ...input.fixed }),
     ]);
   }
@@ -189,15 +191,12 @@ export class GatewayConfig {
   }
 }
 
-type NumberField =
-  'clientsMax' | 'timeoutSeconds' | 'slowlogMicroseconds' | 'slowlogLength' | 'bulkBytesMax';
-
-function number(
+function number<Field extends string>(
   name: string,
   min: number,
   max: number,
-  config: Record<NumberField, number>,
-  field: NumberField,
+  config: Record<NoInfer<Field>, number>,
+  field: Field,
 ): [string, Setting] {
   return [
     name,
@@ -244,7 +243,7 @@ const FIXED: Readonly<Record<string, string>> = {
   appendonly: 'yes',
   maxmemory: '0',
   'maxmemory-policy': 'noeviction',
-  databases: '1',
+  databases: String(DATABASES),
   'tcp-keepalive': '60',
   'tcp-backlog': '511',
   'cluster-enabled': 'no',
@@ -261,4 +260,26 @@ function fixedSettings(given: Readonly<Record<string, string>>): [string, Settin
     name,
     { get: () => value },
   ]);
+}
+
+/** How Redis lays out values in memory, with its defaults. Programs set these; here they are kept and change nothing. */
+const TUNING: Readonly<Record<string, number>> = {
+  'hash-max-listpack-entries': 512,
+  'hash-max-listpack-value': 64,
+  'list-compress-depth': 0,
+  'list-max-listpack-size': -2,
+  'set-max-intset-entries': 512,
+  'stream-node-max-bytes': 4096,
+  'stream-node-max-entries': 100,
+  'zset-max-listpack-entries': 128,
+  'zset-max-listpack-value': 64,
+};
+
+function tuningSettings(): [string, Setting][] {
+  return Object.entries(TUNING).flatMap(([name, value]) => {
+    const min = value < 0 ? Number.MIN_SAFE_INTEGER : 0;
+    const [, setting] = number(name, min, Number.MAX_SAFE_INTEGER, { value }, 'value');
+    const names = new Set([name, name.replace('listpack', 'ziplist')]);
+    return Array.from(names, (one): [string, Setting] => [one, setting]);
+  });
 }

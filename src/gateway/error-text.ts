@@ -7,7 +7,7 @@ export const WRONGPASS = new RedisError(
   'WRONGPASS invalid username-password pair or user is disabled.',
 );
 export const ASTRAY = new RedisError(
-  'ERR DB index is out of range: this connection has selected a database that is not there; SELECT 0 first',
+  'ERR DB index is out of range: this connection has selected a database that is not there; SELECT one of 0 to 15 first',
 );
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');

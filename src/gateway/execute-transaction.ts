@@ -5,8 +5,11 @@
 import { ALL_KEYS, type Backend, CHANGED, type KeyspaceView, type View } from './backend.js';
 import type { Client, Command, Entry } from './client.js';
 import { runData } from './command.js';
-import { keyArguments } from './key-positions.js';
+import { selectedDatabase } from './commands/database-argument.js';
+import { keysOf } from './key-positions.js';
+import { Keyspace } from './keyspace/keyspace.js';
 import { kept, NIL_ARRAY, RedisError, type Reply } from './reply.js';
+import type { Protocol } from './resp-writer.js';
 import type { QueuedCommand } from './transaction.js';
 
 export interface TransactionHost {
@@ -29,7 +32,7 @@ export function runTransaction(client: Client, host: TransactionHost): Reply | P
   const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
     replies === CHANGED ? NIL_ARRAY : run.rest(replies);
   const { backend } = host;
-  const keys = keysOfAll(queued);
+  const keys = keysOfAll(queued, client.db);
   // What `update` does with all keys may be overtaken by later commands.
   const outcome =
     stamps.size > 0 || keys === ALL_KEYS
@@ -39,11 +42,18 @@ export function runTransaction(client: Client, host: TransactionHost): Reply | P
 }
 
 /** The keys of all, where every command names its own. */
-function keysOfAll(queued: readonly QueuedCommand<Command>[]): readonly Buffer[] | typeof ALL_KEYS {
-  const keys: Buffer[] = [];
+function keysOfAll(
+  queued: readonly QueuedCommand<Command>[],
+  firstDb: number,
+): readonly Uint8Array[] | typeof ALL_KEYS {
+  const keys: Uint8Array[] = [];
+  let db = firstDb;
   for (const { entry, args } of queued) {
-    if (entry.command.kind === 'keyspace') return ALL_KEYS;
-    if (entry.command.kind === 'keys') keys.push(...keyArguments(entry.command, args));
+    if (entry.name === 'select') db = selectedDatabase(args) ?? db;
+    if (entry.command.kind === 'session') continue;
+    const own = keysOf(entry.command, args, db);
+    if (own === ALL_KEYS) return ALL_KEYS;
+    for (const key of own) keys.push(key);
   }
   return keys;
 }
@@ -52,20 +62,27 @@ class Run {
   readonly #client: Client;
   readonly #host: TransactionHost;
   readonly #queued: readonly QueuedCommand<Command>[];
+  /** Of the client at EXEC: the body may run later. */
+  readonly #db: number;
+  readonly #protocol: Protocol;
 
   constructor(client: Client, host: TransactionHost, queued: readonly QueuedCommand<Command>[]) {
     this.#client = client;
     this.#host = host;
     this.#queued = queued;
+    this.#db = client.db;
+    this.#protocol = client.protocol;
   }
 
   /** One reply per command; null where a command of the connection stands. */
   data(view: KeyspaceView): Reply[] {
+    const keyspace = new Keyspace(view, this.#db, this.#protocol);
     return this.#queued.map(({ entry, args }) => {
       const { command } = entry;
+      if (entry.name === 'select') keyspace.db = selectedDatabase(args) ?? keyspace.db;
       if (command.kind === 'session') return null;
       try {
-        return kept(runData(command, view, args, this.#host.randomFraction));
+        return kept(runData(command, keyspace, args));
       } catch (error) {
         // A refused command leaves the others as they are; a failure of the store takes all with it.
         if (error instanceof RedisError) return error;

@@ -18,9 +18,10 @@ import type { GatewayConfig } from './config.js';
 import { GatewayCounters, gatewayStats } from './counters.js';
 import { shown, storeError, unsupportedCommand } from './error-text.js';
 import { FailureLog } from './failure-log.js';
+import { Reaper } from './keyspace/reaper.js';
 import { NameCache } from './name-cache.js';
 import { QuickGet, type QuickGetHost } from './quick-get.js';
-import { RedisError, type Reply } from './reply.js';
+import { AbortedError, RedisError, type Reply } from './reply.js';
 import { SlotPool } from './reply-queue.js';
 import { RespWriter } from './resp-writer.js';
 import { LINGER_MS, Session } from './session.js';
@@ -76,6 +77,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly #missing: ReadonlyMap<string, string>;
   readonly #log: Log;
   readonly #failures: FailureLog;
+  readonly #reaper: Reaper;
   readonly #onShutdown: () => void;
   readonly #sessions: Map<number, Session>;
   /** Those with replies to send. */
@@ -123,6 +125,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.randomFraction = () => options.random.u32() / 4_294_967_296;
     this.#log = options.log;
     this.#failures = new FailureLog(options.clock, options.log);
+    this.#reaper = new Reaper(options.backend, options.clock, options.log);
     this.#onShutdown = options.onShutdown;
     this.#sessions = new Map();
     this.#drained = [];
@@ -294,6 +297,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   /** What a client is told when its command threw something else than a RedisError. */
   errorReply(error: unknown): RedisError {
     if (error instanceof RedisError) return error;
+    if (error instanceof AbortedError) return error.reply;
     if (error instanceof NokvError) {
       this.#failures.add(error.code, error.message);
       return storeError(error);
@@ -356,6 +360,7 @@ export class Gateway implements SessionHost, QuickGetHost {
         this.#isExpiring = false;
       });
     }
+    if (this.pause.mode === 'none') this.#reaper.wake();
     if (++this.#ticks % TICKS_PER_SECOND === 0) this.#everySecond();
   }
 
@@ -405,6 +410,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   async close(graceMs: number): Promise<void> {
     this.#isClosing = true;
     this.#timer?.cancel();
+    this.#reaper.stop();
     // What clients have sent is answered before they go.
     this.pause.end();
     for (const session of this.#sessions.values()) session.finish();

@@ -1,19 +1,29 @@
 /** Which arguments of a command are keys, by its entry in COMMAND. */
 import { ALL_KEYS } from './backend.js';
 import type { CommandSpec, DataCommand } from './command.js';
+import { rowKeyOf } from './keyspace/row-keys.js';
 
 /** What `Backend.update` is told of a command. */
 export function keysOf(
   command: DataCommand,
   args: readonly Buffer[],
-): readonly Buffer[] | typeof ALL_KEYS {
+  db: number,
+): readonly Uint8Array[] | typeof ALL_KEYS {
   if (command.kind === 'keyspace') return ALL_KEYS;
-  const { keys } = command;
-  if (keys[0] === 1 && keys[1] === 1) return [args[1] as Buffer];
-  return keyArguments(command, args);
+  return keyArguments(command, args).map((key) => rowKeyOf(db, key));
 }
 
-export function keyArguments({ keys }: CommandSpec, args: readonly Buffer[]): Buffer[] {
+/** `findKeys` of a command whose argument `at` says how many keys follow it. */
+export function numKeysAt(at: number): (args: readonly Buffer[]) => Buffer[] {
+  return (args) => {
+    const count = Number(args[at]?.toString('latin1', 0, 20));
+    const isValid = Number.isInteger(count) && count > 0 && at + count < args.length;
+    return isValid ? args.slice(at + 1, at + 1 + count) : [];
+  };
+}
+
+export function keyArguments({ keys, findKeys }: CommandSpec, args: readonly Buffer[]): Buffer[] {
+  if (findKeys !== undefined) return findKeys(args);
   const [first, last, step] = keys;
   const found: Buffer[] = [];
   if (first === 0) return found;

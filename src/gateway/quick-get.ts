@@ -43,7 +43,7 @@ export class QuickGet {
   answer(reader: RespReader, client: Client): boolean {
     const { writer, pause } = this.#host;
     if (client.replyMode !== 'on' || client.transaction.isOpen || client.isAstray) return false;
-    if (pause.mode !== 'none') return false;
+    if (pause.mode !== 'none' || client.db !== 0) return false;
     writer.protocol = client.protocol;
     let isSome = false;
     while (writer.pendingBytes < TURN_BYTES_MAX && reader.findGet()) {

@@ -74,6 +74,13 @@ export class RedisError {
   constructor(readonly text: string) {}
 }
 
+/** A command was refused after it had changed something. The whole body is taken back, also a transaction or a script. */
+export class AbortedError extends Error {
+  constructor(readonly reply: RedisError) {
+    super(reply.text);
+  }
+}
+
 export class ReplyMap {
   constructor(readonly entries: readonly (readonly [Reply, Reply])[]) {}
 }

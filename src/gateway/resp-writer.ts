@@ -7,6 +7,7 @@
  */
 import { bufferOver, copyBytes, copyThroughViews, detach } from '../base/bytes.js';
 import { viewOf } from '../base/codec.js';
+import { formatG } from '../base/float-text.js';
 import { KIB, MIB } from '../base/limits.js';
 import {
   BorrowedBytes,
@@ -210,7 +211,7 @@ export class RespWriter {
   }
 
   #double(value: number): void {
-    const text = doubleText(value);
+    const text = formatG(value, 17);
     if (this.protocol === 3) this.#line(COMMA, text);
     else this.#bulk(Buffer.from(text));
   }
@@ -317,10 +318,4 @@ function writeDigits(buffer: Buffer, at: number, value: number): number {
     rest = next;
   }
   return at + count;
-}
-
-function doubleText(value: number): string {
-  if (Number.isNaN(value)) return 'nan';
-  if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
-  return value.toString();
 }

@@ -20,6 +20,7 @@ import { ASTRAY, NOAUTH, unknownCommand, wrongArity } from './error-text.js';
 import { runTransaction } from './execute-transaction.js';
 import { HOLD_BARRIER, HOLD_END, HOLD_OUTPUT, HOLD_PAUSE, HOLD_QUEUE } from './holds.js';
 import { keysOf } from './key-positions.js';
+import { Keyspace } from './keyspace/keyspace.js';
 import { ownArguments } from './own-arguments.js';
 import { kept, OK, QUEUED, RedisError, type Reply } from './reply.js';
 import { heldBytesOf, type ReplyOwner, ReplyQueue, type ReplySlot } from './reply-queue.js';
@@ -90,7 +91,7 @@ export class Session extends ClientState implements Client, ConnectionHandler, R
     this.#args = NO_ARGUMENTS;
     // One for all commands of the session, instead of one each.
     this.#runBody = (view) =>
-      runData(this.#command as DataCommand, view, this.#args, server.randomFraction);
+      runData(this.#command as DataCommand, new Keyspace(view, this.db, this.protocol), this.#args);
     this.#greet();
   }
 
@@ -335,7 +336,13 @@ export class Session extends ClientState implements Client, ConnectionHandler, R
     const { backend } = server;
     if (command.kind === 'keyspace' && command.runSlowly !== undefined) {
       const own = ownArguments(args);
-      const slow = command.runSlowly(backend, own, server.randomFraction, () => !this.#isClosed);
+      const slow = command.runSlowly(
+        backend,
+        this.db,
+        own,
+        server.randomFraction,
+        () => !this.#isClosed,
+      );
       if (slow !== undefined) {
         server.onExecuted(this, entry, args);
         this.#waitFor(slow, entry);
@@ -350,8 +357,10 @@ export class Session extends ClientState implements Client, ConnectionHandler, R
     // The body may be called later.
     const own = ownArguments(args);
     try {
-      const keys = keysOf(command, own);
-      const body = (view: View): Reply => kept(runData(command, view, own, server.randomFraction));
+      const { db, protocol } = this;
+      const keys = keysOf(command, own, db);
+      const body = (view: View): Reply =>
+        kept(runData(command, new Keyspace(view, db, protocol), own));
       reply = backend.update(keys as never, body, this);
     } catch (error) {
       reply = this.errorReply(error);
@@ -383,6 +392,7 @@ export class Session extends ClientState implements Client, ConnectionHandler, R
 
   #runSession(entry: Entry, args: readonly Buffer[]): void {
     const { command } = entry;
+    const isPassable = command.kind === 'session' && command.isPassable?.(this) === true;
     let reply: Reply | Promise<Reply>;
     try {
       if (command.kind !== 'session') throw new TypeError('session: not a command of a connection');
@@ -395,7 +405,7 @@ export class Session extends ClientState implements Client, ConnectionHandler, R
       this.#answer(reply, entry);
       return;
     }
-    if (command.kind === 'session' && command.isPassable === true) this.#promise(reply, entry);
+    if (isPassable) this.#promise(reply, entry);
     else this.#waitFor(reply, entry);
   }
 

@@ -9,21 +9,26 @@
  */
 import type { Env } from '../base/env.js';
 import type { ReachedCluster } from '../client/reach-cluster.js';
+import { keyAfter } from '../engine/key-range.js';
 import {
   ALL_KEYS,
   type Backend,
   type CHANGED,
+  type KeyCounts,
   type KeyspaceView,
   type Lookups,
   NO_EXPIRY,
+  type RowPage,
   type Stamp,
   type View,
   watchName,
 } from '../gateway/backend.js';
+import { type BoundedSpan, spansOf } from '../gateway/keyspace/row-keys.js';
 import { ScanCursors } from '../gateway/scan-cursors.js';
 import { AboutCounts } from './redis-cluster/about-counts.js';
 import { Batch, type BatchHost } from './redis-cluster/batch.js';
 import { stampOf } from './redis-cluster/batch-write.js';
+import { clearRows } from './redis-cluster/clear-steps.js';
 import { ClusterReader } from './redis-cluster/cluster-reader.js';
 import type { ClusterView } from './redis-cluster/cluster-view.js';
 import { CommonMoments, isOtherMoment, NoCommonMoment } from './redis-cluster/common-moments.js';
@@ -31,7 +36,6 @@ import { Caller, Job, SEVERAL_REGIONS, type Wish } from './redis-cluster/job.js'
 import { Lines, regionOf } from './redis-cluster/lines.js';
 import { type MomentReads, Wants } from './redis-cluster/moment-reads.js';
 import type { ReadMoment } from '../rpc/calls.js';
-import type { KeyCounts } from './redis/layout.js';
 
 /** Between two attempts to read all keys as of one moment, and for how long these go on. */
 const ANEW_MS = 50;
@@ -40,6 +44,7 @@ const ANEW_MS_MAX = 10_000;
 export class ClusterBackend implements Backend {
   readonly lookups: Lookups;
   hasFailed: boolean;
+  clears: number;
   readonly #host: BatchHost;
   readonly #about: AboutCounts;
   readonly #lines: Lines;
@@ -50,6 +55,7 @@ export class ClusterBackend implements Backend {
   constructor({ clock, random }: Env, { calls }: ReachedCluster) {
     this.lookups = { hits: 0, misses: 0 };
     this.hasFailed = false;
+    this.clears = 0;
     this.#host = {
       calls,
       clock,
@@ -57,7 +63,8 @@ export class ClusterBackend implements Backend {
       reader: new ClusterReader(calls),
       moments: new CommonMoments(calls),
       cursors: new ScanCursors(random.u32() / 2 ** 32),
-      onAnswered: ({ hits, misses }: ClusterView) => {
+      onAnswered: ({ hits, misses, changes }: ClusterView) => {
+        if (changes.cleared !== 0) this.clears++;
         this.lookups.hits += hits;
         this.lookups.misses += misses;
       },
@@ -154,13 +161,13 @@ export class ClusterBackend implements Backend {
     return reads;
   }
 
-  visitKeys(visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void> {
+  visitKeys(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void> {
     const { clock } = this.#host;
     return this.#runAlone(async (onMoment) => {
       const endMs = clock.monotonicMs() + ANEW_MS_MAX;
       for (;;) {
         try {
-          await this.#visitAll(visit, onMoment);
+          await this.#visitAll(db, visit, onMoment);
           return;
         } catch (error) {
           // Some region does not show that moment.
@@ -172,18 +179,33 @@ export class ClusterBackend implements Backend {
     });
   }
 
-  async #visitAll(visit: (key: Uint8Array) => boolean, onMoment: () => void): Promise<void> {
+  async #visitAll(
+    db: number,
+    visit: (key: Uint8Array) => boolean,
+    onMoment: () => void,
+  ): Promise<void> {
     const empty = new Uint8Array(0);
     const reads = await this.#read(empty, onMoment, await this.#host.moments.next());
-    if (reads.rows.get('') !== undefined && !visit(empty)) return;
-    await this.#host.reader.visit(undefined, Infinity, reads, ({ key }) => visit(key));
+    if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
+    await this.#host.reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => visit(key));
   }
 
-  drawKey(random: () => number): Promise<Uint8Array | undefined> {
-    return this.update(ALL_KEYS, (view) => view.randomKey(random));
+  drawKey(db: number, random: () => number): Promise<Uint8Array | undefined> {
+    return this.update(ALL_KEYS, (view) => view.randomKey(db, random));
   }
 
-  aboutCounts(): Promise<KeyCounts> {
+  async listRows(span: BoundedSpan, rowsMax: number): Promise<RowPage> {
+    const { reader } = this.#host;
+    const { rows, isEnd } = await reader.scan({ ...span, rowsMax }, reader.begin());
+    const last = isEnd ? undefined : rows.at(-1);
+    return { keys: rows.map(({ key }) => key), next: last && keyAfter(last.key) };
+  }
+
+  dropRows(spans: readonly BoundedSpan[]): Promise<void> {
+    return clearRows(this.#host, spans);
+  }
+
+  aboutCounts(): Promise<readonly KeyCounts[]> {
     return this.#about.ask();
   }
 

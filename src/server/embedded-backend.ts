@@ -19,18 +19,21 @@ import {
   type FoundBytes,
   type KeyspaceView,
   type Lookups,
+  type RowPage,
   type Stamp,
   UNSETTLED,
   type View,
   watchName,
 } from '../gateway/backend.js';
+import { type BoundedSpan, DATABASES, hasReservedPrefix } from '../gateway/keyspace/row-keys.js';
 import { ScanCursors } from '../gateway/scan-cursors.js';
 import { CommitLine } from './redis/commit-line.js';
 import { EmbeddedView } from './redis/embedded-view.js';
 import { ExpiryIndex } from './redis/expiry-index.js';
-import type { KeyCounts } from './redis/layout.js';
+import { type Counts, keyOfIndexKey } from './redis/layout.js';
 import { type KeySource, visitStoredKeys } from './redis/live-keys.js';
 import { type PendingBatch, PendingWrites } from './redis/pending.js';
+import { dropStoredRows, listStoredRows } from './redis/plain-rows.js';
 import { openCount } from './redis/stored-count.js';
 import { WallTime } from './redis/wall-time.js';
 import { WatchedKeys } from './redis/watched-keys.js';
@@ -54,10 +57,14 @@ export async function openEmbeddedBackend(env: Env, db: Db): Promise<EmbeddedBac
 
 export class EmbeddedBackend implements Backend {
   waitsFor: PendingBatch | undefined;
+  onExpired: ((key: Uint8Array) => void) | undefined;
   readonly #db: Db;
   readonly #pending: PendingWrites;
   readonly #line: CommitLine;
-  readonly #expiry: ExpiryIndex;
+  /** By database. */
+  readonly #expiry: readonly ExpiryIndex[];
+  /** Entries of the index that the current body has counted out. */
+  #popped: Uint8Array[];
   readonly #watched: WatchedKeys;
   readonly #time: WallTime;
   readonly #clock: Clock;
@@ -68,32 +75,48 @@ export class EmbeddedBackend implements Backend {
   #visiting: Promise<void>;
 
   /** Use `openEmbeddedBackend`. `counts`: of the keys of `db`. */
-  constructor(env: Env, db: Db, counts: KeyCounts) {
+  constructor(env: Env, db: Db, counts: Counts) {
     this.#db = db;
     this.#time = new WallTime(env.clock);
     const pending = new PendingWrites(counts, env.random.u32());
     const reader = db.entryReader();
-    const expiry = new ExpiryIndex(reader, pending);
+    const onPop = (key: Uint8Array): void => void this.#popped.push(key);
+    const expiry = Array.from(
+      { length: DATABASES },
+      (_, i) => new ExpiryIndex(i, reader, pending, onPop),
+    );
     const watched = new WatchedKeys();
     const nowMs = (): number => this.#time.nowMs();
     this.#pending = pending;
     this.#expiry = expiry;
     this.#watched = watched;
     const onFailure = (): void => {
-      expiry.reset();
+      for (const index of expiry) index.reset();
       watched.forget();
       this.#view.forget();
     };
-    this.#line = new CommitLine({ db, clock: env.clock, pending, nowMs }, onFailure, (write) =>
-      this.#view.keepLarge(write, nowMs()),
+    this.#line = new CommitLine(
+      { db, clock: env.clock, pending, counts, nowMs },
+      onFailure,
+      (write) => this.#view.keepLarge(write, nowMs()),
     );
     const cursors = new ScanCursors(env.random.u32() / 2 ** 32);
     this.#source = { reader, pending };
     this.#clock = env.clock;
-    this.#view = new EmbeddedView({ db, reader, pending, expiry, watched, cursors });
+    this.#view = new EmbeddedView({
+      db,
+      reader,
+      pending,
+      expiry,
+      watched,
+      cursors,
+      random: env.random,
+    });
     this.#isRunning = false;
     this.#visiting = Promise.resolve();
     this.waitsFor = undefined;
+    this.onExpired = undefined;
+    this.#popped = [];
   }
 
   update<T>(keys: readonly Uint8Array[], body: (view: View) => T): T | Promise<T>;
@@ -121,6 +144,7 @@ export class EmbeddedBackend implements Backend {
     length: number,
     wallMs: number,
   ): FoundBytes | typeof UNSETTLED | undefined {
+    if (hasReservedPrefix(bytes, start, length)) return UNSETTLED;
     if (this.#pending.maybeHas(bytes, start, length)) return UNSETTLED;
     return this.#view.find(bytes, start, length, this.#time.of(wallMs));
   }
@@ -160,19 +184,34 @@ export class EmbeddedBackend implements Backend {
     }
   }
 
-  visitKeys(visit: (key: Uint8Array) => boolean): Promise<void> {
+  visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
     // One after another: the keys of many at once would fill the memory.
-    const visited = this.#visiting.then(() => this.#visitKeys(visit));
+    const visited = this.#visiting.then(() => this.#visitKeys(db, visit));
     this.#visiting = visited.catch(() => undefined);
     return visited;
   }
 
-  async #visitKeys(visit: (key: Uint8Array) => boolean): Promise<void> {
+  async #visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
     // What was decided before the call is to be seen; what comes later need not be.
     await this.#line.settled();
     const underWay = this.#pending.batches[0]?.promise;
-    await visitStoredKeys(this.#source, this.#clock, this.#time.nowMs(), visit);
+    await visitStoredKeys(this.#source, db, this.#clock, this.#time.nowMs(), visit);
     await underWay;
+  }
+
+  listRows(span: BoundedSpan, max: number): Promise<RowPage> {
+    return Promise.resolve(listStoredRows(this.#source.reader, span, max));
+  }
+
+  async dropRows(spans: readonly BoundedSpan[]): Promise<void> {
+    await this.#line.settled();
+    const drop = (): void => spans.forEach((span) => dropStoredRows(this.#source, span));
+    this.#run(drop, this.#time.nowMs(), true);
+    await this.waitsFor?.promise;
+  }
+
+  get clears(): number {
+    return this.#view.clears;
   }
 
   get hasFailed(): boolean {
@@ -184,7 +223,7 @@ export class EmbeddedBackend implements Backend {
   }
 
   get expiredKeys(): number {
-    return this.#expiry.expiredKeys;
+    return this.#expiry.reduce((sum, index) => sum + index.expiredKeys, 0);
   }
 
   sync(): Promise<void> {
@@ -198,10 +237,18 @@ export class EmbeddedBackend implements Backend {
 
   expireSome(): boolean | Promise<boolean> {
     this.#time.sample();
-    if (!this.#expiry.isDue(this.#time.nowMs())) return false;
-    const forget = (): boolean => this.#expiry.popDue(this.#view.nowMs, EXPIRE_MAX);
-    const isMore = this.#run(forget, this.#time.nowMs(), true);
-    return this.waitsFor === undefined ? isMore : this.waitsFor.answer(isMore);
+    const nowMs = this.#time.nowMs();
+    const due = this.#expiry.filter((index) => index.isDue(nowMs));
+    if (due.length === 0) return false;
+    const popped: Uint8Array[] = (this.#popped = []);
+    const max = Math.ceil(EXPIRE_MAX / due.length);
+    const forget = (): boolean => due.map((index) => index.popDue(nowMs, max)).includes(true);
+    const isMore = this.#run(forget, nowMs, true);
+    if (this.waitsFor === undefined) return isMore;
+    return this.waitsFor.promise.then(() => {
+      for (const key of popped.map(keyOfIndexKey)) if (key !== undefined) this.onExpired?.(key);
+      return isMore;
+    });
   }
 
   close(): Promise<void> {
@@ -221,7 +268,7 @@ export class EmbeddedBackend implements Backend {
     const pending = this.#pending;
     this.#isRunning = false;
     if (pending.rollback()) {
-      this.#expiry.reset();
+      for (const index of this.#expiry) index.reset();
       this.#view.forget();
     }
     const { met, batches } = pending;

@@ -4,7 +4,8 @@ import { reachCluster } from '../client/reach-cluster.js';
 import { type Db, openDb } from '../engine/db.js';
 import type { OpenOptions } from '../engine/options.js';
 import type { createNodeEnv } from '../env/node-env.js';
-import { ALL_KEYS, type Backend } from '../gateway/backend.js';
+import type { Backend } from '../gateway/backend.js';
+import { totalKeysOf } from '../gateway/keyspace/key-counts.js';
 import { ClusterBackend } from './cluster-backend.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from './connect-to.js';
 import { openEmbeddedBackend } from './embedded-backend.js';
@@ -50,7 +51,7 @@ export async function openDatabaseStore(
       backend,
       figures: () => databaseFigures(db),
       stats: () => db.stats(),
-      keyCount: async () => backend.update(ALL_KEYS, (view) => view.size()),
+      keyCount: () => totalKeysOf(backend),
       close: async () => {
         await backend.close();
         try {
@@ -74,7 +75,7 @@ export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promi
     backend,
     figures: () => new Map([['cluster', place.cluster ?? '']]),
     stats: () => ({}),
-    keyCount: async () => (await backend.aboutCounts()).keys,
+    keyCount: () => totalKeysOf(backend),
     close: async () => {
       // Without a majority of nodes nobody is answered any more.
       const isOver = new Promise<void>((resolve) => env.clock.setTimer(CLOSE_MS, resolve));

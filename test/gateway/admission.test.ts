@@ -81,13 +81,13 @@ describe('SELECT of a database that is not there', () => {
   it('keeps the client from the data of another one until it selects that', async () => {
     const fixture = new GatewayFixture();
     const client = fixture.connect();
-    const text = await fixture.ask(client, 'SET a 1', 'SELECT 3', 'DEL a', 'PING');
+    const text = await fixture.ask(client, 'SET a 1', 'SELECT 23', 'DEL a', 'PING');
     expect(text.split('\r\n').slice(0, 2)).toEqual(['+OK', '-ERR DB index is out of range']);
     expect(text.split('\r\n')[2]).toMatch(ASTRAY);
     expect(text.split('\r\n')[3]).toBe('+PONG');
     expect(await fixture.ask(fixture.connect(), 'GET a')).toBe('$1\r\n1\r\n');
     expect(await fixture.ask(client, 'SELECT 0', 'GET a')).toBe('+OK\r\n$1\r\n1\r\n');
-    expect(await fixture.ask(client, 'SELECT 3', 'RESET', 'GET a')).toMatch(/\+RESET\r\n\$1\r\n1/);
+    expect(await fixture.ask(client, 'SELECT 23', 'RESET', 'GET a')).toMatch(/\+RESET\r\n\$1\r\n1/);
   });
 
   it('what is the number of no database changes nothing, as in Redis', async () => {
@@ -107,7 +107,7 @@ describe('SELECT of a database that is not there', () => {
       client,
       'SET a 1',
       'MULTI',
-      'SELECT 3',
+      'SELECT 23',
       'DEL a',
       'EXEC',
       'DEL a',

@@ -3,17 +3,20 @@
  * too is the test's to say: `commit` is called after every body that changed something, and its promise, if it gives
  * one, holds the answer back.
  */
+import { Prng } from '../../src/base/prng.js';
 import {
   ALL_KEYS,
   type Backend,
   CHANGED,
   type KeyspaceView,
   NO_EXPIRY,
+  type RowPage,
   type Stamp,
   type StoredValue,
   type View,
   watchName,
 } from '../../src/gateway/backend.js';
+import { type BoundedSpan, databaseOf } from '../../src/gateway/keyspace/row-keys.js';
 
 export interface MemoryBackendOptions {
   /** Wall milliseconds. Default: time stands still. */
@@ -30,6 +33,7 @@ export class MemoryBackend implements Backend {
   readonly #versions = new Map<string, number>();
   readonly #nowMs: () => number;
   readonly #commit: () => Promise<void> | undefined;
+  readonly #random = new Prng(1);
   #lastVersion = 0;
   syncs = 0;
   isClosed = false;
@@ -45,7 +49,7 @@ export class MemoryBackend implements Backend {
   update<T>(keys: readonly Uint8Array[], body: (view: View) => T): T | Promise<T>;
   update<T>(keys: typeof ALL_KEYS, body: (view: KeyspaceView) => T): T | Promise<T>;
   update<T>(_keys: unknown, body: (view: KeyspaceView) => T): T | Promise<T> {
-    const view = new MemoryView(this.#rows, this.#nowMs());
+    const view = new MemoryView(this.#rows, this.#nowMs(), () => this.#random.fraction());
     const result = body(view);
     const { changes } = view;
     if (changes === undefined) return result;
@@ -97,6 +101,21 @@ export class MemoryBackend implements Backend {
     return removed > 0;
   }
 
+  listRows(span: BoundedSpan, max: number): Promise<RowPage> {
+    const keys = this.#namesIn(span).map((name) => Buffer.from(name, 'latin1'));
+    return Promise.resolve({ keys: keys.slice(0, max), next: keys[max] });
+  }
+
+  dropRows(spans: readonly BoundedSpan[]): Promise<void> {
+    for (const name of spans.flatMap((span) => this.#namesIn(span))) this.#rows.delete(name);
+    return Promise.resolve();
+  }
+
+  #namesIn(span: BoundedSpan): string[] {
+    const [start, end] = [watchName(span.start), watchName(span.end)];
+    return [...this.#rows.keys()].filter((name) => name >= start && name < end).sort(compareNames);
+  }
+
   /** Rows in memory, expired ones included. */
   get rowCount(): number {
     return this.#rows.size;
@@ -118,7 +137,11 @@ class MemoryView implements KeyspaceView {
   /** undefined as a value: deleted. */
   changes: Map<string, StoredValue | undefined> | undefined;
 
-  constructor(rows: ReadonlyMap<string, StoredValue>, nowMs: number) {
+  constructor(
+    rows: ReadonlyMap<string, StoredValue>,
+    nowMs: number,
+    readonly random: () => number,
+  ) {
     this.#rows = rows;
     this.nowMs = nowMs;
     this.changes = undefined;
@@ -131,6 +154,22 @@ class MemoryView implements KeyspaceView {
   #getNamed(name: string): StoredValue | undefined {
     const row = this.changes?.has(name) === true ? this.changes.get(name) : this.#rows.get(name);
     return row !== undefined && isLive(row, this.nowMs) ? row : undefined;
+  }
+
+  peek(key: Uint8Array): StoredValue | undefined {
+    return this.get(key);
+  }
+
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    return this.get(key)?.bytes;
+  }
+
+  putRow(key: Uint8Array, value: Uint8Array): void {
+    this.set(key, value, NO_EXPIRY);
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.delete(key);
   }
 
   has(key: Uint8Array): boolean {
@@ -151,34 +190,37 @@ class MemoryView implements KeyspaceView {
     return true;
   }
 
-  #names(): string[] {
+  #names(db: number): string[] {
     const names = new Set([...this.#rows.keys(), ...(this.changes?.keys() ?? [])]);
-    return [...names].filter((name) => this.#getNamed(name) !== undefined).sort(compareNames);
+    return [...names]
+      .filter((name) => databaseOf(Buffer.from(name, 'latin1')) === db)
+      .filter((name) => this.#getNamed(name) !== undefined)
+      .sort(compareNames);
   }
 
-  size(): number {
-    return this.#names().length;
+  size(db: number): number {
+    return this.#names(db).length;
   }
 
-  expiring(): number {
-    return this.#names().filter((name) => this.#getNamed(name)?.expiresAt !== NO_EXPIRY).length;
+  expiring(db: number): number {
+    return this.#names(db).filter((name) => this.#getNamed(name)?.expiresAt !== NO_EXPIRY).length;
   }
 
-  *keysAfter(after: Uint8Array | undefined): Iterable<Uint8Array> {
+  *keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     const bound = after === undefined ? undefined : watchName(after);
-    for (const name of this.#names()) {
+    for (const name of this.#names(db)) {
       if (bound === undefined || name > bound) yield Buffer.from(name, 'latin1');
     }
   }
 
-  randomKey(random: () => number): Uint8Array | undefined {
-    const names = this.#names();
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    const names = this.#names(db);
     const name = names[Math.floor(random() * names.length)];
     return name === undefined ? undefined : Buffer.from(name, 'latin1');
   }
 
-  clear(): void {
-    for (const name of this.#names()) this.delete(Buffer.from(name, 'latin1'));
+  clear(db: number): void {
+    for (const name of this.#names(db)) this.delete(Buffer.from(name, 'latin1'));
   }
 }
 

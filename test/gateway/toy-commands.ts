@@ -1,13 +1,13 @@
 /** A few data commands for tests of the gateway alone, as the real ones are written. */
-import { COUNT_ALL, NO_EXPIRY, type View } from '../../src/gateway/backend.js';
+import { COUNT_ALL, NO_EXPIRY } from '../../src/gateway/backend.js';
 import type { DataCommand, KeyCommand } from '../../src/gateway/command.js';
-import { OK, RedisError, type Reply } from '../../src/gateway/reply.js';
+import { OK, RedisError } from '../../src/gateway/reply.js';
 
 function keyCommand(
   name: string,
   arity: number,
   flag: 'write' | 'readonly',
-  run: (view: View, args: readonly Buffer[]) => Reply,
+  run: KeyCommand['run'],
 ): KeyCommand {
   return {
     kind: 'keys',
@@ -48,6 +48,6 @@ export const TOY_COMMANDS: readonly DataCommand[] = [
     group: 'server',
     since: '1.0.0',
     summary: 'Live keys.',
-    run: (view) => view.size(),
+    run: ({ view, db }) => view.size(db),
   },
 ];

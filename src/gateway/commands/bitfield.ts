@@ -1,6 +1,8 @@
 /** BITFIELD: integers of 1 to 64 bits anywhere in a value, highest bit first. */
-import { COUNT_VALUES, NO_EXPIRY, type View } from '../backend.js';
+import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../reply.js';
 import { arg, integerArg, isWord, narrow, parseInteger, SYNTAX_ERROR } from './data-arguments.js';
 import { bitOffset, writableBytes } from './bits.js';
@@ -107,15 +109,15 @@ function settable({ isSigned, operand }: Operation): bigint {
   return isSigned ? operand : BigInt.asUintN(64, operand);
 }
 
-function bitfield(view: View, args: readonly Buffer[], isReadOnly: boolean): Reply {
+function bitfield(keyspace: Keyspace, args: readonly Buffer[], isReadOnly: boolean): Reply {
   const key = arg(args, 1);
   const operations = parse(args);
   const writes = operations.filter(({ kind }) => kind !== 'get');
   if (isReadOnly && writes.length > 0) {
     throw new RedisError('ERR BITFIELD_RO only supports the GET subcommand');
   }
-  if (writes.length === 0) view.counting = COUNT_VALUES;
-  const old = view.get(key);
+  if (writes.length === 0) keyspace.view.counting = COUNT_VALUES;
+  const old = keyspace.get(key);
   if (writes.length === 0) {
     const bytes = old?.bytes ?? new Uint8Array(0);
     return operations.map((operation) => narrow(readField(bytes, operation)));
@@ -134,7 +136,10 @@ function bitfield(view: View, args: readonly Buffer[], isReadOnly: boolean): Rep
     isChanged ||= after !== before;
     return narrow(isSet ? before : after);
   });
-  if (isChanged) view.set(key, bytes, old?.expiresAt ?? NO_EXPIRY);
+  if (isChanged) {
+    keyspace.set(key, bytes, old?.expiresAt ?? NO_EXPIRY);
+    keyspace.notify(EVENT_STRING, 'setbit', key);
+  }
   return replies;
 }
 
@@ -147,7 +152,7 @@ export const BITFIELD_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '3.2.0',
     'Perform arbitrary bitfield integer operations on strings',
-    (view, args) => bitfield(view, args, false),
+    (keyspace, args) => bitfield(keyspace, args, false),
   ),
   keyCommand(
     'bitmap',
@@ -157,6 +162,6 @@ export const BITFIELD_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '6.0.0',
     'Perform arbitrary bitfield integer operations on strings. Read-only variant of BITFIELD',
-    (view, args) => bitfield(view, args, true),
+    (keyspace, args) => bitfield(keyspace, args, true),
   ),
 ];

@@ -1,6 +1,8 @@
 /** Values as rows of bits; bit 0 is the highest of the first byte. */
-import { NO_EXPIRY, type View } from '../backend.js';
+import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../reply.js';
 import {
   arg,
@@ -33,29 +35,32 @@ export function writableBytes(old: Uint8Array | undefined, byte: number): Buffer
   return bytes;
 }
 
-function setbit(view: View, args: readonly Buffer[]): Reply {
+function setbit(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
   const offset = bitOffset(arg(args, 2));
   const bit = integerArg(args, 3, BIT_NOT_AN_INTEGER);
   if (bit !== 0 && bit !== 1) throw BIT_NOT_AN_INTEGER;
   const byte = Math.floor(offset / 8);
   const mask = 0x80 >> (offset & 7);
-  const altered = view.alterByte?.(key, byte, mask, bit === 1);
-  if (altered !== undefined) return (altered & mask) === 0 ? 0 : 1;
-  const old = view.get(key);
+  const altered = keyspace.alterByte(key, byte, mask, bit === 1);
+  if (altered !== undefined) {
+    const was = (altered & mask) === 0 ? 0 : 1;
+    if (was !== bit) keyspace.notify(EVENT_STRING, 'setbit', key);
+    return was;
+  }
+  const old = keyspace.get(key);
   const before = ((old?.bytes[byte] ?? 0) & mask) === 0 ? 0 : 1;
   if (old !== undefined && byte < old.bytes.length && before === bit) return before;
   const bytes = writableBytes(old?.bytes, byte);
   bytes[byte] = bit === 1 ? (bytes[byte] as number) | mask : (bytes[byte] as number) & ~mask;
-  const expiresAt = old?.expiresAt ?? NO_EXPIRY;
-  if (view.setFresh === undefined) view.set(key, bytes, expiresAt);
-  else view.setFresh(key, bytes, expiresAt);
+  keyspace.setFresh(key, bytes, old?.expiresAt ?? NO_EXPIRY);
+  keyspace.notify(EVENT_STRING, 'setbit', key);
   return before;
 }
 
-function getbit(view: View, args: readonly Buffer[]): Reply {
+function getbit(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const offset = bitOffset(arg(args, 2));
-  const byte = view.get(arg(args, 1))?.bytes[Math.floor(offset / 8)] ?? 0;
+  const byte = keyspace.get(arg(args, 1))?.bytes[Math.floor(offset / 8)] ?? 0;
   return (byte & (0x80 >> (offset & 7))) === 0 ? 0 : 1;
 }
 
@@ -75,8 +80,8 @@ function bitRange(start: number, end: number, length: number, inBits: boolean): 
   return inBits ? [first, last] : [8 * first, 8 * last + 7];
 }
 
-function bitcount(view: View, args: readonly Buffer[]): Reply {
-  const bytes = view.get(arg(args, 1))?.bytes;
+function bitcount(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const bytes = keyspace.get(arg(args, 1))?.bytes;
   if (bytes === undefined) return 0;
   if (args.length === 2) return countBits(bytes, 0, 8 * bytes.length - 1);
   if (args.length !== 4 && args.length !== 5) throw SYNTAX_ERROR;
@@ -103,10 +108,10 @@ function countBits(bytes: Uint8Array, first: number, last: number): number {
   return count;
 }
 
-function bitpos(view: View, args: readonly Buffer[]): Reply {
+function bitpos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const bit = positionArg(args, 2);
   if (bit !== 0 && bit !== 1) throw new RedisError('ERR The bit argument must be 1 or 0.');
-  const bytes = view.get(arg(args, 1))?.bytes;
+  const bytes = keyspace.get(arg(args, 1))?.bytes;
   if (bytes === undefined) return bit === 1 ? -1 : 0;
   if (args.length > 6) throw SYNTAX_ERROR;
   const start = args.length > 3 ? positionArg(args, 3) : 0;
@@ -135,17 +140,19 @@ function findBit(bytes: Uint8Array, bit: number, first: number, last: number): n
 const OPERATIONS = ['and', 'or', 'xor', 'not'] as const;
 type Operation = (typeof OPERATIONS)[number];
 
-function bitop(view: View, args: readonly Buffer[]): Reply {
+function bitop(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const operation = OPERATIONS.find((one) => isWord(arg(args, 1), one));
   if (operation === undefined) throw SYNTAX_ERROR;
   if (operation === 'not' && args.length !== 4) {
     throw new RedisError('ERR BITOP NOT must be called with a single source key.');
   }
-  const sources = args.slice(3).map((key) => view.get(key)?.bytes ?? EMPTY);
+  const sources = args.slice(3).map((key) => keyspace.get(key)?.bytes ?? EMPTY);
   const length = sources.reduce((max, source) => Math.max(max, source.length), 0);
   const target = arg(args, 2);
-  if (length === 0) view.delete(target);
-  else view.set(target, combine(operation, sources, length), NO_EXPIRY);
+  if (length > 0) {
+    keyspace.set(target, combine(operation, sources, length), NO_EXPIRY);
+    keyspace.notify(EVENT_STRING, 'set', target);
+  } else if (keyspace.delete(target)) keyspace.notify(EVENT_GENERIC, 'del', target);
   return length;
 }
 

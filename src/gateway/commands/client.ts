@@ -37,7 +37,7 @@ function describe(client: Client): string {
     ['age', seconds(client.connectedMs)],
     ['idle', seconds(client.lastActiveMs)],
     ['flags', transaction.isOpen ? 'x' : 'N'],
-    ['db', 0],
+    ['db', client.db],
     ['sub', 0],
     ['psub', 0],
     ['ssub', 0],

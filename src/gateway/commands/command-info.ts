@@ -32,9 +32,9 @@ function categoriesOf({ group, flags, keys }: CommandSpec): string[] {
   if (flags.includes('write')) categories.push('@write');
   if (flags.includes('readonly')) categories.push('@read');
   if (flags.includes('admin')) categories.push('@admin', '@dangerous');
-  if (group === 'connection') categories.push('@connection');
-  if (group === 'string') categories.push('@string');
-  if (group === 'bitmap') categories.push('@bitmap');
+  if (flags.includes('blocking')) categories.push('@blocking');
+  if (!['generic', 'server', 'transactions'].includes(group))
+    categories.push(`@${group.replace('-', '')}`);
   if (group === 'transactions') categories.push('@transaction');
   if (group === 'generic' && keys[0] > 0) categories.push('@keyspace');
   categories.push(flags.includes('fast') ? '@fast' : '@slow');
@@ -124,7 +124,7 @@ function keysOfCall(client: Client, args: readonly Buffer[]): ReturnType<typeof 
   const call = args.slice(2);
   const entry = client.server.table.find(call[0] as Buffer);
   if (entry === undefined) throw new RedisError('ERR Invalid command specified');
-  if (entry.command.keys[0] === 0) {
+  if (entry.command.keys[0] === 0 && entry.command.findKeys === undefined) {
     throw new RedisError('ERR The command has no key arguments');
   }
   if (call.length < entry.argsMin || call.length > entry.argsMax) {

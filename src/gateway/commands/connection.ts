@@ -1,8 +1,10 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
 import type { Client, SessionCommand } from '../client.js';
 import { SYNTAX_ERROR, WRONGPASS } from '../error-text.js';
+import { DATABASES } from '../keyspace/row-keys.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../reply.js';
 import { integer, word } from './arguments.js';
+import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { sessionCommand } from './session-command.js';
 import { setClientName } from './client.js';
 
@@ -74,23 +76,24 @@ function hello(client: Client, args: readonly Buffer[]): Reply {
   ]);
 }
 
-const NO_SUCH_DATABASE = new RedisError('ERR DB index is out of range');
 /** A server of Redis has 16 databases, or some more: what is no number of one changes nothing there. */
 const DATABASES_MAX = 65_536;
 
 function isOtherDatabase(index: number): boolean {
-  return index > 0 && index < DATABASES_MAX;
+  return index >= DATABASES && index < DATABASES_MAX;
 }
 
 /**
  * Some libraries do not look at the answer, and FLUSHDB may be next. Nor would it help to close the connection: they
- * open another one and go on. So the client gets no data until it selects 0.
+ * open another one and go on. So the client gets no data until it selects one that is there.
  */
 function select(client: Client, args: readonly Buffer[]): Reply {
-  const index = integer(args[1]);
-  if (index === 0) client.isAstray = false;
-  else if (isOtherDatabase(index)) client.isAstray = true;
-  return index === 0 ? OK : NO_SUCH_DATABASE;
+  const index = int32Arg(args, 1);
+  if (isOtherDatabase(index)) client.isAstray = true;
+  if (!isDatabase(index)) return NO_SUCH_DATABASE;
+  client.db = index;
+  client.isAstray = false;
+  return OK;
 }
 
 function refuseSelect(client: Client, args: readonly Buffer[]): RedisError | undefined {
@@ -156,7 +159,7 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
       ['loading', 'stale', 'fast'],
       'connection',
       '1.0.0',
-      'Chooses the database: there is 0.',
+      'Chooses the database, 0 to 15.',
       select,
     ),
     refuse: refuseSelect,

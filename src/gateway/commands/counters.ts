@@ -1,6 +1,8 @@
 /** Values as numbers: INCR and its relatives, in exact 64-bit integers, and INCRBYFLOAT. */
-import { NO_EXPIRY, type View } from '../backend.js';
+import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../reply.js';
 import {
   arg,
@@ -18,12 +20,13 @@ import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from './long-
 const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
 const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
 
-function add(view: View, key: Buffer, increment: number | bigint): Reply {
-  const old = view.get(key);
+function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply {
+  const old = keyspace.get(key);
   const before = old === undefined ? 0 : parseInteger(old.bytes);
   if (before === undefined) throw NOT_AN_INTEGER;
   const after = sumOf(before, increment);
-  view.set(key, integerBytes(after), old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.set(key, integerBytes(after), old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.notify(EVENT_STRING, 'incrby', key);
   return after;
 }
 
@@ -37,22 +40,23 @@ function sumOf(a: number | bigint, b: number | bigint): number | bigint {
   return narrow(sum);
 }
 
-function decrby(view: View, args: readonly Buffer[]): Reply {
+function decrby(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const decrement = integerArg(args, 2);
   if (decrement === INT64_MIN) throw new RedisError('ERR decrement would overflow');
-  return add(view, arg(args, 1), -decrement);
+  return add(keyspace, arg(args, 1), -decrement);
 }
 
-function incrbyfloat(view: View, args: readonly Buffer[]): Reply {
+function incrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
-  const old = view.get(key);
+  const old = keyspace.get(key);
   const before = old === undefined ? ZERO : parseLongDouble(old.bytes);
   const increment = parseLongDouble(arg(args, 2));
   if (before === undefined || increment === undefined) throw NOT_A_FLOAT;
   const after = addLongDoubles(before, increment);
   if (after === undefined) throw new RedisError('ERR increment would produce NaN or Infinity');
   const bytes = Buffer.from(formatLongDouble(after), 'latin1');
-  view.set(key, bytes, old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.set(key, bytes, old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.notify(EVENT_STRING, 'incrbyfloat', key);
   return bytes;
 }
 
@@ -65,7 +69,7 @@ export const COUNTER_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '1.0.0',
     'Increment the integer value of a key by one',
-    (view, args) => add(view, arg(args, 1), 1),
+    (keyspace, args) => add(keyspace, arg(args, 1), 1),
   ),
   keyCommand(
     'string',
@@ -75,7 +79,7 @@ export const COUNTER_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '1.0.0',
     'Decrement the integer value of a key by one',
-    (view, args) => add(view, arg(args, 1), -1),
+    (keyspace, args) => add(keyspace, arg(args, 1), -1),
   ),
   keyCommand(
     'string',
@@ -85,7 +89,7 @@ export const COUNTER_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '1.0.0',
     'Increment the integer value of a key by the given amount',
-    (view, args) => add(view, arg(args, 1), integerArg(args, 2)),
+    (keyspace, args) => add(keyspace, arg(args, 1), integerArg(args, 2)),
   ),
   keyCommand(
     'string',

@@ -3,6 +3,7 @@
  * allocated for an argument that is as expected; integers are numbers where these are exact, else bigints.
  */
 import { RedisError } from '../reply.js';
+import { parseLongDouble } from './long-double.js';
 
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
@@ -89,6 +90,31 @@ export function positionArg(args: readonly Buffer[], i: number): number {
 export function clamp(value: number | bigint): number {
   if (typeof value === 'number') return value;
   return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
+}
+
+const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+const FLOAT_CHARACTERS_MAX = 64 * 1024;
+
+/** A double as C reads it, all of the argument. undefined when it is none, NaN, or out of range. */
+export function parseDouble(bytes: Uint8Array): number | undefined {
+  const integer = parseInteger(bytes);
+  if (integer !== undefined) return Number(integer);
+  if (bytes.length > FLOAT_CHARACTERS_MAX) return undefined;
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  if (DECIMAL.test(text)) return inRange(Number(text), !/^[+-]?[0.]*[1-9]/.test(text));
+  // Hexadecimal, or an infinity.
+  const long = parseLongDouble(bytes);
+  if (long === undefined) return undefined;
+  if (long.infinite !== 0) return long.infinite * Infinity;
+  const half = long.exponent >> 1;
+  return inRange(
+    Number(long.mantissa) * 2 ** half * 2 ** (long.exponent - half),
+    long.mantissa === 0n,
+  );
+}
+
+function inRange(value: number, isZero: boolean): number | undefined {
+  return Number.isFinite(value) && (value !== 0 || isZero) ? value : undefined;
 }
 
 export function integerBytes(value: number | bigint): Buffer {

@@ -1,6 +1,8 @@
 /** Commands on the time at which keys are gone. */
-import { NO_EXPIRY, type View } from '../backend.js';
+import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_GENERIC } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../reply.js';
 import { arg, isWord } from './data-arguments.js';
 import { keyCommand, ONE_KEY, READ_FAST, WRITE_FAST } from './command-specs.js';
@@ -47,32 +49,34 @@ function isAllowed(bits: number, at: number, nowAt: number): boolean {
 
 const expire =
   (command: string, isSeconds: boolean, isRelative: boolean) =>
-  (view: View, args: readonly Buffer[]): Reply => {
+  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
     const conditions = conditionsOf(args);
-    const lastMs = timeArg(args, 2, isSeconds, isRelative ? view.nowMs : 0, command);
+    const lastMs = timeArg(args, 2, isSeconds, isRelative ? keyspace.nowMs : 0, command);
     const key = arg(args, 1);
-    const value = view.get(key);
+    const value = keyspace.facts(key);
     if (value === undefined || !isAllowed(conditions, lastMs, lastMsOf(value.expiresAt))) return 0;
-    if (lastMs <= view.nowMs) view.delete(key);
-    else view.set(key, value.bytes, goneAfter(lastMs));
+    if (lastMs <= keyspace.nowMs) keyspace.delete(key);
+    else keyspace.expire(key, goneAfter(lastMs));
+    keyspace.notify(EVENT_GENERIC, lastMs <= keyspace.nowMs ? 'del' : 'expire', key);
     return 1;
   };
 
 const ttl =
   (isSeconds: boolean, isAbsolute: boolean) =>
-  (view: View, args: readonly Buffer[]): Reply => {
-    const value = view.get(arg(args, 1));
+  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+    const value = keyspace.facts(arg(args, 1));
     if (value === undefined) return -2;
     if (value.expiresAt === NO_EXPIRY) return -1;
     const lastMs = lastMsOf(value.expiresAt);
-    const ms = isAbsolute ? lastMs : lastMs - view.nowMs;
+    const ms = isAbsolute ? lastMs : lastMs - keyspace.nowMs;
     return isSeconds ? Math.floor((ms + 500) / 1000) : ms;
   };
 
-function persist(view: View, args: readonly Buffer[]): Reply {
-  const value = view.get(arg(args, 1));
+function persist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const value = keyspace.facts(arg(args, 1));
   if (value === undefined || value.expiresAt === NO_EXPIRY) return 0;
-  view.set(arg(args, 1), value.bytes, NO_EXPIRY);
+  keyspace.expire(arg(args, 1), NO_EXPIRY);
+  keyspace.notify(EVENT_GENERIC, 'persist', arg(args, 1));
   return 1;
 }
 

@@ -1,6 +1,7 @@
 /** INFO: figures in sections, in the words of Redis where there is one, with nokv_ before those that are ours. */
-import { ALL_KEYS } from '../backend.js';
+import type { KeyCounts } from '../backend.js';
 import type { Client, Server, SessionCommand } from '../client.js';
+import { keyCountsOf } from '../keyspace/key-counts.js';
 import { type Reply, VerbatimText } from '../reply.js';
 import { REDIS_VERSION } from './connection.js';
 import { sessionCommand } from './session-command.js';
@@ -174,19 +175,17 @@ function info(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
     if (has(name)) text += sectionText(name, fieldsOf(client.server), text);
   }
   if (!has(KEYSPACE)) return new VerbatimText(text);
-  const whole = (fields: Fields): Reply =>
-    new VerbatimText(text + sectionText(KEYSPACE, fields, text));
-  const { backend } = client.server;
-  const fields =
-    backend.aboutCounts === undefined
-      ? backend.update(ALL_KEYS, (view) => keyspaceFields(view.size(), view.expiring()))
-      : backend.aboutCounts().then(({ keys, expiring }) => keyspaceFields(keys, expiring));
-  return fields instanceof Promise ? fields.then(whole) : whole(fields);
+  const whole = (counts: readonly KeyCounts[]): Reply =>
+    new VerbatimText(text + sectionText(KEYSPACE, keyspaceFields(counts), text));
+  const counts = keyCountsOf(client.server.backend);
+  return counts instanceof Promise ? counts.then(whole) : whole(counts);
 }
 
 /** The mean of the times to live would take a scan: it is 0. */
-function keyspaceFields(keys: number, expiring: number): Fields {
-  return keys === 0 ? [] : [['db0', `keys=${keys},expires=${expiring},avg_ttl=0`]];
+function keyspaceFields(counts: readonly KeyCounts[]): Fields {
+  return counts.flatMap(({ keys, expiring }, db): Fields =>
+    keys === 0 ? [] : [[`db${db}`, `keys=${keys},expires=${expiring},avg_ttl=0`]],
+  );
 }
 
 function sectionText(name: string, fields: Fields, before: string): string {

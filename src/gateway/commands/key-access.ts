@@ -56,15 +56,19 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
 };
 
 /** Of a command as such; empty when it has no keys. */
-export function keySpecsOf({ name, keys, flags }: CommandSpec): KeySpec[] {
+export function keySpecsOf(command: CommandSpec): KeySpec[] {
+  const { name, keys } = command;
   const [first, last, step] = keys;
   if (first === 0) return [];
   const several = Object.hasOwn(SEVERAL, name) ? SEVERAL[name] : undefined;
   if (several !== undefined) {
     return several.map(([words, from, to]) => keySpec(words, from, to, 1));
   }
-  const otherwise = flags.includes('write') ? 'RW access update' : 'RO access';
-  return [keySpec(FLAGS_BY_NAME.get(name) ?? otherwise, first, last, step)];
+  return [keySpec(flagsOfCommand(command), first, last, step)];
+}
+
+function flagsOfCommand({ name, flags }: CommandSpec): string {
+  return FLAGS_BY_NAME.get(name) ?? (flags.includes('write') ? 'RW access update' : 'RO access');
 }
 
 function keySpec(flags: string, first: number, last: number, step: number): KeySpec {
@@ -76,7 +80,7 @@ export function keysWithFlags(
   command: CommandSpec,
   args: readonly Buffer[],
 ): (readonly [key: Buffer, flags: readonly string[]])[] {
-  return keySpecsOf(command).flatMap(({ flags, first, last, step }) => {
+  const fixed = keySpecsOf(command).flatMap(({ flags, first, last, step }) => {
     const own = flags.includes('variable_flags') ? flagsOfCall(command.name, args) : flags;
     const end = last < 0 ? args.length + last : last;
     const found: [Buffer, readonly string[]][] = [];
@@ -84,6 +88,10 @@ export function keysWithFlags(
       found.push([args[i] as Buffer, own]);
     return found;
   });
+  const movable = command.findKeys?.(args).slice(fixed.length) ?? [];
+  // Keys behind a fixed one are sources, as in ZUNIONSTORE.
+  const flags = (fixed.length > 0 ? 'RO access' : flagsOfCommand(command)).split(' ');
+  return [...fixed, ...movable.map((key) => [key, flags] as const)];
 }
 
 /** SET tells something of the old value with GET only; BITFIELD may read only. */

@@ -1,30 +1,28 @@
-/** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL. */
-import { ALL_KEYS, type Backend, type KeyspaceView, PassedKeys } from '../backend.js';
+/** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB. */
+import { MIB } from '../../base/limits.js';
+import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
 import type { KeyspaceCommand } from '../command.js';
 import { matchesGlob } from '../glob-pattern.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../reply.js';
-import { arg, isWord, positionArg, SYNTAX_ERROR } from './data-arguments.js';
-import { keyspaceCommand, READ, READ_FAST, WRITE } from './command-specs.js';
+import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import { keyspaceCommand, READ, READ_FAST, WRITE, WRITE_FAST } from './command-specs.js';
+import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
+import { cursorNumber, patternOf, scanOptionsOf } from './scan-arguments.js';
 
-const STAR = 0x2a;
-const PLUS = 0x2b;
-const MINUS = 0x2d;
-const ZERO = 0x30;
-const COUNT_DEFAULT = 10;
 const FEW_KEYS = 128;
-/** 2^64 - 1. */
-const CURSOR_MAX = 18_446_744_073_709_551_615n;
-const CURSOR_DIGITS_MAX = 20;
+const SWAP_KEYS_MAX = 1_000_000;
+const SWAP_BYTES_MAX = 256 * MIB;
+const TOO_MUCH_TO_SWAP = new RedisError(
+  'ERR too large for SWAPDB: it moves up to 1,000,000 keys, and 256 MiB of each database',
+);
 
-/** undefined: everything fits. */
-function patternOf(bytes: Uint8Array): Uint8Array | undefined {
-  return bytes.length === 1 && bytes[0] === STAR ? undefined : bytes;
-}
-
-function keys(view: KeyspaceView, args: readonly Buffer[]): Reply {
+function keys({ view, db }: Keyspace, args: readonly Buffer[]): Reply {
   const pattern = patternOf(arg(args, 1));
   const found: Uint8Array[] = [];
-  for (const key of view.keysAfter(undefined)) {
+  for (const row of view.keysAfter(db, undefined)) {
+    const key = keyOfRow(row);
     if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
   }
   return found;
@@ -32,119 +30,131 @@ function keys(view: KeyspaceView, args: readonly Buffer[]): Reply {
 
 function keysSlowly(
   backend: Backend,
+  db: number,
   args: readonly Buffer[],
   _random: () => number,
   isWanted: () => boolean,
 ): Promise<Reply> | undefined {
   const pattern = patternOf(arg(args, 1));
   const found: Uint8Array[] = [];
-  const visit = (key: Uint8Array): boolean => {
+  const visit = (row: Uint8Array): boolean => {
+    const key = keyOfRow(row);
     if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
     return isWanted();
   };
-  return backend.visitKeys?.(visit, () => (found.length = 0)).then(() => found);
+  return backend.visitKeys?.(db, visit, () => (found.length = 0)).then(() => found);
 }
 
 /** A few keys may lie behind very many that are gone. With more of them the view finds one at once. */
 function randomSlowly(
   backend: Backend,
+  db: number,
   _args: readonly Buffer[],
   random: () => number,
 ): Promise<Reply> | undefined {
-  if (backend.drawKey !== undefined) return backend.drawKey(random).then((key) => key ?? null);
-  return backend.visitKeys === undefined ? undefined : randomKey(backend, random);
+  if (backend.drawKey !== undefined) return backend.drawKey(db, random).then(keyReply);
+  return backend.visitKeys === undefined ? undefined : randomKey(backend, db, random);
 }
 
-async function randomKey(backend: Backend, random: () => number): Promise<Reply> {
-  const size = await backend.update(ALL_KEYS, (view) => view.size());
+async function randomKey(backend: Backend, db: number, random: () => number): Promise<Reply> {
+  const size = await backend.update(ALL_KEYS, (view) => view.size(db));
   if (size > FEW_KEYS) {
-    return (await backend.update(ALL_KEYS, (view) => view.randomKey(random))) ?? null;
+    return keyReply(await backend.update(ALL_KEYS, (view) => view.randomKey(db, random)));
   }
   const keys: Uint8Array[] = [];
   const visit = (key: Uint8Array): boolean => keys.push(key) > 0;
-  if (size > 0) await backend.visitKeys?.(visit, () => (keys.length = 0));
-  return keys[Math.floor(random() * keys.length)] ?? null;
+  if (size > 0) await backend.visitKeys?.(db, visit, () => (keys.length = 0));
+  return keyReply(keys[Math.floor(random() * keys.length)]);
 }
 
-interface ScanOptions {
-  readonly pattern: Uint8Array | undefined;
-  readonly count: number;
-  /** There are strings only. */
-  readonly isOfOtherType: boolean;
-}
-
-function scanOptionsOf(args: readonly Buffer[]): ScanOptions {
-  let pattern: Uint8Array | undefined;
-  let count = COUNT_DEFAULT;
-  let isOfOtherType = false;
-  for (let i = 2; i < args.length; i += 2) {
-    const word = arg(args, i);
-    const isKnown = isWord(word, 'count') || isWord(word, 'match') || isWord(word, 'type');
-    if (!isKnown || i + 1 === args.length) throw SYNTAX_ERROR;
-    if (isWord(word, 'count')) {
-      count = positionArg(args, i + 1);
-      if (count < 1) throw SYNTAX_ERROR;
-    } else if (isWord(word, 'match')) pattern = patternOf(arg(args, i + 1));
-    else isOfOtherType = !isWord(arg(args, i + 1), 'string');
-  }
-  return { pattern, count, isOfOtherType };
-}
-
-/**
- * The number of a cursor. Read as by strtoul: nothing is 0, a sign may be there. A negative number is none that was given
- * out. @throws RedisError unless it is a 64-bit number
- */
-function cursorNumber(cursor: Uint8Array): number {
-  const hasSign = cursor[0] === PLUS || cursor[0] === MINUS;
-  const digits = hasSign ? cursor.subarray(1) : cursor;
-  const isNumber =
-    digits.length <= CURSOR_DIGITS_MAX && isDigits(digits) && !(hasSign && digits.length === 0);
-  const value = isNumber ? BigInt(Buffer.from(digits).toString('latin1')) : CURSOR_MAX + 1n;
-  if (value > CURSOR_MAX) throw new RedisError('ERR invalid cursor');
-  return cursor[0] === MINUS ? 0 : Number(value);
-}
-
-function isDigits(bytes: Uint8Array): boolean {
-  for (const byte of bytes) if (byte < ZERO || byte > ZERO + 9) return false;
-  return true;
+function keyReply(row: Uint8Array | undefined): Reply {
+  return row === undefined ? null : keyOfRow(row);
 }
 
 /**
  * COUNT keys are looked at. A cursor stands for the last of them, so that a key that is there all the time is told
  * whatever comes and goes around it. A store that keeps no cursors tells all at once.
  */
-function scan(view: KeyspaceView, args: readonly Buffer[]): Reply {
+function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const before = cursorNumber(arg(args, 1));
-  const { pattern, count, isOfOtherType } = scanOptionsOf(args);
-  const { cursors } = view;
-  const after = cursors?.find(before);
-  const found: Uint8Array[] = [];
-  let seen = 0;
-  let last: Uint8Array | undefined;
-  for (const key of view.stepsAfter?.(after) ?? view.keysAfter(after)) {
-    if (key instanceof PassedKeys) {
-      // Fewer keys than asked for, or none: the client comes again.
-      if (cursors === undefined) continue;
-      return [cursors.keep(key.key, after === undefined ? 0 : before), found];
-    }
-    if (seen === count && cursors !== undefined && last !== undefined) {
-      return [cursors.keep(last, after === undefined ? 0 : before), found];
-    }
-    seen++;
-    last = key;
-    if (isOfOtherType || (pattern !== undefined && !matchesGlob(pattern, key))) continue;
-    found.push(key);
+  const { pattern, count, type } = scanOptionsOf(args, 2);
+  const { cursors } = keyspace.view;
+  const place = cursors?.find(before);
+  const after = place !== undefined && databaseOf(place) === keyspace.db ? place : undefined;
+  const { rows, last } = scanStep(keyspace, after, count);
+  let found = rows.map(keyOfRow);
+  if (pattern !== undefined) found = found.filter((key) => matchesGlob(pattern, key));
+  if (type !== undefined) {
+    keyspace.prefetch(() => found);
+    found = found.filter((key) => isWord(type, keyspace.facts(key)?.type ?? 'none'));
   }
-  return ['0', found];
+  if (last === undefined || cursors === undefined) return ['0', found];
+  return [cursors.keep(last, after === undefined ? 0 : before), found];
 }
 
-function flush(view: KeyspaceView, args: readonly Buffer[]): Reply {
+/** `last`: where the next step goes on, if there is one. */
+function scanStep(
+  { view, db }: Keyspace,
+  after: Uint8Array | undefined,
+  count: number,
+): { rows: Uint8Array[]; last: Uint8Array | undefined } {
+  if (view.cursors === undefined) return { rows: [...view.keysAfter(db, after)], last: undefined };
+  const rows: Uint8Array[] = [];
+  for (const row of view.stepsAfter?.(db, after) ?? view.keysAfter(db, after)) {
+    // Fewer keys than asked for, or none: the client comes again.
+    if (row instanceof PassedKeys) return { rows, last: row.key };
+    if (rows.length === count) return { rows, last: rows.at(-1) };
+    rows.push(row);
+  }
+  return { rows, last: undefined };
+}
+
+function checkFlushMode(args: readonly Buffer[]): void {
   const isKnown =
     args.length === 1 ||
     (args.length === 2 && (isWord(arg(args, 1), 'sync') || isWord(arg(args, 1), 'async')));
   if (!isKnown) throw SYNTAX_ERROR;
-  view.clear();
+}
+
+function flushdb(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  checkFlushMode(args);
+  keyspace.clear(keyspace.db);
   return OK;
+}
+
+function flushall(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  checkFlushMode(args);
+  for (let db = 0; db < DATABASES; db++) keyspace.clear(db);
+  return OK;
+}
+
+/** The database is part of the row of a key, so every key moves. The rows of collections stay. */
+function swapdb(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const first = int32Arg(args, 1, new RedisError('ERR invalid first DB index'));
+  const second = int32Arg(args, 2, new RedisError('ERR invalid second DB index'));
+  if (!isDatabase(first) || !isDatabase(second)) throw NO_SUCH_DATABASE;
+  if (first === second) return OK;
+  const { view } = keyspace;
+  if (view.size(first) + view.size(second) > SWAP_KEYS_MAX) throw TOO_MUCH_TO_SWAP;
+  const taken = [first, second].map((db) => keyspace.inDatabase(db, () => detachAll(keyspace)));
+  [second, first].forEach((db, i) =>
+    keyspace.inDatabase(db, () => taken[i]?.forEach((value, key) => keyspace.attach(key, value))),
+  );
+  return OK;
+}
+
+function detachAll(keyspace: Keyspace): Map<Uint8Array, StoredValue> {
+  const keys = Array.from(keyspace.view.keysAfter(keyspace.db, undefined), keyOfRow);
+  keyspace.prefetch(() => keys);
+  const values = new Map<Uint8Array, StoredValue>();
+  let bytes = 0;
+  for (const key of keys) {
+    const value = keyspace.detach(key) as StoredValue;
+    bytes += value.bytes.length;
+    if (bytes > SWAP_BYTES_MAX) throw TOO_MUCH_TO_SWAP;
+    values.set(key, value);
+  }
+  return values;
 }
 
 export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
@@ -177,7 +187,7 @@ export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
       READ,
       '1.0.0',
       'Return a random key from the keyspace',
-      (view, _args, random) => view.randomKey(random) ?? null,
+      ({ view, db }) => keyReply(view.randomKey(db, () => view.random())),
     ),
     runSlowly: randomSlowly,
   },
@@ -188,7 +198,7 @@ export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
     READ_FAST,
     '1.0.0',
     'Return the number of keys in the selected database',
-    (view) => view.size(),
+    ({ view, db }) => view.size(db),
   ),
   keyspaceCommand(
     'server',
@@ -197,7 +207,7 @@ export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
     WRITE,
     '1.0.0',
     'Remove all keys from the current database',
-    flush,
+    flushdb,
   ),
   keyspaceCommand(
     'server',
@@ -206,6 +216,7 @@ export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
     WRITE,
     '1.0.0',
     'Remove all keys from all databases',
-    flush,
+    flushall,
   ),
+  keyspaceCommand('server', 'swapdb', 3, WRITE_FAST, '4.0.0', 'Swap two databases', swapdb),
 ];

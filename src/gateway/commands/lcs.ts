@@ -1,6 +1,6 @@
 /** LCS: the longest common subsequence of two values, its length, or where it lies in both. */
-import type { View } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { RedisError, type Reply, ReplyMap } from '../reply.js';
 import { arg, isWord, positionArg, STRING_BYTES_MAX, SYNTAX_ERROR } from './data-arguments.js';
 import { keyCommand, READ, TWO_KEYS } from './command-specs.js';
@@ -109,9 +109,15 @@ class Walk {
   }
 }
 
-function lcs(view: View, args: readonly Buffer[]): Reply {
-  const a = view.get(arg(args, 1))?.bytes ?? EMPTY;
-  const b = view.get(arg(args, 2))?.bytes ?? EMPTY;
+function stringOf(keyspace: Keyspace, key: Buffer): Uint8Array {
+  const bytes = keyspace.getIfString(key);
+  if (bytes !== undefined || keyspace.facts(key) === undefined) return bytes ?? EMPTY;
+  throw new RedisError('ERR The specified keys must contain string values');
+}
+
+function lcs(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const a = stringOf(keyspace, arg(args, 1));
+  const b = stringOf(keyspace, arg(args, 2));
   const options = optionsOf(args);
   const table = tableOf(a, b);
   const length = table[table.length - 1] as number;

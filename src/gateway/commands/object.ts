@@ -1,10 +1,14 @@
-/** OBJECT, MEMORY and MOVE: what can be said of a key beside its value. */
-import { COUNT_NONE, COUNT_VALUES, type View } from '../backend.js';
+/** OBJECT and MEMORY: what can be said of a key beside its value. */
+import { COUNT_NONE, COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { Collection } from '../keyspace/collection.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../reply.js';
+import { kindOf } from '../types/kinds.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
 
-type Run = (view: View, args: readonly Buffer[]) => Reply;
+type Value = Uint8Array | Collection;
+type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
 /** Strings up to here are `embstr` in Redis. */
 const EMBSTR_BYTES_MAX = 44;
@@ -19,7 +23,15 @@ const NO_LFU = new RedisError(
 );
 
 /** As Redis would hold it. */
-function encodingOf(bytes: Uint8Array): string {
+function encodingOf(value: Value): string {
+  return value instanceof Collection ? kindOf(value.type).encoding(value) : stringEncoding(value);
+}
+
+function bytesOf(value: Value): number {
+  return value instanceof Collection ? Math.round(kindOf(value.type).bytes(value)) : value.length;
+}
+
+function stringEncoding(bytes: Uint8Array): string {
   if (bytes.length <= 20) {
     const text = Buffer.from(bytes).toString('latin1');
     if (/^(0|-?[1-9]\d{0,18})$/.test(text)) {
@@ -31,11 +43,12 @@ function encodingOf(bytes: Uint8Array): string {
 }
 
 /** Of a key that is there; null for one that is not. */
-function ofKey(tell: (bytes: Uint8Array, key: Buffer) => Reply): Run {
-  return (view, args) => {
+function ofKey(tell: (value: Value, key: Buffer) => Reply): Run {
+  return (keyspace, args) => {
     const key = args[2] as Buffer;
-    const found = view.get(key);
-    return found === undefined ? null : tell(found.bytes, key);
+    const type = keyspace.facts(key)?.type ?? 'string';
+    const found = type === 'string' ? keyspace.get(key)?.bytes : keyspace.open(key, type);
+    return found === undefined ? null : tell(found, key);
   };
 }
 
@@ -48,20 +61,20 @@ const OBJECT: Subcommands<Run> = {
     2,
     () =>
       helpReply('OBJECT', [
-        'ENCODING <key> -- Return how Redis would hold the value: int, embstr or raw.',
+        'ENCODING <key> -- Return how Redis would hold the value.',
         'IDLETIME <key> -- Return 0: reads leave no traces.',
         'REFCOUNT <key> -- Return 1.',
       ]),
   ],
 };
 
-function usage(view: View, args: readonly Buffer[]): Reply {
+function usage(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (args.length !== 3) {
     if (args.length !== 5 || word(args[3]) !== 'SAMPLES') return new RedisError('ERR syntax error');
     if (integer(args[4]) < 0) return new RedisError('ERR syntax error');
   }
-  const size = ofKey((bytes, key) => bytes.length + key.length + KEY_OVERHEAD_BYTES);
-  return size(view, args);
+  const size = ofKey((value, key) => bytesOf(value) + key.length + KEY_OVERHEAD_BYTES);
+  return size(keyspace, args);
 }
 
 const MEMORY: Subcommands<Run> = {
@@ -83,13 +96,6 @@ const MEMORY: Subcommands<Run> = {
   ],
 };
 
-/** There is one database: a key cannot go anywhere. */
-function move(_view: View, args: readonly Buffer[]): Reply {
-  const index = integer(args[2]);
-  if (index === 0) return new RedisError('ERR source and destination objects are the same');
-  return new RedisError('ERR DB index is out of range');
-}
-
 export const OBJECT_COMMANDS: readonly KeyCommand[] = [
   {
     kind: 'keys',
@@ -101,7 +107,7 @@ export const OBJECT_COMMANDS: readonly KeyCommand[] = [
     group: 'generic',
     since: '2.2.3',
     summary: 'How Redis would hold a value.',
-    run: (view, args) => subcommand('object', OBJECT, args)(view, args),
+    run: (keyspace, args) => subcommand('object', OBJECT, args)(keyspace, args),
   },
   {
     kind: 'keys',
@@ -113,18 +119,6 @@ export const OBJECT_COMMANDS: readonly KeyCommand[] = [
     group: 'server',
     since: '4.0.0',
     summary: 'How much a key takes.',
-    run: (view, args) => subcommand('memory', MEMORY, args)(view, args),
-  },
-  {
-    kind: 'keys',
-    counting: COUNT_NONE,
-    name: 'move',
-    arity: 3,
-    flags: ['write', 'fast'],
-    keys: [1, 1, 1],
-    group: 'generic',
-    since: '1.0.0',
-    summary: 'Refused: there is one database.',
-    run: move,
+    run: (keyspace, args) => subcommand('memory', MEMORY, args)(keyspace, args),
   },
 ];

@@ -108,12 +108,9 @@ export const PARTLY: Readonly<Record<string, string>> = {
   function: 'FLUSH and LIST only',
   latency: 'HISTOGRAM only: no events are recorded',
   memory: 'USAGE, DOCTOR, PURGE only; sizes are estimates',
-  move: 'there is one database',
   module: 'LIST only: there are no modules',
   object: 'ENCODING goes by the value alone: APPEND makes none raw; FREQ is refused, IDLETIME is 0',
   script: 'FLUSH and EXISTS only',
-  select: 'there is one database, 0',
   shutdown: 'data is always kept; no ABORT',
-  swapdb: 'there is one database',
   wait: 'there are no replicas: answers 0 at once',
 };

@@ -180,12 +180,6 @@ function scriptCommand(name: string): Run {
   };
 }
 
-function swapDatabases(_client: Client, args: readonly Buffer[]): Reply {
-  const first = integer(args[1], new RedisError('ERR invalid first DB index'));
-  const second = integer(args[2], new RedisError('ERR invalid second DB index'));
-  return first === 0 && second === 0 ? OK : new RedisError('ERR DB index is out of range');
-}
-
 const ONE_USER = 'there is one user, "default", with the password of requirepass';
 const ADMIN: readonly CommandFlag[] = ['admin', 'noscript'];
 
@@ -312,13 +306,5 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     word(args[1]) === 'LIST' && args.length === 2
       ? []
       : new RedisError('ERR MODULE is not supported by nokv: there are no modules'),
-  ),
-  server(
-    'swapdb',
-    3,
-    ['write', 'fast'],
-    '4.0.0',
-    'Refused but for 0 and 0: there is one database.',
-    swapDatabases,
   ),
 ];

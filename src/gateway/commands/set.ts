@@ -1,6 +1,8 @@
 /** SET and its relatives, and GETEX: values with options of time and condition. */
-import { COUNT_VALUES, NO_EXPIRY, type View } from '../backend.js';
+import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, type Reply } from '../reply.js';
 import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
 import { GROW, GROW_FAST, keyCommand, ONE_KEY, WRITE_FAST } from './command-specs.js';
@@ -73,61 +75,77 @@ class Options {
   }
 }
 
-function set(view: View, args: readonly Buffer[]): Reply {
+/** Writes a string, with its event. */
+export function setString(
+  keyspace: Keyspace,
+  key: Buffer,
+  value: Buffer,
+  expiresAt = NO_EXPIRY,
+): void {
+  keyspace.set(key, value, expiresAt);
+  keyspace.notify(EVENT_STRING, 'set', key);
+}
+
+function set(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (args.length === 3) {
-    view.set(arg(args, 1), arg(args, 2), NO_EXPIRY);
+    setString(keyspace, arg(args, 1), arg(args, 2));
     return OK;
   }
   const key = arg(args, 1);
   const options = new Options(args, 3, setOption);
   const { bits } = options;
-  const expiresAt = options.expiresAt(args, view.nowMs, 'set');
-  if ((bits & GET) !== 0) view.counting = COUNT_VALUES;
-  const needsOld = (bits & (GET | KEEPTTL)) !== 0;
-  const old = needsOld ? view.get(key) : undefined;
+  const expiresAt = options.expiresAt(args, keyspace.nowMs, 'set');
+  if ((bits & GET) !== 0) keyspace.view.counting = COUNT_VALUES;
+  const needsOld = (bits & GET) !== 0;
+  const old = needsOld ? keyspace.get(key) : undefined;
   const refused = (bits & GET) === 0 ? null : (old?.bytes ?? null);
   if ((bits & (NX | XX)) !== 0) {
-    const isThere = needsOld ? old !== undefined : view.has(key);
+    const isThere = needsOld ? old !== undefined : keyspace.has(key);
     if (isThere === ((bits & NX) !== 0)) return refused;
   }
-  const keptAt = (bits & KEEPTTL) === 0 ? expiresAt : (old?.expiresAt ?? NO_EXPIRY);
-  view.set(key, arg(args, 2), keptAt);
+  const keptAt = (bits & KEEPTTL) === 0 ? expiresAt : (keyspace.facts(key)?.expiresAt ?? NO_EXPIRY);
+  setString(keyspace, key, arg(args, 2), keptAt);
+  if (expiresAt !== NO_EXPIRY) keyspace.notify(EVENT_GENERIC, 'expire', key);
   return (bits & GET) === 0 ? OK : refused;
 }
 
-function setnx(view: View, args: readonly Buffer[]): Reply {
+function setnx(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
-  if (view.has(key)) return 0;
-  view.set(key, arg(args, 2), NO_EXPIRY);
+  if (keyspace.has(key)) return 0;
+  setString(keyspace, key, arg(args, 2));
   return 1;
 }
 
 const setWithTime =
   (command: string, isSeconds: boolean) =>
-  (view: View, args: readonly Buffer[]): Reply => {
-    const expiresAt = goneAfter(futureArg(args, 2, isSeconds, view.nowMs, command));
-    view.set(arg(args, 1), arg(args, 3), expiresAt);
+  (keyspace: Keyspace, args: readonly Buffer[]): Reply => {
+    const expiresAt = goneAfter(futureArg(args, 2, isSeconds, keyspace.nowMs, command));
+    setString(keyspace, arg(args, 1), arg(args, 3), expiresAt);
+    keyspace.notify(EVENT_GENERIC, 'expire', arg(args, 1));
     return OK;
   };
 
-function getset(view: View, args: readonly Buffer[]): Reply {
+function getset(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
-  const old = view.get(key)?.bytes ?? null;
-  view.set(key, arg(args, 2), NO_EXPIRY);
+  const old = keyspace.get(key)?.bytes ?? null;
+  setString(keyspace, key, arg(args, 2));
   return old;
 }
 
-function getex(view: View, args: readonly Buffer[]): Reply {
+function getex(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
   const options = new Options(args, 2, getexOption);
-  const old = view.get(key);
+  const old = keyspace.get(key);
   if (old === undefined) return null;
-  const expiresAt = options.expiresAt(args, view.nowMs, 'getex');
+  const expiresAt = options.expiresAt(args, keyspace.nowMs, 'getex');
   // One that is over deletes, if only just.
-  if (options.timeAt !== 0)
-    view.set(key, old.bytes, lastMsOf(expiresAt) > view.nowMs ? expiresAt : view.nowMs);
-  else if ((options.bits & PERSIST) !== 0 && old.expiresAt !== NO_EXPIRY) {
-    view.set(key, old.bytes, NO_EXPIRY);
+  if (options.timeAt !== 0) {
+    const isOver = lastMsOf(expiresAt) <= keyspace.nowMs;
+    keyspace.set(key, old.bytes, isOver ? keyspace.nowMs : expiresAt);
+    keyspace.notify(EVENT_GENERIC, isOver ? 'del' : 'expire', key);
+  } else if ((options.bits & PERSIST) !== 0 && old.expiresAt !== NO_EXPIRY) {
+    keyspace.set(key, old.bytes, NO_EXPIRY);
+    keyspace.notify(EVENT_GENERIC, 'persist', key);
   }
   return old.bytes;
 }

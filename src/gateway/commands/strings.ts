@@ -1,6 +1,8 @@
 /** Commands on the bytes of values: whole, several at once, and parts of them. */
-import { NO_EXPIRY, type View } from '../backend.js';
+import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
+import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../reply.js';
 import {
   arg,
@@ -21,67 +23,69 @@ import {
   READ_FAST,
   WRITE_FAST,
 } from './command-specs.js';
+import { setString } from './set.js';
 
 const EMPTY = new Uint8Array(0);
 
-function get(view: View, args: readonly Buffer[]): Reply {
-  if (view.borrow !== undefined) return view.borrow(arg(args, 1)) ?? null;
-  const value = view.get(arg(args, 1));
-  return value === undefined ? null : value.bytes;
+function get(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return keyspace.borrow(arg(args, 1)) ?? null;
 }
 
-function mget(view: View, args: readonly Buffer[]): Reply {
+function mget(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const values: Reply[] = [];
-  for (let i = 1; i < args.length; i++) values.push(view.get(arg(args, i))?.bytes ?? null);
+  for (let i = 1; i < args.length; i++) values.push(keyspace.getIfString(arg(args, i)) ?? null);
   return values;
 }
 
-function setPairs(view: View, args: readonly Buffer[]): void {
-  for (let i = 1; i < args.length; i += 2) view.set(arg(args, i), arg(args, i + 1), NO_EXPIRY);
+function setPairs(keyspace: Keyspace, args: readonly Buffer[]): void {
+  for (let i = 1; i < args.length; i += 2) setString(keyspace, arg(args, i), arg(args, i + 1));
 }
 
-function mset(view: View, args: readonly Buffer[]): Reply {
+function mset(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (args.length % 2 === 0) throw wrongNumberOfArguments('mset');
-  setPairs(view, args);
+  setPairs(keyspace, args);
   return OK;
 }
 
-function msetnx(view: View, args: readonly Buffer[]): Reply {
+function msetnx(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (args.length % 2 === 0) throw wrongNumberOfArguments('msetnx');
-  for (let i = 1; i < args.length; i += 2) if (view.has(arg(args, i))) return 0;
-  setPairs(view, args);
+  for (let i = 1; i < args.length; i += 2) if (keyspace.has(arg(args, i))) return 0;
+  setPairs(keyspace, args);
   return 1;
 }
 
-function getdel(view: View, args: readonly Buffer[]): Reply {
-  const value = view.get(arg(args, 1));
+function getdel(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const value = keyspace.get(arg(args, 1));
   if (value === undefined) return null;
-  view.delete(arg(args, 1));
+  keyspace.delete(arg(args, 1));
+  keyspace.notify(EVENT_GENERIC, 'del', arg(args, 1));
   return value.bytes;
 }
 
-function append(view: View, args: readonly Buffer[]): Reply {
+function append(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
   const added = arg(args, 2);
-  const old = view.get(key);
+  const old = keyspace.get(key);
   if (old === undefined) {
-    view.set(key, added, NO_EXPIRY);
+    keyspace.set(key, added, NO_EXPIRY);
+    keyspace.notify(EVENT_STRING, 'append', key);
     return added.length;
   }
   const length = old.bytes.length + added.length;
   checkStringLength(length);
-  view.set(key, Buffer.concat([old.bytes, added], length), old.expiresAt);
+  keyspace.set(key, Buffer.concat([old.bytes, added], length), old.expiresAt);
+  keyspace.notify(EVENT_STRING, 'append', key);
   return length;
 }
 
-function strlen(view: View, args: readonly Buffer[]): Reply {
-  return view.get(arg(args, 1))?.bytes.length ?? 0;
+function strlen(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return keyspace.get(arg(args, 1))?.bytes.length ?? 0;
 }
 
-function getrange(view: View, args: readonly Buffer[]): Reply {
+function getrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   let start = positionArg(args, 2);
   let end = positionArg(args, 3);
-  const bytes = view.get(arg(args, 1))?.bytes;
+  const bytes = keyspace.get(arg(args, 1))?.bytes;
   if (bytes === undefined || (start < 0 && end < 0 && start > end)) return EMPTY;
   const { length } = bytes;
   if (start < 0) start = Math.max(0, length + start);
@@ -90,19 +94,20 @@ function getrange(view: View, args: readonly Buffer[]): Reply {
   return start > end ? EMPTY : bytes.subarray(start, end + 1);
 }
 
-function setrange(view: View, args: readonly Buffer[]): Reply {
+function setrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const key = arg(args, 1);
   const offset = clamp(integerArg(args, 2));
   const part = arg(args, 3);
   if (offset < 0) throw new RedisError('ERR offset is out of range');
-  const old = view.get(key);
+  const old = keyspace.get(key);
   if (part.length === 0) return old?.bytes.length ?? 0;
   checkStringLength(offset + part.length);
   const length = Math.max(old?.bytes.length ?? 0, offset + part.length);
   const bytes = Buffer.alloc(length);
   if (old !== undefined) bytes.set(old.bytes);
   bytes.set(part, offset);
-  view.set(key, bytes, old?.expiresAt ?? NO_EXPIRY);
+  keyspace.set(key, bytes, old?.expiresAt ?? NO_EXPIRY);
+  keyspace.notify(EVENT_STRING, 'setrange', key);
   return length;
 }
 

@@ -1,6 +1,7 @@
 /** MULTI, EXEC, DISCARD, WATCH, UNWATCH. What they do with the store: execute-transaction.ts. */
 import { type Stamp, watchName } from '../backend.js';
 import type { Client, SessionCommand } from '../client.js';
+import { rowKeyOf } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../reply.js';
 import { sessionCommand } from './session-command.js';
 
@@ -26,7 +27,7 @@ function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> 
   if (transaction.isOpen) return new RedisError('ERR WATCH inside MULTI is not allowed');
   const waiting: Promise<void>[] = [];
   for (let i = 1; i < args.length; i++) {
-    const key = args[i] as Buffer;
+    const key = rowKeyOf(client.db, args[i] as Buffer);
     const name = watchName(key);
     const keep = (stamp: Stamp): void => transaction.watch(name, stamp);
     const stamp = server.backend.stamp(key);
@@ -56,8 +57,10 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
       'Runs the queued commands, all at one moment and in one commit.',
       exec,
     ),
-    // The commands were queued and have run: those that follow may go on while the disk works.
-    isPassable: true,
+    // The commands were queued and have run: those that follow may go on while the disk works. A queued SELECT
+    // holds from the answer on.
+    isPassable: ({ transaction }) =>
+      !transaction.queued.some(({ entry }) => entry.name === 'select'),
   },
   sessionCommand(
     'discard',

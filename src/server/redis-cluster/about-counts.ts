@@ -3,8 +3,8 @@
  * else what the last count has found, while another one runs now and then.
  */
 import type { Clock } from '../../base/env.js';
-import { NO_EXPIRY } from '../../gateway/backend.js';
-import type { KeyCounts } from '../redis/layout.js';
+import { type KeyCounts, NO_EXPIRY } from '../../gateway/backend.js';
+import { DATABASES, databaseOf, KEY_ROWS } from '../../gateway/keyspace/row-keys.js';
 import type { ClusterReader } from './cluster-reader.js';
 
 /** A count that takes no longer is made for every question. */
@@ -17,11 +17,11 @@ const PAUSE_FACTOR = 50;
 export class AboutCounts {
   readonly #clock: Clock;
   readonly #reader: ClusterReader;
-  #last: KeyCounts | undefined;
+  #last: readonly KeyCounts[] | undefined;
   #lastTookMs: number;
   #endedMs: number;
   #running: Promise<void> | undefined;
-  #soFar: { keys: number; expiring: number };
+  #soFar: readonly KeyCounts[];
 
   constructor(clock: Clock, reader: ClusterReader) {
     this.#clock = clock;
@@ -30,11 +30,11 @@ export class AboutCounts {
     this.#lastTookMs = 0;
     this.#endedMs = 0;
     this.#running = undefined;
-    this.#soFar = { keys: 0, expiring: 0 };
+    this.#soFar = [];
   }
 
-  /** Without the empty key. */
-  async ask(): Promise<KeyCounts> {
+  /** By database; without the empty key. */
+  async ask(): Promise<readonly KeyCounts[]> {
     const isSoon = this.#lastTookMs <= SOON_MS;
     const restMs = isSoon ? 0 : PAUSE_FACTOR * this.#lastTookMs;
     if (this.#running === undefined && this.#clock.monotonicMs() - this.#endedMs >= restMs) {
@@ -50,7 +50,7 @@ export class AboutCounts {
     });
     await Promise.race([this.#running, isOver]);
     patience?.cancel();
-    return this.#running === undefined ? (this.#last ?? this.#soFar) : { ...this.#soFar };
+    return this.#running === undefined ? (this.#last ?? this.#soFar) : this.#soFar;
   }
 
   /** A cluster that cannot tell now is asked again with the next question. */
@@ -60,13 +60,21 @@ export class AboutCounts {
 
   async #count(): Promise<void> {
     const startMs = this.#clock.monotonicMs();
-    const soFar = { keys: 0, expiring: 0 };
+    const soFar = Array.from({ length: DATABASES }, () => ({ keys: 0, expiring: 0 }));
     this.#soFar = soFar;
-    await this.#reader.visit(undefined, Infinity, this.#reader.begin(), ({ expiresAt }) => {
-      soFar.keys++;
-      if (expiresAt !== NO_EXPIRY) soFar.expiring++;
-      return true;
-    });
+    await this.#reader.visit(
+      KEY_ROWS,
+      undefined,
+      Infinity,
+      this.#reader.begin(),
+      ({ key, expiresAt }) => {
+        const counts = soFar[databaseOf(key)];
+        if (counts === undefined) return true;
+        counts.keys++;
+        if (expiresAt !== NO_EXPIRY) counts.expiring++;
+        return true;
+      },
+    );
     this.#last = soFar;
     this.#endedMs = this.#clock.monotonicMs();
     this.#lastTookMs = this.#endedMs - startMs;

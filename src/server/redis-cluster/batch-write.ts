@@ -1,5 +1,7 @@
 /** What bodies have changed, as one write that depends on what they have read. */
+import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { NO_EXPIRY } from '../../gateway/backend.js';
+import { databasesIn, hasDatabase, spansOf } from '../../gateway/keyspace/row-keys.js';
 import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../rpc/calls.js';
 import type { Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
@@ -31,24 +33,27 @@ export function writeOf(
     const expiresAt = reads.rows.get(name)?.expiresAt ?? NO_EXPIRY;
     unchanged.push({ family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt });
   }
-  if (dependencies.isOnAll) {
-    const rows = { start: undefined, end: undefined };
-    unchanged.push({ family: familyIn(ANY_KEY), rows, since, expiresAt: NO_EXPIRY });
+  for (const { family, ...rows } of rangesOf(dependencies.databases)) {
+    unchanged.push({ family, rows, since, expiresAt: NO_EXPIRY });
   }
   const start = reads.at?.regionId === 0 ? { start: since } : {};
   const call = { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) } as const;
   return { call, watchers };
 }
 
-const ANY_KEY = new Uint8Array(1);
 const EMPTY = new Uint8Array(0);
-/** All keys but the empty one. */
-const ALL: RowRange = { family: familyIn(ANY_KEY), start: undefined, end: undefined };
 
-function changed({ byName, isCleared }: Changes): Pick<WriteCall, 'clears' | 'operations'> {
+/** All keys of a set of databases, but the empty one. */
+function rangesOf(databases: number): RowRange[] {
+  return databasesIn(databases)
+    .flatMap(spansOf)
+    .map((span) => ({ family: FAMILY_DEFAULT, ...span }));
+}
+
+function changed({ byName, cleared }: Changes): Pick<WriteCall, 'clears' | 'operations'> {
   const operations: RowOperation[] = [];
   const emptyRow = { family: familyIn(EMPTY), key: rowKeyIn(EMPTY) };
-  if (isCleared) operations.push({ type: 'del', ...emptyRow });
+  if (hasDatabase(cleared, 0)) operations.push({ type: 'del', ...emptyRow });
   for (const { key, value } of byName.values()) {
     const row = { family: familyIn(key), key: rowKeyIn(key) };
     if (value === undefined) operations.push({ type: 'del', ...row });
@@ -57,7 +62,7 @@ function changed({ byName, isCleared }: Changes): Pick<WriteCall, 'clears' | 'op
       operations.push({ type: 'put', ...row, value: bytes, ttlMs: 0, expiresAt });
     }
   }
-  return { clears: isCleared ? [ALL] : [], operations };
+  return { clears: rangesOf(cleared), operations };
 }
 
 /** Of what a client keeps of a key that it watches. */

@@ -1,5 +1,6 @@
 /** What bodies have changed and nobody has written yet, by the names of keys. */
 import type { StoredValue } from '../../gateway/backend.js';
+import { databaseOf, databasesIn } from '../../gateway/keyspace/row-keys.js';
 
 export interface Change {
   readonly key: Uint8Array;
@@ -9,19 +10,19 @@ export interface Change {
 
 export class Changes {
   readonly byName: Map<string, Change>;
-  /** All other keys are deleted. */
-  isCleared: boolean;
+  /** The databases whose other keys are all deleted, a bit for each. */
+  cleared: number;
   /** Of keys and values. */
   bytes: number;
 
   constructor() {
     this.byName = new Map();
-    this.isCleared = false;
+    this.cleared = 0;
     this.bytes = 0;
   }
 
   get isEmpty(): boolean {
-    return this.byName.size === 0 && !this.isCleared;
+    return this.byName.size === 0 && this.cleared === 0;
   }
 
   set(name: string, key: Uint8Array, value: StoredValue | undefined): void {
@@ -32,15 +33,26 @@ export class Changes {
     this.bytes += sizeOf(change);
   }
 
-  clear(): void {
+  /** Deletes all keys of a database. */
+  clear(db: number): void {
+    for (const [name, change] of this.byName) {
+      if (databaseOf(change.key) !== db) continue;
+      this.byName.delete(name);
+      this.bytes -= sizeOf(change);
+    }
+    this.cleared |= 1 << db;
+  }
+
+  /** Nothing is changed after all. */
+  discard(): void {
     this.byName.clear();
-    this.isCleared = true;
+    this.cleared = 0;
     this.bytes = 0;
   }
 
   /** `later` come after these. */
   add(later: Changes): void {
-    if (later.isCleared) this.clear();
+    for (const db of databasesIn(later.cleared)) this.clear(db);
     for (const [name, { key, value }] of later.byName) this.set(name, key, value);
   }
 }

@@ -1,13 +1,15 @@
 /** Fetches from the cluster what bodies want, all as of the moment of the first answer. Where keys lie: docs/redis-storage.md. */
+import { compareArrays } from '../../base/bytes.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { keyAfter } from '../../engine/key-range.js';
 import { MIB } from '../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
 import { NO_EXPIRY } from '../../gateway/backend.js';
+import { type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
 import type { FoundRow, FoundValue, Result, ScanCall } from '../../rpc/calls.js';
 import { EMPTY_KEY } from '../redis/layout.js';
 import { drawKey } from './draw-key.js';
-import { MomentReads, type Wants } from './moment-reads.js';
+import { MomentReads, type RunStart, type Wants } from './moment-reads.js';
 
 /** Of values in one answer. */
 const PAGE_BYTES = 4 * MIB;
@@ -64,10 +66,11 @@ export class ClusterReader {
     if (keys.length > 0) await this.#get(keys, reads, needed);
     if (wants.keys.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
     if (wants.hasTime && reads.at === undefined) await this.#get([], reads, 0);
-    for (const [name, after] of wants.runs) await this.#extend(name, after, reads);
-    if (wants.hasCounts) await this.#count(reads);
-    if (wants.random !== undefined) {
-      reads.drawn = { key: await drawKey((scan) => this.scan(scan, reads), wants.random) };
+    for (const [name, start] of wants.runs) await this.#extend(name, start, reads);
+    for (const db of wants.counts) await this.#count(db, reads);
+    for (const [db, random] of wants.draws) {
+      const [span] = spansOf(db);
+      reads.drawn.set(db, await drawKey((scan) => this.scan({ ...span, ...scan }, reads), random));
     }
   }
 
@@ -99,11 +102,17 @@ export class ClusterReader {
 
   /** A page of live rows, as of the moment of the reads. */
   async scan(
-    { start, end, isReverse = false, rowsMax = PAGE_ROWS }: Partial<ScanCall>,
+    {
+      start,
+      end,
+      isReverse = false,
+      rowsMax = PAGE_ROWS,
+      bytesMax = PAGE_BYTES,
+    }: Partial<ScanCall>,
     reads: MomentReads,
   ): Promise<ScanResult> {
     const range = { family: FAMILY_DEFAULT, start, end, isReverse, isKeysOnly: true };
-    const limits = { rowsMax, bytesMax: PAGE_BYTES, at: reads.at };
+    const limits = { rowsMax, bytesMax, at: reads.at };
     const result = await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
     if (result.kind !== 'scan') throw new TypeError('cluster reader: another answer');
     this.#hear(result, reads);
@@ -111,43 +120,62 @@ export class ClusterReader {
   }
 
   /** Four times as long as before, at least. */
-  async #extend(name: string, after: Uint8Array | undefined, reads: MomentReads): Promise<void> {
+  async #extend(name: string, { db, after }: RunStart, reads: MomentReads): Promise<void> {
     const run = reads.runs.get(name) ?? { keys: [], isEnd: false };
     reads.runs.set(name, run);
     const length = Math.max(RUN_KEYS_FIRST, 4 * run.keys.length);
     const visit = ({ key }: FoundRow): boolean => run.keys.push(key) < length;
-    run.isEnd = await this.visit(run.keys.at(-1) ?? after, length, reads, visit);
+    run.isEnd = await this.visit(spansOf(db), run.keys.at(-1) ?? after, length, reads, visit);
   }
 
-  async #count(reads: MomentReads): Promise<void> {
+  async #count(db: number, reads: MomentReads): Promise<void> {
     let [keys, expiring] = [0, 0];
     const count = ({ expiresAt }: FoundRow): boolean => {
       keys++;
       if (expiresAt !== NO_EXPIRY) expiring++;
       return true;
     };
-    await this.visit(undefined, Infinity, reads, count);
-    if (!reads.rows.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
-    const empty = reads.rows.get('');
+    await this.visit(spansOf(db), undefined, Infinity, reads, count);
+    if (db === 0 && !reads.rows.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
+    const empty = db === 0 ? reads.rows.get('') : undefined;
     if (empty !== undefined) keys++;
     if (empty !== undefined && empty.expiresAt !== NO_EXPIRY) expiring++;
-    reads.counts = { keys, expiring };
+    reads.counts.set(db, { keys, expiring });
   }
 
   /**
-   * Calls `visit` for the live rows behind a key, without the empty one, until it says false. `about`: how many will be wanted. True
+   * Calls `visit` for the live rows of spans behind a key, until it says false. `about`: how many will be wanted. True
    * when there are no more.
    */
   async visit(
+    spans: readonly RowSpan[],
     after: Uint8Array | undefined,
     about: number,
     reads: MomentReads,
     visit: (row: FoundRow) => boolean,
   ): Promise<boolean> {
-    let start = after === undefined || after.length === 0 ? undefined : keyAfter(after);
-    if (after !== undefined && after.length > 0 && start === undefined) return true;
+    const least = after === undefined ? new Uint8Array(0) : keyAfter(after);
+    if (least === undefined) return true;
+    for (const { start, end } of spans) {
+      if (end !== undefined && compareArrays(least, end) >= 0) continue;
+      const rest = { start: compareArrays(least, start) > 0 ? least : start, end };
+      if (!(await this.#visitSpan(rest, about, reads, visit))) return false;
+    }
+    return true;
+  }
+
+  async #visitSpan(
+    span: RowSpan,
+    about: number,
+    reads: MomentReads,
+    visit: (row: FoundRow) => boolean,
+  ): Promise<boolean> {
+    let start: Uint8Array | undefined = span.start;
     for (;;) {
-      const page = await this.scan({ start, rowsMax: Math.min(about, PAGE_ROWS) }, reads);
+      const page = await this.scan(
+        { start, end: span.end, rowsMax: Math.min(about, PAGE_ROWS) },
+        reads,
+      );
       let isWanted = true;
       for (const row of page.rows) {
         if (isLive(row, reads.nowMs)) isWanted = visit(row);

@@ -9,13 +9,19 @@ import {
   COUNT_NONE,
   type Counting,
   type CursorStore,
+  type KeyCounts,
   type KeyspaceView,
   NO_EXPIRY,
   type StoredValue,
   watchName,
 } from '../../gateway/backend.js';
-import { RedisError } from '../../gateway/reply.js';
-import type { KeyCounts } from '../redis/layout.js';
+import { COLLECTION_PREFIX_BYTES } from '../../gateway/keyspace/element-keys.js';
+import {
+  type BoundedSpan,
+  checkRowKey,
+  databaseOf,
+  hasDatabase,
+} from '../../gateway/keyspace/row-keys.js';
 import { type Change, Changes } from './changes.js';
 import { MISSING, type MomentReads, type Wants } from './moment-reads.js';
 
@@ -26,18 +32,32 @@ const EMPTY_KEY = new Uint8Array(0);
 /** Rows that the result of a body depends on. */
 export class Dependencies {
   readonly rows: Map<string, Uint8Array>;
-  /** Whatever key comes or goes matters. */
-  isOnAll: boolean;
+  /** The databases in which any key matters, a bit for each. */
+  databases: number;
 
   constructor() {
     this.rows = new Map();
-    this.isOnAll = false;
+    this.databases = 0;
   }
 
-  add({ rows, isOnAll }: Dependencies): void {
+  add({ rows, databases }: Dependencies): void {
     for (const [name, key] of rows) this.rows.set(name, key);
-    this.isOnAll ||= isOnAll;
+    this.databases |= databases;
   }
+}
+
+export interface ViewParts {
+  readonly reads: MomentReads;
+  readonly wants: Wants;
+  /** Of the bodies before this one. */
+  readonly before: Changes;
+  readonly cursors: CursorStore;
+  readonly random: () => number;
+  /**
+   * So many reads of what is missing answer "absent", and the body goes on to say what else it wants. Such a run is thrown
+   * away. A script that reads a thousand keys in a loop then runs a few times, not a thousand.
+   */
+  readonly guesses: number;
 }
 
 export class ClusterView implements KeyspaceView {
@@ -45,16 +65,19 @@ export class ClusterView implements KeyspaceView {
   readonly cursors: CursorStore;
   readonly #reads: MomentReads;
   readonly #wants: Wants;
-  /** Of the bodies before this one. */
   readonly #before: Changes;
   /** Of this body. */
   readonly changes: Changes;
   readonly dependencies: Dependencies;
   hits: number;
   misses: number;
+  readonly random: () => number;
+  /** It has wanted something that was not read yet. */
+  hasMissed: boolean;
+  #guesses: number;
 
   /** One for each body. */
-  constructor(reads: MomentReads, wants: Wants, before: Changes, cursors: CursorStore) {
+  constructor({ reads, wants, before, cursors, random, guesses }: ViewParts) {
     this.counting = COUNT_NONE;
     this.cursors = cursors;
     this.#reads = reads;
@@ -64,6 +87,9 @@ export class ClusterView implements KeyspaceView {
     this.dependencies = new Dependencies();
     this.hits = 0;
     this.misses = 0;
+    this.random = random;
+    this.hasMissed = false;
+    this.#guesses = guesses;
   }
 
   get nowMs(): number {
@@ -78,10 +104,48 @@ export class ClusterView implements KeyspaceView {
     return value;
   }
 
+  peek(key: Uint8Array): StoredValue | undefined {
+    const value = this.#find(key);
+    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    return value;
+  }
+
   has(key: Uint8Array): boolean {
-    const isThere = this.#find(key) !== undefined;
-    if (this.counting === COUNT_ALL) this.#count(isThere);
-    return isThere;
+    return this.peek(key) !== undefined;
+  }
+
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    const name = watchName(key);
+    const change = this.changes.byName.get(name) ?? this.#before.byName.get(name);
+    return (change === undefined ? this.#fetched(name, key) : change.value)?.bytes;
+  }
+
+  putRow(key: Uint8Array, bytes: Uint8Array): void {
+    this.changes.set(watchName(key), key, { bytes, expiresAt: NO_EXPIRY });
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.changes.set(watchName(key), key, undefined);
+  }
+
+  /** They come along when anything is missing. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    for (const key of keys) {
+      if (key.length > KEY_BYTES_MAX) continue;
+      const name = watchName(key);
+      if (!this.#isKnown(name)) this.#wants.keys.set(name, key);
+    }
+  }
+
+  markUnused({ start }: BoundedSpan): void {
+    this.#reads.unused.add(watchName(start).slice(0, COLLECTION_PREFIX_BYTES));
+  }
+
+  #isKnown(name: string): boolean {
+    const { rows, unused } = this.#reads;
+    return (
+      rows.has(name) || (unused.size > 0 && unused.has(name.slice(0, COLLECTION_PREFIX_BYTES)))
+    );
   }
 
   #count(isThere: boolean): void {
@@ -90,29 +154,32 @@ export class ClusterView implements KeyspaceView {
   }
 
   #find(key: Uint8Array): StoredValue | undefined {
-    checkKey(key);
+    checkRowKey(key);
     const name = watchName(key);
     for (const changes of [this.changes, this.#before]) {
       const change = changes.byName.get(name);
       if (change !== undefined) return change.value;
-      if (changes.isCleared) return undefined;
+      if (hasDatabase(changes.cleared, databaseOf(key))) return undefined;
     }
     return this.#stored(name, key);
   }
 
   #stored(name: string, key: Uint8Array): StoredValue | undefined {
-    const { rows } = this.#reads;
-    const value = rows.get(name);
-    if (value === undefined && !rows.has(name)) {
-      this.#wants.keys.set(name, key);
-      throw MISSING;
-    }
     this.dependencies.rows.set(name, key);
-    return value;
+    return this.#fetched(name, key);
+  }
+
+  #fetched(name: string, key: Uint8Array): StoredValue | undefined {
+    const value = this.#reads.rows.get(name);
+    if (value !== undefined || this.#isKnown(name)) return value;
+    this.#wants.keys.set(name, key);
+    this.hasMissed = true;
+    if (this.#guesses-- > 0) return undefined;
+    throw MISSING;
   }
 
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
-    checkKey(key);
+    checkRowKey(key);
     const isLive = expiresAt === NO_EXPIRY || expiresAt > this.nowMs;
     const until = Math.min(expiresAt, EXPIRES_AT_MAX);
     this.changes.set(watchName(key), key, isLive ? { bytes: value, expiresAt: until } : undefined);
@@ -124,18 +191,19 @@ export class ClusterView implements KeyspaceView {
     return true;
   }
 
-  size(): number {
-    return this.#counts().keys;
+  size(db: number): number {
+    return this.#counts(db).keys;
   }
 
-  expiring(): number {
-    return this.#counts().expiring;
+  expiring(db: number): number {
+    return this.#counts(db).expiring;
   }
 
   /** Those that are stored, and what the changes make of them. */
-  #counts(): KeyCounts {
-    const { isCleared, byName } = this.#allChanges();
-    let { keys, expiring } = isCleared ? { keys: 0, expiring: 0 } : this.#storedCounts();
+  #counts(db: number): KeyCounts {
+    const { isCleared, byName } = this.#allChanges(db);
+    let { keys, expiring } = isCleared ? { keys: 0, expiring: 0 } : this.#storedCounts(db);
+    if (!isCleared) this.prefetch(Array.from(byName.values(), ({ key }) => key));
     for (const [name, { key, value }] of byName) {
       const before = isCleared ? undefined : this.#stored(name, key);
       keys += countOf(value) - countOf(before);
@@ -144,23 +212,24 @@ export class ClusterView implements KeyspaceView {
     return { keys, expiring };
   }
 
-  #storedCounts(): KeyCounts {
-    this.dependencies.isOnAll = true;
-    const { counts } = this.#reads;
+  #storedCounts(db: number): KeyCounts {
+    this.dependencies.databases |= 1 << db;
+    const counts = this.#reads.counts.get(db);
     if (counts !== undefined) return counts;
-    this.#wants.hasCounts = true;
+    this.#wants.counts.add(db);
     throw MISSING;
   }
 
-  #allChanges(): Changes {
+  #allChanges(db: number): { isCleared: boolean; byName: Map<string, Change> } {
     const all = new Changes();
     all.add(this.#before);
     all.add(this.changes);
-    return all;
+    const byName = new Map([...all.byName].filter(([, { key }]) => databaseOf(key) === db));
+    return { isCleared: hasDatabase(all.cleared, db), byName };
   }
 
-  *keysAfter(after: Uint8Array | undefined): Iterable<Uint8Array> {
-    const { isCleared, byName } = this.#allChanges();
+  *keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    const { isCleared, byName } = this.#allChanges(db);
     const isBehind = ({ key, value }: Change): boolean =>
       value !== undefined && (after === undefined || compareArrays(key, after) > 0);
     const added = Array.from(byName.values())
@@ -169,7 +238,7 @@ export class ClusterView implements KeyspaceView {
       .sort(compareArrays);
     let next = 0;
     if (!isCleared) {
-      for (const key of this.#storedAfter(after)) {
+      for (const key of this.#storedAfter(db, after)) {
         while (next < added.length && compareArrays(added[next] as Uint8Array, key) < 0) {
           yield added[next++] as Uint8Array;
         }
@@ -180,35 +249,37 @@ export class ClusterView implements KeyspaceView {
     while (next < added.length) yield added[next++] as Uint8Array;
   }
 
-  *#storedAfter(after: Uint8Array | undefined): Iterable<Uint8Array> {
-    this.dependencies.isOnAll = true;
-    if (after === undefined && this.#stored('', EMPTY_KEY) !== undefined) yield EMPTY_KEY;
-    const name = after === undefined ? '' : watchName(after);
+  *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    this.dependencies.databases |= 1 << db;
+    if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined)
+      yield EMPTY_KEY;
+    const name = `${db} ${after === undefined ? '' : watchName(after)}`;
     const run = this.#reads.runs.get(name);
     if (run !== undefined) {
       yield* run.keys;
       if (run.isEnd) return;
     }
-    this.#wants.runs.set(name, after);
+    this.#wants.runs.set(name, { db, after });
     throw MISSING;
   }
 
-  randomKey(random: () => number): Uint8Array | undefined {
-    const { isCleared } = this.#allChanges();
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    const { isCleared } = this.#allChanges(db);
     if (!isCleared) {
       const { drawn } = this.#reads;
-      if (drawn === undefined) {
-        this.#wants.random = random;
+      if (!drawn.has(db)) {
+        this.#wants.draws.set(db, random);
         throw MISSING;
       }
-      if (drawn.key !== undefined && this.#find(drawn.key) !== undefined) return drawn.key;
+      const key = drawn.get(db);
+      if (key !== undefined && this.#find(key) !== undefined) return key;
     }
-    for (const key of this.keysAfter(undefined)) return key;
+    for (const key of this.keysAfter(db, undefined)) return key;
     return undefined;
   }
 
-  clear(): void {
-    this.changes.clear();
+  clear(db: number): void {
+    this.changes.clear(db);
   }
 }
 
@@ -218,10 +289,4 @@ function countOf(value: StoredValue | undefined): number {
 
 function countOfExpiring(value: StoredValue | undefined): number {
   return value === undefined || value.expiresAt === NO_EXPIRY ? 0 : 1;
-}
-
-function checkKey(key: Uint8Array): void {
-  if (key.length > KEY_BYTES_MAX) {
-    throw new RedisError(`ERR key is too long: ${key.length} bytes exceed ${KEY_BYTES_MAX}`);
-  }
 }

@@ -69,6 +69,8 @@ export class Job implements Wish {
   readonly caller: Caller;
   /** Where its keys lie, or SEVERAL_REGIONS. */
   regionId: number;
+  /** The random numbers of its body, which gets them again in each run. */
+  readonly drawn: number[];
   readonly #resolve: (result: unknown) => void;
   readonly #reject: (error: unknown) => void;
 
@@ -85,6 +87,7 @@ export class Job implements Wish {
     this.watched = watched;
     this.caller = caller;
     this.regionId = regionId;
+    this.drawn = [];
     this.#resolve = resolve;
     this.#reject = reject;
     caller.onJob(regionId);

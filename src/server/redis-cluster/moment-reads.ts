@@ -2,9 +2,8 @@
  * What was read of the cluster as of one moment, and what a body has asked for and did not find here: then MISSING is thrown
  * through it, what it wants is fetched, and it runs again.
  */
-import type { StoredValue } from '../../gateway/backend.js';
+import type { KeyCounts, StoredValue } from '../../gateway/backend.js';
 import type { ReadMoment } from '../../rpc/calls.js';
-import type { KeyCounts } from '../redis/layout.js';
 
 /** Thrown by a view. It has no stack worth having: one for all. */
 export const MISSING = new Error('not read yet');
@@ -15,16 +14,25 @@ export interface KeyRun {
   isEnd: boolean;
 }
 
+export interface RunStart {
+  readonly db: number;
+  /** undefined: from the first key on. */
+  readonly after: Uint8Array | undefined;
+}
+
 /** Names (`watchName`) stand for keys. */
 export class MomentReads {
   /** The leader's time, wall milliseconds; 0: unknown. */
   nowMs: number;
   readonly rows: Map<string, StoredValue | undefined>;
-  /** By the name of the key that they come after; '' for the beginning. */
+  /** By their database and the key that they come after. */
   readonly runs: Map<string, KeyRun>;
-  counts: KeyCounts | undefined;
-  /** A key by chance: `key` undefined when there is none. */
-  drawn: { readonly key: Uint8Array | undefined } | undefined;
+  /** By database. */
+  readonly counts: Map<number, KeyCounts>;
+  /** A key by chance, by database; undefined when it has none. */
+  readonly drawn: Map<number, Uint8Array | undefined>;
+  /** How the rows of new collections begin: nothing is stored there. */
+  readonly unused: Set<string>;
   /** Of values. */
   bytes: number;
   readonly #onMoment: () => void;
@@ -37,8 +45,9 @@ export class MomentReads {
     this.nowMs = nowMs;
     this.rows = new Map();
     this.runs = new Map();
-    this.counts = undefined;
-    this.drawn = undefined;
+    this.counts = new Map();
+    this.drawn = new Map();
+    this.unused = new Set();
     this.bytes = 0;
   }
 
@@ -58,18 +67,19 @@ export class MomentReads {
 export class Wants {
   /** By name. */
   readonly keys: Map<string, Uint8Array>;
-  /** Runs that have to be longer, by the name of the key that they come after. */
-  readonly runs: Map<string, Uint8Array | undefined>;
+  /** Runs that have to be longer, by their names. */
+  readonly runs: Map<string, RunStart>;
   hasTime: boolean;
-  hasCounts: boolean;
-  /** Of who wants a key by chance. */
-  random: (() => number) | undefined;
+  /** Databases. */
+  readonly counts: Set<number>;
+  /** Of who wants a key by chance, by database. */
+  readonly draws: Map<number, () => number>;
 
   constructor() {
     this.keys = new Map();
     this.runs = new Map();
     this.hasTime = false;
-    this.hasCounts = false;
-    this.random = undefined;
+    this.counts = new Set();
+    this.draws = new Map();
   }
 }

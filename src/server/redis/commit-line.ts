@@ -7,26 +7,15 @@
  * number says whether anybody else has written since (stored-count.ts).
  */
 import type { Clock } from '../../base/env.js';
-import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { Db } from '../../engine/db.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../engine/key.js';
 import type { Durability } from '../../engine/options.js';
-import {
-  COUNT_KEY,
-  EMPTY_KEY,
-  encodeCount,
-  EXPIRY_END,
-  EXPIRY_PREFIX,
-  type KeyCounts,
-} from './layout.js';
+import { databasesIn, spansOf } from '../../gateway/keyspace/row-keys.js';
+import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
 import type { PendingBatch, PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
-
-const FIRST_KEY = new Uint8Array(1);
-/** Behind all but very strange keys. */
-const USUAL_END = new Uint8Array(64).fill(0xff);
 
 export class CommitLine {
   /** Of the batches sent from now on. */
@@ -41,12 +30,12 @@ export class CommitLine {
   readonly #onFailure: () => void;
   readonly #onLargeCommitted: (write: PendingWrite) => void;
   /** Of the database. */
-  #committed: KeyCounts;
+  #committed: Counts;
   #isScheduled: boolean;
   #isSending: boolean;
 
   constructor(
-    parts: { db: Db; clock: Clock; pending: PendingWrites; nowMs: () => number },
+    parts: { db: Db; clock: Clock; pending: PendingWrites; counts: Counts; nowMs: () => number },
     onFailure: () => void,
     onLargeCommitted: (write: PendingWrite) => void,
   ) {
@@ -58,7 +47,7 @@ export class CommitLine {
     this.#nowMs = parts.nowMs;
     this.#onFailure = onFailure;
     this.#onLargeCommitted = onLargeCommitted;
-    this.#committed = { keys: parts.pending.count, expiring: parts.pending.expiring };
+    this.#committed = parts.counts;
     this.#isScheduled = false;
     this.#isSending = false;
   }
@@ -83,16 +72,17 @@ export class CommitLine {
     if (batch === undefined || this.#isSending) return;
     this.#isSending = true;
     batch.isSent = true;
-    this.#db.commit(this.#operationsOf(batch), this.durability).then(
-      () => this.#onCommitted(batch),
+    const counts = this.#committed.map((count, at) => count + (batch.added[at] as number));
+    this.#db.commit(this.#operationsOf(batch, counts), this.durability).then(
+      () => this.#onCommitted(batch, counts),
       (error: unknown) => this.#failed(error),
     );
   }
 
-  #onCommitted(batch: PendingBatch): void {
+  #onCommitted(batch: PendingBatch, counts: Counts): void {
     this.#isSending = false;
     this.hasFailed = false;
-    this.#committed = { keys: batch.keys, expiring: batch.expiring };
+    this.#committed = counts;
     this.#pending.committed();
     for (const write of batch.large) {
       if (batch.writes.has(write)) this.#onLargeCommitted(write);
@@ -109,41 +99,20 @@ export class CommitLine {
     this.#onFailure();
   }
 
-  #operationsOf(batch: PendingBatch): BatchOperation[] {
-    const operations: BatchOperation[] = batch.isClearing ? this.#clearing() : [];
+  #operationsOf(batch: PendingBatch, counts: Counts): BatchOperation[] {
+    const operations = batch.clearing === 0 ? [] : databasesIn(batch.clearing).flatMap(clearingOf);
     for (const write of batch.writes.all) operations.push(write);
-    const value = encodeCount(batch, this.#nowMs());
+    const value = encodeCount(counts, this.#nowMs());
     operations.push(putOf(FAMILY_SYSTEM, COUNT_KEY, value));
     return operations;
   }
+}
 
-  /** The last key, if it is behind USUAL_END. Others are not looked at: they may follow on very many that are gone. */
-  #lastStrangeKey(): Uint8Array | undefined {
-    const iterator = this.#db.iterator({ gte: USUAL_END });
-    const last = iterator.last() ? iterator.key : undefined;
-    iterator.close();
-    return last;
-  }
-
-  /** Deletes everything that is in the database; no other batch is on its way. */
-  #clearing(): BatchOperation[] {
-    const operations = [
-      deleteOf(FAMILY_SYSTEM, EMPTY_KEY),
-      rangeDeleteOf(FAMILY_SYSTEM, EXPIRY_PREFIX, EXPIRY_END),
-    ];
-    let end: Uint8Array = USUAL_END;
-    const last = this.#lastStrangeKey();
-    if (last !== undefined) {
-      // A range ends before a key, and the longest keys have no successor.
-      if (last.length === KEY_BYTES_MAX) {
-        operations.push(deleteOf(FAMILY_DEFAULT, last));
-        end = last;
-      } else {
-        end = new Uint8Array(last.length + 1);
-        end.set(last);
-      }
-    }
-    operations.push(rangeDeleteOf(FAMILY_DEFAULT, FIRST_KEY, end));
-    return operations;
-  }
+/** Deletes all keys of a database. */
+function clearingOf(db: number): BatchOperation[] {
+  return [
+    ...(db === 0 ? [deleteOf(FAMILY_SYSTEM, EMPTY_KEY)] : []),
+    rangeDeleteOf(FAMILY_SYSTEM, expiryBound(db, 0), expiryBound(db + 1, 0)),
+    ...spansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
+  ];
 }

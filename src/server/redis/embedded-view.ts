@@ -2,7 +2,8 @@
  * What commands see of an embedded database: what is stored, with the changes on top that are decided and not yet
  * committed. One view serves all commands, one after another.
  */
-import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../base/limits.js';
+import type { Random } from '../../base/env.js';
+import { VALUE_BYTES_MAX } from '../../base/limits.js';
 import type { Db } from '../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import type { EntryReader } from '../../engine/entry-reader.js';
@@ -17,14 +18,17 @@ import {
   NO_EXPIRY,
   PassedKeys,
   type StoredValue,
+  UNSETTLED,
   watchName,
 } from '../../gateway/backend.js';
+import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../gateway/keyspace/head.js';
+import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
 import { BorrowedBytes, RedisError } from '../../gateway/reply.js';
 import type { ScanCursors } from '../../gateway/scan-cursors.js';
 import type { ExpiryIndex } from './expiry-index.js';
 import { KnownKeys } from './known-keys.js';
 import { LARGE_BYTES_MIN, LargeValues } from './large-values.js';
-import { familyOfKey, storedKey } from './layout.js';
+import { EXPIRING, familyOfKey, KEYS, rangeOfSpan, storedKey } from './layout.js';
 import { liveKeysAfter, PASSED_MAX } from './live-keys.js';
 import { NOTHING } from './operations.js';
 import type { PendingWrites } from './pending.js';
@@ -38,12 +42,15 @@ const ABSENT = -1;
 const CLEAR_ONE_BY_ONE_MAX = 1000;
 /** Of expiry times; the engine's numbers end here, in the year 287396. */
 const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
+const TOO_LONG = new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 
 export interface ViewParts {
   readonly db: Db;
   readonly reader: EntryReader;
   readonly pending: PendingWrites;
-  readonly expiry: ExpiryIndex;
+  /** By database. */
+  readonly expiry: readonly ExpiryIndex[];
+  readonly random: Random;
   readonly watched: WatchedKeys;
   readonly cursors: ScanCursors;
 }
@@ -58,6 +65,8 @@ class LiveValue implements StoredValue {
 export class EmbeddedView implements KeyspaceView {
   nowMs: number;
   counting: Counting;
+  /** Backend.clears. */
+  clears: number;
   readonly lookups: Lookups;
   readonly cursors: ScanCursors;
   /** What `borrow` returns. */
@@ -65,7 +74,8 @@ export class EmbeddedView implements KeyspaceView {
   readonly #db: Db;
   readonly #reader: EntryReader;
   readonly #pending: PendingWrites;
-  readonly #expiry: ExpiryIndex;
+  readonly #expiry: readonly ExpiryIndex[];
+  readonly #random: Random;
   readonly #watched: WatchedKeys;
   readonly #known: KnownKeys;
   readonly #large: LargeValues;
@@ -76,6 +86,7 @@ export class EmbeddedView implements KeyspaceView {
   constructor(parts: ViewParts) {
     this.nowMs = 0;
     this.counting = COUNT_NONE;
+    this.clears = 0;
     this.lookups = { hits: 0, misses: 0 };
     this.cursors = parts.cursors;
     this.#borrowed = new BorrowedBytes();
@@ -83,6 +94,7 @@ export class EmbeddedView implements KeyspaceView {
     this.#reader = parts.reader;
     this.#pending = parts.pending;
     this.#expiry = parts.expiry;
+    this.#random = parts.random;
     this.#watched = parts.watched;
     this.#known = new KnownKeys();
     this.#large = new LargeValues();
@@ -113,7 +125,7 @@ export class EmbeddedView implements KeyspaceView {
   }
 
   #get(key: Uint8Array): StoredValue | undefined {
-    checkKey(key);
+    checkRowKey(key);
     const pending = this.#pending;
     let value: StoredValue | undefined;
     const write = pending.isEmpty ? undefined : pending.find(familyOfKey(key), storedKey(key));
@@ -123,7 +135,7 @@ export class EmbeddedView implements KeyspaceView {
         write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs)
           ? { bytes: write.value, expiresAt: write.expiresAt }
           : undefined;
-    } else if (!pending.isCleared) {
+    } else {
       value = this.#large.isEmpty ? this.#stored(key) : this.#storedOrLarge(key);
     }
     this.#seenKey = key;
@@ -157,7 +169,7 @@ export class EmbeddedView implements KeyspaceView {
   borrow(key: Uint8Array): Uint8Array | BorrowedBytes | undefined {
     // What is pending, and the empty key, are rare.
     if (!this.#pending.isEmpty || key.length === 0) return this.get(key)?.bytes;
-    checkKey(key);
+    checkRowKey(key);
     const found = this.#reader.borrow(FAMILY_DEFAULT, key, this.nowMs);
     if (this.counting !== COUNT_NONE) this.#count(found !== undefined);
     if (found === undefined) return undefined;
@@ -171,14 +183,37 @@ export class EmbeddedView implements KeyspaceView {
   }
 
   /** GET alone, without a body: Backend.find. */
-  find(bytes: Uint8Array, start: number, length: number, nowMs: number): FoundBytes | undefined {
+  find(
+    bytes: Uint8Array,
+    start: number,
+    length: number,
+    nowMs: number,
+  ): FoundBytes | typeof UNSETTLED | undefined {
     const found = this.#reader.borrowPart(FAMILY_DEFAULT, bytes, start, length, nowMs);
+    if (found !== undefined && isHead(found.bytes, found.start, found.length)) return UNSETTLED;
     this.#count(found !== undefined);
     return found;
   }
 
+  peek(key: Uint8Array): StoredValue | undefined {
+    checkRowKey(key);
+    const family = familyOfKey(key);
+    const reader = this.#reader;
+    let value: StoredValue | undefined;
+    if (this.#pending.find(family, storedKey(key)) !== undefined) value = this.#get(key);
+    else if (reader.has(family, storedKey(key), this.nowMs)) {
+      const { valueBytes, expiresAt } = reader;
+      const mayBeHead = valueBytes >= HEAD_BYTES_MIN && valueBytes <= HEAD_BYTES_MAX;
+      value = mayBeHead ? this.#stored(key) : new LiveValue(NOTHING, expiresAt);
+    }
+    this.#seenKey = key;
+    this.#seenExpiresAt = value === undefined ? ABSENT : value.expiresAt;
+    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    return value;
+  }
+
   has(key: Uint8Array): boolean {
-    checkKey(key);
+    checkRowKey(key);
     const isThere = this.#expiryOf(key, undefined) !== ABSENT;
     if (this.counting === COUNT_ALL) this.#count(isThere);
     return isThere;
@@ -199,6 +234,7 @@ export class EmbeddedView implements KeyspaceView {
     if (!isLive(write.expiresAt, this.nowMs)) return undefined;
     const before = write.value[at] as number;
     const after = isOn ? before | mask : before & ~mask;
+    if (isHeadWith(write.value, at, after)) return undefined;
     if (after === before) return before;
     if (!pending.alterByte(write, at, after)) return undefined;
     this.#changed(key, write.expiresAt);
@@ -206,9 +242,8 @@ export class EmbeddedView implements KeyspaceView {
   }
 
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
-    checkKey(key);
-    if (value.length > VALUE_BYTES_MAX)
-      throw new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
+    checkRowKey(key);
+    if (value.length > VALUE_BYTES_MAX) throw TOO_LONG;
     if (!isLive(expiresAt, this.nowMs)) {
       this.delete(key);
       return;
@@ -219,87 +254,118 @@ export class EmbeddedView implements KeyspaceView {
     const before = isKnown ? NO_EXPIRY : this.#expiryOf(key, hash);
     const after = Math.min(expiresAt, EXPIRES_AT_MAX);
     this.#pending.write(KIND_PUT, familyOfKey(key), own, value, after, hash);
-    if (before === ABSENT) this.#pending.count++;
-    else if (before !== NO_EXPIRY && before !== after) this.#expiry.remove(before, key);
-    if (after !== NO_EXPIRY && before !== after) this.#expiry.add(after, key);
+    const db = databaseOf(key);
+    if (before === ABSENT) this.#pending.addCount(KEYS + db, 1);
+    else if (before !== NO_EXPIRY && before !== after) this.#indexOf(db).remove(before, key);
+    if (after !== NO_EXPIRY && before !== after) this.#indexOf(db).add(after, key);
     if (after !== NO_EXPIRY) this.#known.remove(key, hash);
     else if (!isKnown) this.#known.add(key, hash);
     this.#changed(key, after);
   }
 
   delete(key: Uint8Array): boolean {
-    checkKey(key);
+    checkRowKey(key);
     const own = storedKey(key);
     const hash = this.#pending.hashOf(own);
     const before = this.#expiryOf(key, hash);
     if (before === ABSENT) return false;
     this.#pending.write(KIND_DELETE, familyOfKey(key), own, NOTHING, NO_EXPIRY, hash);
-    this.#pending.count--;
+    const db = databaseOf(key);
+    this.#pending.addCount(KEYS + db, -1);
     this.#known.remove(key, hash);
-    if (before !== NO_EXPIRY) this.#expiry.remove(before, key);
+    if (before !== NO_EXPIRY) this.#indexOf(db).remove(before, key);
     this.#changed(key, NO_EXPIRY);
     return true;
   }
 
-  size(): number {
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    const write = this.#pending.isEmpty ? undefined : this.#pending.find(FAMILY_DEFAULT, key);
+    if (write === undefined) return this.#reader.get(FAMILY_DEFAULT, key, this.nowMs);
+    return write.kind === KIND_PUT ? write.value : undefined;
+  }
+
+  putRow(key: Uint8Array, value: Uint8Array): void {
+    if (value.length > VALUE_BYTES_MAX) throw TOO_LONG;
+    this.#pending.write(KIND_PUT, FAMILY_DEFAULT, key, value, NO_EXPIRY);
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.#pending.write(KIND_DELETE, familyOfKey(key), storedKey(key), NOTHING, NO_EXPIRY);
+  }
+
+  random(): number {
+    return this.#random.u32() / 2 ** 32;
+  }
+
+  #indexOf(db: number): ExpiryIndex {
+    return this.#expiry[db] as ExpiryIndex;
+  }
+
+  size(db: number): number {
     this.#pending.meetAll();
-    return this.#pending.count - this.#expiry.dueCount(this.nowMs);
+    return this.#pending.count(KEYS + db) - this.#indexOf(db).dueCount(this.nowMs);
   }
 
-  expiring(): number {
-    return this.#pending.expiring - this.#expiry.dueCount(this.nowMs);
+  expiring(db: number): number {
+    return this.#pending.count(EXPIRING + db) - this.#indexOf(db).dueCount(this.nowMs);
   }
 
-  keysAfter(after: Uint8Array | undefined): Iterable<Uint8Array> {
+  keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     this.#pending.meetAll();
     // With no bound there is nothing but keys.
-    return this.#steps(after, Infinity) as Iterable<Uint8Array>;
+    return this.#steps(db, after, Infinity) as Iterable<Uint8Array>;
   }
 
-  stepsAfter(after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys> {
+  stepsAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys> {
     this.#pending.meetAll();
-    return this.#steps(after, PASSED_MAX);
+    return this.#steps(db, after, PASSED_MAX);
   }
 
-  #steps(after: Uint8Array | undefined, passedMax: number): Iterable<Uint8Array | PassedKeys> {
+  #steps(
+    db: number,
+    after: Uint8Array | undefined,
+    passedMax: number,
+  ): Iterable<Uint8Array | PassedKeys> {
     const source = { reader: this.#reader, pending: this.#pending };
-    return liveKeysAfter(source, after, this.nowMs, passedMax);
+    return liveKeysAfter(source, db, after, this.nowMs, passedMax);
   }
 
-  randomKey(random: () => number): Uint8Array | undefined {
-    const size = this.size();
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    const size = this.size(db);
     if (size === 0) return undefined;
     return randomLiveKey(
-      this.#db,
-      (after) => this.keysAfter(after),
+      () => this.#db.iterator(rangeOfSpan(spansOf(db)[0] as RowSpan)),
+      (after) => this.keysAfter(db, after),
       size,
       random,
       (key) => this.has(key),
     );
   }
 
-  clear(): void {
-    const few = this.#fewKeys();
+  clear(db: number): void {
+    this.clears++;
+    const few = this.#fewKeys(db);
     if (few !== undefined) {
       for (const key of few) this.delete(key);
       return;
     }
     for (const name of this.#watched.names()) {
-      if (this.has(Buffer.from(name, 'latin1'))) this.#watched.touch(name, NO_EXPIRY);
+      const key = Buffer.from(name, 'latin1');
+      if (databaseOf(key) === db && this.has(key)) this.#watched.touch(name, NO_EXPIRY);
     }
-    this.#pending.clear();
+    this.#pending.clear(db);
     this.#known.clear();
-    this.#expiry.reset();
+    this.#indexOf(db).reset();
     this.#seenKey = undefined;
   }
 
   /** All keys, when there are few and they are soon found. */
-  #fewKeys(): Uint8Array[] | undefined {
-    const size = this.size();
+  #fewKeys(db: number): Uint8Array[] | undefined {
+    const size = this.size(db);
     if (size > CLEAR_ONE_BY_ONE_MAX) return undefined;
     const keys: Uint8Array[] = [];
     if (size === 0) return keys;
-    for (const one of this.stepsAfter(undefined)) {
+    for (const one of this.stepsAfter(db, undefined)) {
       if (one instanceof PassedKeys) return undefined;
       keys.push(one);
     }
@@ -308,7 +374,7 @@ export class EmbeddedView implements KeyspaceView {
 
   /** When a key expires, wall milliseconds or NO_EXPIRY; NO_EXPIRY also when it is not there. */
   expiryOf(key: Uint8Array): number {
-    checkKey(key);
+    checkRowKey(key);
     return Math.max(NO_EXPIRY, this.#expiryOf(key, undefined));
   }
 
@@ -323,10 +389,7 @@ export class EmbeddedView implements KeyspaceView {
     if (write !== undefined) {
       if (write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs))
         expiresAt = write.expiresAt;
-    } else if (
-      !pending.isCleared &&
-      this.#reader.has(familyOfKey(key), storedKey(key), this.nowMs)
-    ) {
+    } else if (this.#reader.has(familyOfKey(key), storedKey(key), this.nowMs)) {
       expiresAt = this.#reader.expiresAt;
     }
     this.#seenKey = key;
@@ -342,10 +405,4 @@ export class EmbeddedView implements KeyspaceView {
 
 function isLive(expiresAt: number, nowMs: number): boolean {
   return expiresAt === NO_EXPIRY || expiresAt > nowMs;
-}
-
-function checkKey(key: Uint8Array): void {
-  if (key.length > KEY_BYTES_MAX) {
-    throw new RedisError(`ERR key is too long: ${key.length} bytes exceed ${KEY_BYTES_MAX}`);
-  }
 }

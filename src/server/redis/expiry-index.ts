@@ -1,5 +1,5 @@
 /**
- * Forgetting expired keys. The engine drops an expired value by itself; what is left to do is the count of keys. For
+ * Forgetting the expired keys of one database. The engine drops an expired value by itself; what is left to do is the count of keys. For
  * every key that expires the index has an entry, ordered by time:
  *
  *   1. A write over a live key changes no count; the entry of the old value's expiry is deleted with it.
@@ -14,14 +14,7 @@ import type { EntryReader } from '../../engine/entry-reader.js';
 import { AT_END, AT_GONE, AT_KEY, type KeyWalk } from '../../engine/key-walk.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import { SYSTEM_FAMILY } from '../../engine/requests.js';
-import {
-  EMPTY_KEY,
-  EXPIRY_END,
-  EXPIRY_PREFIX,
-  expiryBound,
-  expiryKey,
-  expiryOfIndexKey,
-} from './layout.js';
+import { EMPTY_KEY, EXPIRING, expiryBound, expiryKey, expiryOfIndexKey, KEYS } from './layout.js';
 import { PASSED_MAX } from './live-keys.js';
 import { NOTHING } from './operations.js';
 import type { PendingWrites } from './pending.js';
@@ -31,6 +24,8 @@ import type { PendingWrite } from './pending-write.js';
 const DUE_MAX = 10_000;
 
 export class ExpiryIndex {
+  readonly #db: number;
+  readonly #onPop: (indexKey: Uint8Array) => void;
   readonly #reader: EntryReader;
   readonly #pending: PendingWrites;
   /** Every entry before this key has been deleted: where to look, past their tombstones. */
@@ -40,10 +35,18 @@ export class ExpiryIndex {
   /** Keys counted out since the start. */
   expiredKeys: number;
 
-  constructor(reader: EntryReader, pending: PendingWrites) {
+  /** `onPop` is told of each entry that is counted out. */
+  constructor(
+    db: number,
+    reader: EntryReader,
+    pending: PendingWrites,
+    onPop: (indexKey: Uint8Array) => void,
+  ) {
+    this.#db = db;
+    this.#onPop = onPop;
     this.#reader = reader;
     this.#pending = pending;
-    this.#lookFrom = EXPIRY_PREFIX;
+    this.#lookFrom = expiryBound(this.#db, 0);
     this.#nextDueMs = 0;
     this.expiredKeys = 0;
   }
@@ -51,18 +54,18 @@ export class ExpiryIndex {
   /** The key gets a value that is gone at `expiresAt`, which is to come. */
   add(expiresAt: number, key: Uint8Array): void {
     this.#write(KIND_PUT, expiryKey(expiresAt, key));
-    this.#pending.expiring++;
+    this.#pending.addCount(EXPIRING + this.#db, 1);
     if (expiresAt < this.#nextDueMs) this.#nextDueMs = expiresAt;
   }
 
   /** The live value that is gone at `expiresAt` is replaced or deleted before. */
   remove(expiresAt: number, key: Uint8Array): void {
     this.#write(KIND_DELETE, expiryKey(expiresAt, key));
-    this.#pending.expiring--;
+    this.#pending.addCount(EXPIRING + this.#db, -1);
   }
 
   isDue(nowMs: number): boolean {
-    return this.#nextDueMs <= nowMs;
+    return this.#nextDueMs <= nowMs && this.#pending.count(EXPIRING + this.#db) > 0;
   }
 
   /** Counts up to `max` expired keys out; false when there was nothing to do. Changes of the current body, and its to take back. */
@@ -72,7 +75,7 @@ export class ExpiryIndex {
     const isMore = this.#popStored(nowMs, max);
     this.#popPending(nowMs);
     if (isMore) return true;
-    this.#lookFrom = expiryBound(nowMs + 1);
+    this.#lookFrom = expiryBound(this.#db, nowMs + 1);
     this.#nextDueMs = Math.min(this.#nextStoredMs(), this.#nextPendingMs());
     return this.expiredKeys > before;
   }
@@ -85,12 +88,12 @@ export class ExpiryIndex {
     if (!this.isDue(nowMs)) return 0;
     const pending = this.#pending;
     let due = 0;
-    for (const write of pending.newest().values()) {
+    for (const write of pending.newest(this.#db).values()) {
       const key = entryKeyOf(write);
       if (key !== undefined && expiryOfIndexKey(key) <= nowMs) due++;
     }
-    if (pending.isCleared) return due;
-    const walk = this.#walk(expiryBound(nowMs + 1));
+    if (pending.isCleared(this.#db)) return due;
+    const walk = this.#walk(expiryBound(this.#db, nowMs + 1));
     while (due < DUE_MAX && walk.step(PASSED_MAX) === AT_KEY) {
       // What is written in memory was counted there, or is deleted and no longer counted.
       if (pending.peek(FAMILY_SYSTEM, walk.key) === undefined) due++;
@@ -101,7 +104,7 @@ export class ExpiryIndex {
 
   /** What was deleted is there again, or everything is gone: look from the beginning. */
   reset(): void {
-    this.#lookFrom = EXPIRY_PREFIX;
+    this.#lookFrom = expiryBound(this.#db, 0);
     this.#nextDueMs = 0;
   }
 
@@ -111,16 +114,17 @@ export class ExpiryIndex {
 
   #pop(key: Uint8Array): void {
     this.expiredKeys++;
+    this.#onPop(key);
     this.#write(KIND_DELETE, key);
-    this.#pending.count--;
-    this.#pending.expiring--;
+    this.#pending.addCount(KEYS + this.#db, -1);
+    this.#pending.addCount(EXPIRING + this.#db, -1);
   }
 
   /** False when it has come to the end of what is due. */
   #popStored(nowMs: number, max: number): boolean {
     const pending = this.#pending;
-    if (pending.isCleared) return false;
-    const walk = this.#walk(expiryBound(nowMs + 1));
+    if (pending.isCleared(this.#db)) return false;
+    const walk = this.#walk(expiryBound(this.#db, nowMs + 1));
     let popped = 0;
     let step = walk.step(PASSED_MAX);
     for (; step === AT_KEY && popped < max; step = walk.step(PASSED_MAX)) {
@@ -138,7 +142,7 @@ export class ExpiryIndex {
   /** Entries that are due before they have reached the database. */
   #popPending(nowMs: number): void {
     const due: Uint8Array[] = [];
-    for (const write of this.#pending.newest().values()) {
+    for (const write of this.#pending.newest(this.#db).values()) {
       const key = entryKeyOf(write);
       if (key !== undefined && expiryOfIndexKey(key) <= nowMs) due.push(key);
     }
@@ -146,8 +150,8 @@ export class ExpiryIndex {
   }
 
   #nextStoredMs(): number {
-    if (this.#pending.isCleared) return Infinity;
-    const walk = this.#walk(EXPIRY_END);
+    if (this.#pending.isCleared(this.#db)) return Infinity;
+    const walk = this.#walk(expiryBound(this.#db + 1, 0));
     // Where very many are gone, the next one comes later than where it stops.
     const dueMs = walk.step(PASSED_MAX) === AT_END ? Infinity : expiryOfIndexKey(walk.key);
     walk.close();
@@ -156,7 +160,7 @@ export class ExpiryIndex {
 
   #nextPendingMs(): number {
     let nextMs = Infinity;
-    for (const write of this.#pending.newest().values()) {
+    for (const write of this.#pending.newest(this.#db).values()) {
       const key = entryKeyOf(write);
       if (key !== undefined) nextMs = Math.min(nextMs, expiryOfIndexKey(key));
     }

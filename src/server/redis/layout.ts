@@ -1,22 +1,21 @@
 /**
- * Where the gateway's data lies in a database. A Redis key is a key of the default family with the same bytes, its
- * value the plain value, its expiry the engine's own: what `nokv get`, exports and embedded programs see. The engine
- * has no empty key, so that one lies aside. Page: docs/redis-storage.md.
+ * What the gateway keeps in a database beside the rows of gateway/keyspace/row-keys.ts, which lie in the default family.
+ * Page: docs/redis-storage.md.
  *
- *   family   key                                   value
- *   default  the key                               the value, with expiresAt
- *   system   redis/empty                           the value of the empty key, with expiresAt
- *   system   redis/expiry/ u64 expiresAt, key      nothing; one for every key that expires and is still counted
- *   system   redis/count                           u64 live and not yet subtracted keys, u64 wall ms when counted,
- *                                                  u64 entries of redis/expiry/
+ *   family   key                                       value
+ *   system   redis/empty                               the value of the empty key of database 0, with expiresAt
+ *   system   redis/expiry/ u8 db, u56 expiresAt, key   nothing; one for every key that expires and is still counted
+ *   system   redis/count                               u64 keys of database 0, u64 wall ms when counted, u64 keys that expire;
+ *                                                      for each other database with keys: u64 keys, u64 db, u64 keys that expire
  *
  * Numbers of keys are big-endian, those of values little-endian.
  */
-import { putU64, viewOf } from '../../base/codec.js';
+import { getU64, putU64, viewOf } from '../../base/codec.js';
 import { crc32 } from '../../base/crc32.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../engine/key.js';
 import { watchName } from '../../gateway/backend.js';
+import { DATABASES, databaseOf, type RowSpan } from '../../gateway/keyspace/row-keys.js';
 
 export const EMPTY_KEY = Buffer.from('redis/empty');
 export const COUNT_KEY = Buffer.from('redis/count');
@@ -59,7 +58,7 @@ export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
   const isLong = key.length > INDEXED_BYTES_MAX;
   const indexed = isLong ? INDEXED_BYTES_MAX : key.length;
   const bytes = new Uint8Array(INDEX_HEAD_BYTES + indexed + (isLong ? 8 : 0));
-  putExpiryHead(bytes, expiresAt);
+  putExpiryHead(bytes, databaseOf(key), expiresAt);
   bytes.set(isLong ? key.subarray(0, indexed) : key, INDEX_HEAD_BYTES);
   if (isLong) {
     const view = viewOf(bytes);
@@ -70,37 +69,85 @@ export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
 }
 
 /** The least index key of a key that is gone at `expiresAt` or later. */
-export function expiryBound(expiresAt: number): Uint8Array {
+export function expiryBound(db: number, expiresAt: number): Uint8Array {
   const bytes = new Uint8Array(INDEX_HEAD_BYTES);
-  putExpiryHead(bytes, expiresAt);
+  putExpiryHead(bytes, db, expiresAt);
   return bytes;
 }
 
-function putExpiryHead(bytes: Uint8Array, expiresAt: number): void {
+function putExpiryHead(bytes: Uint8Array, db: number, expiresAt: number): void {
   bytes.set(EXPIRY_PREFIX, 0);
   const view = viewOf(bytes);
   view.setUint32(EXPIRY_PREFIX.length, Math.floor(expiresAt / 2 ** 32));
   view.setUint32(EXPIRY_PREFIX.length + 4, expiresAt >>> 0);
+  bytes[EXPIRY_PREFIX.length] = db;
 }
 
 /** The time in an index key. */
 export function expiryOfIndexKey(key: Uint8Array): number {
   const view = viewOf(key);
-  return view.getUint32(EXPIRY_PREFIX.length) * 2 ** 32 + view.getUint32(EXPIRY_PREFIX.length + 4);
+  return (
+    (view.getUint32(EXPIRY_PREFIX.length) & 0xffffff) * 2 ** 32 +
+    view.getUint32(EXPIRY_PREFIX.length + 4)
+  );
 }
 
-/** Keys that are live or not yet subtracted, and how many of them expire. */
-export interface KeyCounts {
-  readonly keys: number;
-  readonly expiring: number;
+/** The key in an index key; undefined when it is too long to be there whole. */
+export function keyOfIndexKey(key: Uint8Array): Uint8Array | undefined {
+  return key.length === KEY_BYTES_MAX ? undefined : key.subarray(INDEX_HEAD_BYTES);
 }
 
-export const COUNT_BYTES = 24;
+/** The database that a key or an entry of the index belongs to, or NO_DATABASE. */
+export function databaseOfStored(family: number, key: Uint8Array): number {
+  if (family === FAMILY_DEFAULT) return databaseOf(key);
+  return key === EMPTY_KEY ? 0 : (key[EXPIRY_PREFIX.length] as number);
+}
+
+/** At KEYS + db: keys that are live or not yet subtracted. At EXPIRING + db: those of them that expire. */
+export type Counts = number[];
+export const KEYS = 0;
+export const EXPIRING = DATABASES;
+const NO_COUNTS: Readonly<Counts> = Array.from({ length: 2 * DATABASES }, () => 0);
+
+export function noCounts(): Counts {
+  return NO_COUNTS.slice();
+}
+
+export function addCount(counts: Counts, at: number, added: number): void {
+  counts[at] = (counts[at] as number) + added;
+}
+
+const COUNT_BYTES = 24;
 
 /** The value of COUNT_KEY. */
-export function encodeCount({ keys, expiring }: KeyCounts, atMs: number): Uint8Array {
-  const bytes = new Uint8Array(COUNT_BYTES);
+export function encodeCount(counts: Counts, atMs: number): Uint8Array {
+  const used = [0];
+  for (let db = 1; db < DATABASES; db++) if (counts[KEYS + db] !== 0) used.push(db);
+  const bytes = Buffer.allocUnsafe(used.length * COUNT_BYTES);
   const view = viewOf(bytes);
-  putU64(view, putU64(view, putU64(view, 0, keys), atMs), expiring);
+  let at = 0;
+  for (const db of used) {
+    at = putU64(view, at, counts[KEYS + db] as number);
+    at = putU64(view, at, db === 0 ? atMs : db);
+    at = putU64(view, at, counts[EXPIRING + db] as number);
+  }
   return bytes;
+}
+
+/** undefined: it is of a build that kept one number. */
+export function decodeCount(bytes: Uint8Array): { counts: Counts; atMs: number } | undefined {
+  if (bytes.length === 0 || bytes.length % COUNT_BYTES !== 0) return undefined;
+  const view = viewOf(bytes);
+  const counts = noCounts();
+  for (let at = 0; at < bytes.length; at += COUNT_BYTES) {
+    const db = at === 0 ? 0 : getU64(view, at + 8);
+    counts[KEYS + db] = getU64(view, at);
+    counts[EXPIRING + db] = getU64(view, at + 16);
+  }
+  return { counts, atMs: getU64(view, 8) };
+}
+
+/** A span as the options of a scan. */
+export function rangeOfSpan({ start, end }: RowSpan): { gte: Uint8Array; lt?: Uint8Array } {
+  return end === undefined ? { gte: start } : { gte: start, lt: end };
 }

@@ -2,13 +2,15 @@
  * The live keys in order: those of the database, and the changes on top that are not committed. Where very many keys were
  * deleted, it says now and then how far it is, for callers that may stop there (PassedKeys).
  */
+import { compareArrays } from '../../base/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { EntryReader } from '../../engine/entry-reader.js';
 import { AT_END, AT_KEY, type KeyWalk } from '../../engine/key-walk.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import { NO_EXPIRY, PassedKeys, watchName } from '../../gateway/backend.js';
-import { EMPTY_KEY, isSystemName } from './layout.js';
+import { spansOf } from '../../gateway/keyspace/row-keys.js';
+import { EMPTY_KEY, isSystemName, rangeOfSpan } from './layout.js';
 import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 
@@ -28,11 +30,12 @@ export interface KeySource {
  */
 export function* liveKeysAfter(
   { reader, pending }: KeySource,
+  db: number,
   after: Uint8Array | undefined,
   nowMs: number,
   passedMax: number,
 ): Generator<Uint8Array | PassedKeys, void, void> {
-  const writes = pending.newest();
+  const writes = pending.newest(db);
   const changed = changedNames(writes, after);
   const isPut = (name: string): boolean => {
     const write = writes.get(name);
@@ -47,8 +50,8 @@ export function* liveKeysAfter(
       if (isPut(own)) yield Buffer.from(own, 'latin1');
     }
   }
-  if (!pending.isCleared) {
-    for (const one of storedKeysAfter(reader, after, nowMs, passedMax)) {
+  if (!pending.isCleared(db)) {
+    for (const one of storedKeysAfter(reader, db, after, nowMs, passedMax)) {
       if (changed.length > 0) {
         const isKey = !(one instanceof PassedKeys);
         const name = watchName(isKey ? one : one.key);
@@ -64,19 +67,27 @@ export function* liveKeysAfter(
 
 function* storedKeysAfter(
   reader: EntryReader,
+  db: number,
   after: Uint8Array | undefined,
   nowMs: number,
   passedMax: number,
 ): Generator<Uint8Array | PassedKeys, void, void> {
-  if (after === undefined && reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) yield new Uint8Array(0);
-  const walk = reader.walk(after === undefined ? {} : { gt: after });
-  try {
-    for (let step = walk.step(passedMax); step !== AT_END; step = walk.step(passedMax)) {
-      if (step !== AT_KEY) yield new PassedKeys(walk.key);
-      else if (isLive(walk, nowMs)) yield walk.key;
+  if (db === 0 && after === undefined && reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs))
+    yield new Uint8Array(0);
+  for (const span of spansOf(db)) {
+    if (after !== undefined && span.end !== undefined && compareArrays(after, span.end) >= 0)
+      continue;
+    const { gte, ...upper } = rangeOfSpan(span);
+    const isInside = after !== undefined && compareArrays(after, gte) >= 0;
+    const walk = reader.walk(isInside ? { gt: after, ...upper } : { gte, ...upper });
+    try {
+      for (let step = walk.step(passedMax); step !== AT_END; step = walk.step(passedMax)) {
+        if (step !== AT_KEY) yield new PassedKeys(walk.key);
+        else if (isLive(walk, nowMs)) yield walk.key;
+      }
+    } finally {
+      walk.close();
     }
-  } finally {
-    walk.close();
   }
 }
 
@@ -88,12 +99,13 @@ function isLive({ expiresAt }: KeyWalk, nowMs: number): boolean {
 /** Calls `visit` for every key that is committed and live at `nowMs`, with turns of the event loop in between, until it says false. */
 export async function visitStoredKeys(
   { reader }: KeySource,
+  db: number,
   clock: Clock,
   nowMs: number,
   visit: (key: Uint8Array) => boolean,
 ): Promise<void> {
   let visited = 0;
-  for (const one of storedKeysAfter(reader, undefined, nowMs, PASSED_MAX)) {
+  for (const one of storedKeysAfter(reader, db, undefined, nowMs, PASSED_MAX)) {
     const isKey = !(one instanceof PassedKeys);
     if (isKey && !visit(one)) return;
     if (!isKey || ++visited % VISITED_MAX === 0) await clock.nextTurn();

@@ -13,9 +13,14 @@ export function deleteOf(family: number, key: Uint8Array): BatchOperation {
   return operation(KIND_DELETE, family, key, NOTHING);
 }
 
-/** Of [start, end). */
-export function rangeDeleteOf(family: number, start: Uint8Array, end: Uint8Array): BatchOperation {
-  return operation(KIND_RANGE_DELETE, family, start, encodeKey(family, end));
+/** Of [start, end); without an end, to that of the family. */
+export function rangeDeleteOf(
+  family: number,
+  start: Uint8Array,
+  end: Uint8Array | undefined,
+): BatchOperation {
+  const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);
+  return operation(KIND_RANGE_DELETE, family, start, upper);
 }
 
 function operation(

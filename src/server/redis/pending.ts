@@ -10,11 +10,14 @@
  * A body's changes are in one batch, and can be taken back until it is over.
  */
 import { BATCH_BYTES_MAX, MIB } from '../../base/limits.js';
+import { KIND_DELETE, NO_EXPIRY } from '../../engine/entry.js';
 import type { CommitSignal, CommitWaiter } from '../../gateway/backend.js';
+import { hasDatabase } from '../../gateway/keyspace/row-keys.js';
 import { RedisError } from '../../gateway/reply.js';
 import { keyHash, keyHashOfPart } from './key-hash.js';
 import { LARGE_BYTES_MIN } from './large-values.js';
-import type { KeyCounts } from './layout.js';
+import { addCount, type Counts, databaseOfStored, EXPIRING, KEYS, noCounts } from './layout.js';
+import { NOTHING } from './operations.js';
 import { PendingWrite } from './pending-write.js';
 import { WriteTable } from './write-table.js';
 
@@ -28,15 +31,14 @@ export class PendingBatch implements CommitSignal {
   writes: WriteTable;
   /** Those of them with large values in memory of their own, and some that were replaced. */
   readonly large: PendingWrite[];
-  /** Everything that was there before is deleted first. */
-  isClearing: boolean;
-  /** It holds nothing but the index entries of expired keys, deleted: no answer tells of it. */
+  /** The databases whose keys are all deleted first, a bit for each. */
+  clearing: number;
+  /** It holds nothing but deletes of what is gone already: no answer tells of it. */
   isForgetting: boolean;
   /** Keys and values, about. */
   bytes: number;
-  /** Keys when all of it is done, and those of them that expire. */
-  keys: number;
-  expiring: number;
+  /** What it adds to the counts of keys. */
+  readonly added: Counts;
   readonly promise: Promise<void>;
   #resolvePromise!: () => void;
   #rejectPromise!: (error: unknown) => void;
@@ -50,11 +52,10 @@ export class PendingBatch implements CommitSignal {
     this.isSent = false;
     this.writes = new WriteTable(writes);
     this.large = [];
-    this.isClearing = false;
+    this.clearing = 0;
     this.isForgetting = true;
     this.bytes = 0;
-    this.keys = 0;
-    this.expiring = 0;
+    this.added = noCounts();
     this.promise = new Promise<void>((resolve, reject) => {
       this.#resolvePromise = resolve;
       this.#rejectPromise = reject;
@@ -67,7 +68,7 @@ export class PendingBatch implements CommitSignal {
   }
 
   get isEmpty(): boolean {
-    return this.writes.all.length === 0 && !this.isClearing;
+    return this.writes.all.length === 0 && this.clearing === 0;
   }
 
   notify(waiter: CommitWaiter): void {
@@ -102,10 +103,10 @@ interface Altered {
   readonly byte: number;
 }
 
-/** What a batch was before a body deleted everything. */
+/** What a batch was before a body cleared a database. */
 interface Cleared {
   readonly writes: WriteTable;
-  readonly isClearing: boolean;
+  readonly clearing: number;
   readonly undo: PendingWrite[];
 }
 
@@ -117,11 +118,10 @@ const WRITE_BYTES = 64;
 /** Somewhat below that of the engine, which counts exactly. */
 const BATCH_BYTES_LIMIT = BATCH_BYTES_MAX - 2 * BATCH_BYTES_FULL;
 
+/** What is found of a key whose database is cleared. */
+const CLEARED = new PendingWrite(KIND_DELETE, 0, NOTHING, NOTHING, NO_EXPIRY, 0);
+
 export class PendingWrites {
-  /** Keys that are there, as of the last body; its owner counts. */
-  count: number;
-  /** Entries of the index of expiring keys, likewise. */
-  expiring: number;
   /** Not committed, oldest first; the first may be on its way. */
   readonly batches: PendingBatch[];
   /** The newest batch that a read of the current body depends on. */
@@ -132,25 +132,25 @@ export class PendingWrites {
   #undo: PendingWrite[];
   #altered: Altered[];
   #cleared: Cleared | undefined;
-  #countBefore: number;
-  #expiringBefore: number;
+  /** As of the last body. */
+  #counts: Counts;
+  /** What the current body has added to them: pairs of a place and a number. */
+  readonly #counted: number[];
   #lastOrder: number;
   /** Of the last batch that was sent. */
   #lastWrites: number;
   readonly #seed: number;
 
   /** `seed`: any number, so that nobody knows which keys have the same hash. */
-  constructor({ keys, expiring }: KeyCounts, seed: number) {
-    this.count = keys;
-    this.expiring = expiring;
+  constructor(counts: Counts, seed: number) {
+    this.#counts = counts.slice();
     this.batches = [];
     this.met = undefined;
     this.#current = undefined;
     this.#undo = [];
     this.#altered = [];
     this.#cleared = undefined;
-    this.#countBefore = keys;
-    this.#expiringBefore = expiring;
+    this.#counted = [];
     this.#lastOrder = 0;
     this.#lastWrites = 0;
     this.#seed = seed;
@@ -166,29 +166,38 @@ export class PendingWrites {
     return this.batches.length === 0;
   }
 
-  /** Nothing of the database is seen any more, only what is here. */
-  get isCleared(): boolean {
-    for (const batch of this.batches) if (batch.isClearing) return true;
-    return false;
+  /** No stored key of this database is seen any more, only what is here. */
+  isCleared(db: number): boolean {
+    return this.batches.some(({ clearing }) => hasDatabase(clearing, db));
+  }
+
+  /** `at`: a place in Counts. */
+  count(at: number): number {
+    return this.#counts[at] as number;
+  }
+
+  /** A change of the current body, which has written something. */
+  addCount(at: number, added: number): void {
+    addCount(this.#counts, at, added);
+    addCount(this.#open().added, at, added);
+    this.#counted.push(at, added);
   }
 
   /** Before each body. */
   begin(): void {
     this.met = undefined;
     this.#current = undefined;
-    this.#countBefore = this.count;
-    this.#expiringBefore = this.expiring;
   }
 
-  /** The newest write of a key, or undefined: then the database knows, unless `isCleared`. Notes what was met. */
+  /** The newest write of a key, or undefined: then the database knows. Notes what was met. */
   find(family: number, key: Uint8Array, hash = this.hashOf(key)): PendingWrite | undefined {
     const { batches } = this;
     for (let i = batches.length - 1; i >= 0; i--) {
       const batch = batches[i] as PendingBatch;
       const write = batch.writes.find(family, key, hash);
-      if (write === undefined && !batch.isClearing) continue;
+      if (write === undefined && !clears(batch.clearing, family, key)) continue;
       if (this.met === undefined || batch.order > this.met.order) this.met = batch;
-      return write;
+      return write ?? CLEARED;
     }
     return undefined;
   }
@@ -206,16 +215,19 @@ export class PendingWrites {
     const { batches } = this;
     if (batches.length === 0) return false;
     const hash = keyHashOfPart(bytes, start, length, this.#seed);
-    for (const batch of batches) if (batch.isClearing || batch.writes.hasHash(hash)) return true;
+    for (const batch of batches)
+      if (batch.clearing !== 0 || batch.writes.hasHash(hash)) return true;
     return false;
   }
 
-  /** The newest write of every key, by name. */
-  newest(): ReadonlyMap<string, PendingWrite> {
+  /** The newest write of every key and index entry of a database, by name. */
+  newest(db: number): ReadonlyMap<string, PendingWrite> {
     const newest = new Map<string, PendingWrite>();
-    for (const { isClearing, writes } of this.batches) {
-      if (isClearing) newest.clear();
-      for (const write of writes.all) newest.set(write.name, write);
+    for (const { clearing, writes } of this.batches) {
+      if (hasDatabase(clearing, db)) newest.clear();
+      for (const write of writes.all) {
+        if (databaseOfStored(write.family, write.key) === db) newest.set(write.name, write);
+      }
     }
     return newest;
   }
@@ -245,7 +257,13 @@ export class PendingWrites {
     const write = new PendingWrite(kind, family, key, value, expiresAt, hash);
     batch.writes.add(write);
     batch.bytes += bytes;
-    if (value.length >= LARGE_BYTES_MIN && ownsMemory(value)) batch.large.push(write);
+    if (
+      value.length >= LARGE_BYTES_MIN &&
+      ownsMemory(value) &&
+      databaseOfStored(family, key) >= 0
+    ) {
+      batch.large.push(write);
+    }
     this.#undo.push(write);
   }
 
@@ -261,16 +279,20 @@ export class PendingWrites {
     return true;
   }
 
-  /** Deletes everything. */
-  clear(): void {
+  /** Deletes all keys of a database. */
+  clear(db: number): void {
     const batch = this.#open();
-    const { writes, isClearing } = batch;
-    this.#cleared ??= { writes, isClearing, undo: this.#undo };
+    const { writes, clearing } = batch;
+    this.#cleared ??= { writes, clearing, undo: this.#undo };
     this.#undo = [];
     batch.writes = new WriteTable(0);
-    batch.isClearing = true;
-    this.count = 0;
-    this.expiring = 0;
+    // Copies: a write knows its place in one table, and the old table may be needed again.
+    for (const { kind, family, key, value, expiresAt, hash } of writes.all) {
+      if (databaseOfStored(family, key) === db) continue;
+      batch.writes.add(new PendingWrite(kind, family, key, value, expiresAt, hash));
+    }
+    batch.clearing |= 1 << db;
+    for (const at of [KEYS + db, EXPIRING + db]) this.addCount(at, -this.count(at));
   }
 
   /** The batch that the current body changed; undefined: it changed nothing. `isForgetting`: no key but expired ones. */
@@ -284,8 +306,7 @@ export class PendingWrites {
     }
     this.#cleared = undefined;
     if (this.#altered.length > 0) this.#altered = [];
-    batch.keys = this.count;
-    batch.expiring = this.expiring;
+    while (this.#counted.length > 0) this.#counted.pop();
     return batch;
   }
 
@@ -296,17 +317,22 @@ export class PendingWrites {
     const cleared = this.#cleared;
     if (cleared !== undefined) {
       batch.writes = cleared.writes;
-      batch.isClearing = cleared.isClearing;
+      batch.clearing = cleared.clearing;
       this.#undo = cleared.undo;
       this.#cleared = undefined;
     }
     for (let write = this.#undo.pop(); write !== undefined; write = this.#undo.pop()) {
       batch.writes.takeBack(write);
+      batch.bytes -= write.key.length + write.value.length + WRITE_BYTES;
     }
     for (const { value, at, byte } of this.#altered.reverse()) value[at] = byte;
     this.#altered = [];
-    this.count = this.#countBefore;
-    this.expiring = this.#expiringBefore;
+    while (this.#counted.length > 0) {
+      const added = this.#counted.pop() as number;
+      const at = this.#counted.pop() as number;
+      addCount(this.#counts, at, -added);
+      addCount(batch.added, at, -added);
+    }
     // It was begun for this body, and nobody waits for it.
     if (batch.isEmpty) this.batches.pop();
     return true;
@@ -318,10 +344,9 @@ export class PendingWrites {
   }
 
   /** Nothing of what is here will be in the database, which has `counts` of keys. */
-  fail(error: unknown, { keys, expiring }: KeyCounts): void {
+  fail(error: unknown, counts: Counts): void {
     for (const batch of this.batches.splice(0)) batch.reject(error);
-    this.count = keys;
-    this.expiring = expiring;
+    this.#counts = counts.slice();
   }
 
   /** The batch of the current body. */
@@ -336,6 +361,10 @@ export class PendingWrites {
     this.#current = batch;
     return batch;
   }
+}
+
+function clears(clearing: number, family: number, key: Uint8Array): boolean {
+  return clearing !== 0 && hasDatabase(clearing, databaseOfStored(family, key));
 }
 
 /** One that lies in what a client has sent would keep all of that. */

@@ -5,7 +5,6 @@
  * of sparse branches, come more often than others. Of numbered or random names all come about alike.
  */
 import { sharedPrefixLength } from '../../base/bytes.js';
-import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/db-iterator.js';
 
 /** Walked from the beginning. */
@@ -14,7 +13,7 @@ const WALKED_KEYS_MAX = 128;
 const DRAWS_MAX = 8;
 
 export function randomLiveKey(
-  db: Db,
+  open: () => DbIterator,
   keysAfter: (after: Uint8Array | undefined) => Iterable<Uint8Array>,
   size: number,
   random: () => number,
@@ -22,7 +21,7 @@ export function randomLiveKey(
 ): Uint8Array | undefined {
   if (size > WALKED_KEYS_MAX) {
     for (let draw = 0; draw < DRAWS_MAX; draw++) {
-      const key = drawStored(db, random);
+      const key = drawStored(open, random);
       if (key !== undefined && isLive(key)) return key;
     }
   }
@@ -35,8 +34,8 @@ export function randomLiveKey(
   return last;
 }
 
-function drawStored(db: Db, random: () => number): Uint8Array | undefined {
-  const iterator = db.iterator();
+function drawStored(open: () => DbIterator, random: () => number): Uint8Array | undefined {
+  const iterator = open();
   try {
     if (!iterator.first()) return undefined;
     let least = iterator.key;

@@ -6,21 +6,26 @@
  * once, and the index of expiring keys is made anew.
  */
 import type { Clock } from '../../base/env.js';
-import { getU64, viewOf } from '../../base/codec.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { Db } from '../../engine/db.js';
 import { NO_EXPIRY } from '../../engine/entry.js';
 import type { EntryReader } from '../../engine/entry-reader.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
+import { DATABASES, databaseOf, spansOf } from '../../gateway/keyspace/row-keys.js';
 import {
-  COUNT_BYTES,
+  addCount,
   COUNT_KEY,
+  type Counts,
+  decodeCount,
   EMPTY_KEY,
   encodeCount,
   EXPIRY_END,
   EXPIRY_PREFIX,
   expiryKey,
-  type KeyCounts,
+  EXPIRING,
+  KEYS,
+  noCounts,
+  rangeOfSpan,
 } from './layout.js';
 import { NOTHING, putOf, rangeDeleteOf } from './operations.js';
 
@@ -28,41 +33,43 @@ import { NOTHING, putOf, rangeDeleteOf } from './operations.js';
 const KEYS_PER_TURN = 4096;
 
 /** The numbers of keys; counts them all when what is stored cannot be relied on, or is of a build that kept one number. */
-export async function openCount(db: Db, reader: EntryReader, clock: Clock): Promise<KeyCounts> {
+export async function openCount(db: Db, reader: EntryReader, clock: Clock): Promise<Counts> {
   const nowMs = clock.nowMs();
   const stored = reader.get(FAMILY_SYSTEM, COUNT_KEY, nowMs);
-  if (stored !== undefined && stored.length === COUNT_BYTES && reader.seq === reader.visibleSeq) {
-    const view = viewOf(stored);
-    if (getU64(view, 8) <= nowMs) return { keys: getU64(view, 0), expiring: getU64(view, 16) };
-  }
+  const found = stored === undefined ? undefined : decodeCount(stored);
+  if (found !== undefined && reader.seq === reader.visibleSeq && found.atMs <= nowMs)
+    return found.counts;
   return recount(db, reader, clock);
 }
 
-async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<KeyCounts> {
+async function recount(db: Db, reader: EntryReader, clock: Clock): Promise<Counts> {
   const nowMs = clock.nowMs();
   let writes: BatchOperation[] = [rangeDeleteOf(FAMILY_SYSTEM, EXPIRY_PREFIX, EXPIRY_END)];
   let keys = 0;
-  let expiring = 0;
+  const counts = noCounts();
   const add = (key: Uint8Array, expiresAt: number): void => {
     keys++;
+    addCount(counts, KEYS + databaseOf(key), 1);
     if (expiresAt === NO_EXPIRY) return;
-    expiring++;
+    addCount(counts, EXPIRING + databaseOf(key), 1);
     writes.push(putOf(FAMILY_SYSTEM, expiryKey(expiresAt, key), NOTHING));
   };
   if (reader.has(FAMILY_SYSTEM, EMPTY_KEY, nowMs)) add(NOTHING, reader.expiresAt);
-  const iterator = db.iterator();
-  try {
-    for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
-      add(iterator.key, iterator.expiresAt);
-      if (keys % KEYS_PER_TURN !== 0) continue;
-      await db.commit(writes, 'os');
-      writes = [];
-      await clock.nextTurn();
+  for (const span of Array.from({ length: DATABASES }, (_, i) => spansOf(i)).flat()) {
+    const iterator = db.iterator(rangeOfSpan(span));
+    try {
+      for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
+        add(iterator.key, iterator.expiresAt);
+        if (keys % KEYS_PER_TURN !== 0) continue;
+        await db.commit(writes, 'os');
+        writes = [];
+        await clock.nextTurn();
+      }
+    } finally {
+      iterator.close();
     }
-  } finally {
-    iterator.close();
   }
-  writes.push(putOf(FAMILY_SYSTEM, COUNT_KEY, encodeCount({ keys, expiring }, nowMs)));
+  writes.push(putOf(FAMILY_SYSTEM, COUNT_KEY, encodeCount(counts, nowMs)));
   await db.commit(writes, 'os');
-  return { keys, expiring };
+  return counts;
 }

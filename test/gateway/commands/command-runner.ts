@@ -1,12 +1,19 @@
 /** Runs commands against a backend without a server around it, and writes replies down as text, one line each. */
-import { ALL_KEYS, type Backend } from '../../../src/gateway/backend.js';
-import type { DataCommand } from '../../../src/gateway/command.js';
+import { formatG } from '../../../src/base/float-text.js';
+import { type Backend, type View } from '../../../src/gateway/backend.js';
+import { type DataCommand, runData } from '../../../src/gateway/command.js';
 import { DATA_COMMANDS } from '../../../src/gateway/commands/data-commands.js';
+import { keysOf } from '../../../src/gateway/key-positions.js';
+import { Keyspace } from '../../../src/gateway/keyspace/keyspace.js';
 import {
+  AbortedError,
+  Double,
   kept,
+  NIL_ARRAY,
   RedisError,
   type Reply,
   ReplyMap,
+  ReplySet,
   SimpleString,
 } from '../../../src/gateway/reply.js';
 
@@ -25,7 +32,7 @@ export type Answer =
 export async function runCommand(
   backend: Backend,
   args: readonly Buffer[],
-  random: () => number,
+  db = 0,
 ): Promise<Answer> {
   const command = COMMANDS.get((args[0] as Buffer).toString('latin1').toLowerCase());
   if (command === undefined) throw new Error(`no such command: ${String(args[0])}`);
@@ -34,9 +41,10 @@ export async function runCommand(
     return { error: `ERR wrong number of arguments for '${name}' command` };
   }
   try {
-    return answerOf(await call(backend, command, args, random));
+    return answerOf(await call(backend, command, args, db));
   } catch (error) {
     if (error instanceof RedisError) return { error: error.text };
+    if (error instanceof AbortedError) return { error: error.reply.text };
     throw error;
   }
 }
@@ -45,16 +53,21 @@ function call(
   backend: Backend,
   command: DataCommand,
   args: readonly Buffer[],
-  random: () => number,
+  db: number,
 ): Reply | Promise<Reply> {
-  if (command.kind === 'keys') return backend.update([], (view) => kept(command.run(view, args)));
-  return backend.update(ALL_KEYS, (view) => command.run(view, args, random));
+  const body = (view: View): Reply => kept(runData(command, new Keyspace(view, db, 2), args));
+  const keys = keysOf(command, args, db);
+  // As a transaction: later commands do not overtake it.
+  return backend.updateUnchanged(new Map(), body, keys) as Reply | Promise<Reply>;
 }
 
 function answerOf(reply: Reply): Answer {
   if (reply instanceof RedisError) return { error: reply.text };
   if (reply instanceof SimpleString) return { status: reply.text };
   if (reply instanceof ReplyMap) return reply.entries.flatMap((entry) => entry.map(answerOf));
+  if (reply instanceof ReplySet) return reply.members.map(answerOf);
+  if (reply instanceof Double) return Buffer.from(formatG(reply.value, 17));
+  if (reply === NIL_ARRAY) return null;
   if (Array.isArray(reply)) return reply.map((one) => answerOf(one as Reply));
   if (typeof reply === 'string') return Buffer.from(reply);
   if (reply instanceof Uint8Array) return Buffer.from(reply);

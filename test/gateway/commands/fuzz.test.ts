@@ -7,8 +7,10 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Backend } from '../../../src/gateway/backend.js';
 import { OneNodeCluster } from '../../server/redis-cluster/cluster-fixture.js';
 import { serve } from '../../server/redis/backend-fixture.js';
-import { type Answer, answerLines, quoted, runCommand } from './command-runner.js';
-import { KEYS, randomCommand } from './random-command.js';
+import { type Answer, quoted, runCommand } from './command-runner.js';
+import { comparable } from './comparable.js';
+import { KEYS } from './draws.js';
+import { randomCommand } from './random-command.js';
 import { RedisProcess, redisVersion } from './redis-process.js';
 
 const FIRST = Number(process.env['SEED'] ?? '1');
@@ -17,13 +19,6 @@ const COMMANDS = 400;
 const VERSION = redisVersion();
 
 const TOUCH_ALL = ['TOUCH', ...KEYS].map((word) => Buffer.from(word, 'latin1'));
-
-/** The order of keys is nobody's. */
-function comparable(args: readonly Buffer[], answer: Answer): string {
-  const lines = answerLines(answer);
-  const name = String(args[0]).toLowerCase();
-  return (name === 'keys' || name === 'scan' ? lines.sort() : lines).join('\n');
-}
 
 const cluster = OneNodeCluster.forTests();
 const split = OneNodeCluster.forTests(undefined, ['b', 'dd', 'k']);
@@ -50,7 +45,7 @@ describe.each(BACKENDS)('random commands on %s', (_, open, runs) => {
     while (done.length < COMMANDS) {
       // As one client's pipeline: later commands see what is not committed yet.
       const pipeline = Array.from({ length: 1 + random.below(20) }, () => randomCommand(random));
-      const answers = pipeline.map((args) => runCommand(backend, args, () => random.fraction()));
+      const answers = pipeline.map((args) => runCommand(backend, args));
       for (const [i, args] of pipeline.entries()) {
         done.push(args.map(quoted).join(' '));
         const answer = await (answers[i] as Promise<Answer>);

@@ -3,48 +3,8 @@
  * of the day or on chance: times are absolute and far from now.
  */
 import type { Prng } from '../../../src/base/prng.js';
+import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
 
-export const KEYS = ['a', 'b', 'c', 'dd', 'de', '', 'k\0\xff'];
-const VALUES = [
-  ...[
-    '',
-    '0',
-    '1',
-    '-1',
-    '10',
-    '007',
-    ' 1',
-    '1 ',
-    '3.5',
-    '-0.1',
-    '1e3',
-    'abc',
-    'ABCabc',
-    '\xff\x00\x0f',
-  ],
-  ...['9223372036854775807', '-9223372036854775808', '9007199254740993', 'ohmytext', 'mynewtext'],
-  ...['0x1p-3', '123456789012345678901234567890', '.5', 'aaaaaaaaaabbbbbbbbbb', '\x00'.repeat(9)],
-];
-const INTEGERS = [
-  ...[
-    '0',
-    '1',
-    '-1',
-    '2',
-    '7',
-    '8',
-    '-8',
-    '15',
-    '100',
-    '-100',
-    '9223372036854775807',
-    '1.5',
-    'x',
-    '',
-  ],
-  ...['-9223372036854775808', '9223372036854775808', '4294967295', '9007199254740991', '-0', '+1'],
-];
-const SMALL = ['0', '1', '-1', '2', '3', '-2', '-3', '5', '8', '9', '17', '-20', '40', '300', 'x'];
 const BITS = ['0', '1', '2', '7', '8', '15', '31', '65', '#0', '#3', '-1', 'x', '4294967296'];
 /** None within a century of now but these. */
 const TIMES_MS = [
@@ -60,18 +20,6 @@ const TIMES_MS = [
 const TIMES_S = ['1', '-5', '0', '4000000000', '4000000001', '5000000000', 'x', '9007199254740'];
 const TYPES = ['u1', 'u4', 'u8', 'i8', 'i5', 'u63', 'i64', 'i63', 'u13', 'u64', 'i0', 'q'];
 const PATTERNS = ['*', 'a', '?', 'd*', 'd?', '[a-c]', '[^a-c]', '*e', '\\a', '[ab', '*d*e*', ''];
-
-type Draw = (random: Prng) => string[];
-
-const pick = (random: Prng, list: readonly string[]): string =>
-  list[random.below(list.length)] as string;
-const key = (random: Prng): string => pick(random, KEYS);
-const value = (random: Prng): string => pick(random, VALUES);
-const integer = (random: Prng): string => pick(random, INTEGERS);
-const small = (random: Prng): string => pick(random, SMALL);
-const several = (random: Prng, max: number, draw: (random: Prng) => string[]): string[] =>
-  Array.from({ length: random.below(max + 1) }, () => draw(random)).flat();
-const keys: Draw = (random) => [key(random), ...several(random, 3, (r) => [key(r)])];
 
 function setOption(random: Prng): string[] {
   switch (random.below(7)) {

@@ -5,7 +5,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { Prng } from '../../../src/base/prng.js';
 import { splitInline } from '../../../src/gateway/inline-split.js';
 import type { Backend } from '../../../src/gateway/backend.js';
 import { OneNodeCluster } from '../../server/redis-cluster/cluster-fixture.js';
@@ -46,9 +45,7 @@ describe.each(BACKENDS)('transcripts on %s', (_, open) => {
   it.each(FILES)('%s: the commands answer as Redis does', async (name) => {
     const text = readFileSync(join(DIRECTORY, name), 'utf8');
     const backend = await open();
-    const random = new Prng(1);
-    const run: Run = async (args) =>
-      answerLines(await runCommand(backend, args, () => random.fraction()));
+    const run: Run = async (args) => answerLines(await runCommand(backend, args));
     expect(await transcribe(text, run)).toBe(text);
   });
 });

@@ -30,7 +30,7 @@ describe.each([
   };
 
   const keysOf = (backend: ClusterBackend): Promise<(string | undefined)[]> =>
-    backend.update(ALL_KEYS, (view) => Array.from(view.keysAfter(undefined), text));
+    backend.update(ALL_KEYS, (view) => Array.from(view.keysAfter(0, undefined), text));
 
   async function gateways(count: number): Promise<ClusterBackend[]> {
     const first = await cluster.serve();
@@ -103,14 +103,14 @@ describe.each([
 
   it('commands that are sent together are done in their order, those over all keys included', async () => {
     const [backend] = (await gateways(1)) as [ClusterBackend];
-    const size = (): Promise<number> => backend.update(ALL_KEYS, (view) => view.size());
+    const size = (): Promise<number> => backend.update(ALL_KEYS, (view) => view.size(0));
     const answers = await Promise.all([
       set(backend, 'a', '1'),
       size(),
       set(backend, 'b', '1'),
       set(backend, '', '1'),
       keysOf(backend),
-      backend.update(ALL_KEYS, (view) => view.clear()),
+      backend.update(ALL_KEYS, (view) => view.clear(0)),
       set(backend, 'c', '1'),
       size(),
       get(backend, 'c'),
@@ -142,6 +142,7 @@ describe.each([
     for (const key of ['a', '', 'z', 'm']) await set(backend, key, '1');
     const found: (string | undefined)[] = [];
     await backend.visitKeys(
+      0,
       (key) => found.push(text(key)) > 0,
       () => (found.length = 0),
     );
@@ -181,10 +182,14 @@ describe.each([
       view.delete(bytes('a'));
       view.set(bytes('ab'), bytes('1'), view.nowMs + 60_000);
       view.set(bytes('c'), bytes('2'), 0);
-      const before = [view.size(), view.expiring(), Array.from(view.keysAfter(undefined), text)];
-      view.clear();
+      const before = [
+        view.size(0),
+        view.expiring(0),
+        Array.from(view.keysAfter(0, undefined), text),
+      ];
+      view.clear(0);
       view.set(bytes('d'), bytes('1'), 0);
-      return [...before, view.size(), Array.from(view.keysAfter(undefined), text)];
+      return [...before, view.size(0), Array.from(view.keysAfter(0, undefined), text)];
     };
     const failing = backend.updateUnchanged(new Map(), (view) => {
       body(view);
@@ -206,13 +211,13 @@ describe.each([
         for (const key of some) view.set(key, bytes(''), 0);
       });
     }
-    expect(await backend.update(ALL_KEYS, (view) => view.size())).toBe(60_000);
+    expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
     // A count that takes long is told when it is done.
-    await expect.poll(async () => (await backend.aboutCounts()).keys).toBe(60_000);
+    await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
     const drawn = new Set<string | undefined>();
-    for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(() => (i + 0.5) / 10)));
+    for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
     expect(drawn.size).toBeGreaterThan(5);
-    await backend.update(ALL_KEYS, (view) => view.clear());
+    await backend.update(ALL_KEYS, (view) => view.clear(0));
     expect(await keysOf(backend)).toEqual([]);
   });
 });

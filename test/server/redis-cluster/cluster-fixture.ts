@@ -8,6 +8,7 @@ import { type ReachedCluster, reachCluster } from '../../../src/client/reach-clu
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeNet } from '../../../src/env/node-net.js';
 import { ALL_KEYS } from '../../../src/gateway/backend.js';
+import { DATABASES } from '../../../src/gateway/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../src/server/cluster-backend.js';
 import type { FirstRegion } from '../../../src/raft/region/first-region.js';
 import { type ClusterNode, startNode } from '../../../src/server/node.js';
@@ -106,7 +107,9 @@ export class OneNodeCluster {
   /** Another gateway, and no keys. */
   async serve(): Promise<ClusterBackend> {
     const { backend } = await this.reach();
-    await backend.update(ALL_KEYS, (view) => view.clear());
+    await backend.update(ALL_KEYS, (view) => {
+      for (let db = 0; db < DATABASES; db++) view.clear(db);
+    });
     return backend;
   }
 

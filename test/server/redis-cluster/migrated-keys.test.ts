@@ -13,7 +13,7 @@ const newEnv = () => createNodeEnv({ log: SILENT_LOG });
 
 async function run(backend: Backend, line: string): Promise<string> {
   const args = line.split(' ').map((word) => Buffer.from(word === '""' ? '' : word));
-  return answerLines(await runCommand(backend, args, () => 0)).join(' ');
+  return answerLines(await runCommand(backend, args)).join(' ');
 }
 
 const cluster = OneNodeCluster.forTests(async (workdir) => {
@@ -36,7 +36,9 @@ const cluster = OneNodeCluster.forTests(async (workdir) => {
 
 it('keys, values and times are those of before, and can be written on', async () => {
   const { backend } = await cluster.reach();
-  expect(await backend.update(ALL_KEYS, (view) => [view.size(), view.expiring()])).toEqual([3, 1]);
+  expect(await backend.update(ALL_KEYS, (view) => [view.size(0), view.expiring(0)])).toEqual([
+    3, 1,
+  ]);
   expect(await run(backend, 'KEYS *')).toBe('array   ""   "a"   "b"');
   expect(await run(backend, 'MGET a "" b c')).toBe('array   "1"   "empty"   "2"   nil');
   expect(await run(backend, 'PEXPIRETIME b')).toBe('4000000000000');

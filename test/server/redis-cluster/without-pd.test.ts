@@ -49,6 +49,7 @@ it('what needs several regions waits for the control plane, and only its own cli
   const behind = increment(backend, 'a', waiting).then((value) => ends.push(`behind ${value}`));
   const size = backend
     .visitKeys(
+      0,
       () => true,
       () => undefined,
     )

@@ -48,17 +48,17 @@ export function del(backend: EmbeddedBackend, key: string): boolean | Promise<bo
 }
 
 export function size(backend: EmbeddedBackend): number | Promise<number> {
-  return backend.update(ALL_KEYS, (view) => view.size());
+  return backend.update(ALL_KEYS, (view) => view.size(0));
 }
 
 export function keys(backend: EmbeddedBackend): string[] | Promise<string[]> {
   return backend.update(ALL_KEYS, (view) =>
-    Array.from(view.keysAfter(undefined), (key) => Buffer.from(key).toString('latin1')),
+    Array.from(view.keysAfter(0, undefined), (key) => Buffer.from(key).toString('latin1')),
   );
 }
 
 export function clear(backend: EmbeddedBackend): unknown {
-  return backend.update(ALL_KEYS, (view) => view.clear());
+  return backend.update(ALL_KEYS, (view) => view.clear(0));
 }
 
 /** Adds one, as INCR does. */

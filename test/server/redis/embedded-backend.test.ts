@@ -158,7 +158,7 @@ it('a body that deletes everything and throws deletes nothing', async () => {
   const failing = (): unknown =>
     backend.update(ALL_KEYS, (view) => {
       view.set(bytes('k1'), bytes('w'), 0);
-      view.clear();
+      view.clear(0);
       view.set(bytes('k2'), bytes('w'), 0);
       throw new Error('no');
     });

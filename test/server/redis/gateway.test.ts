@@ -87,7 +87,8 @@ describe('a gateway on an embedded database', () => {
     const queued = await askGets(8, 'MULTI\r\n', 'EXEC');
     expect(queued).toBe('+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n$1\r\n1\r\n$1\r\n1\r\n');
     expect(await askGets(3, 'CLIENT REPLY SKIP\r\n', 'PING')).toBe('$1\r\n1\r\n+PONG\r\n');
-    expect(await askGets(3, 'SELECT 1\r\n')).toMatch(/^(-ERR [^\r]*\r\n){3}$/);
+    expect(await askGets(3, 'SELECT 1\r\n')).toBe('+OK\r\n$-1\r\n$-1\r\n');
+    expect(await askGets(3, 'SELECT 16\r\n')).toMatch(/^(-ERR [^\r]*\r\n){3}$/);
     await ask(served, client, 1, 'SELECT 0');
     expect(await ask(served, client, 1, 'DEL a')).toBe(':1\r\n');
     await ask(served, client, 1, 'CONFIG SET slowlog-log-slower-than 0');

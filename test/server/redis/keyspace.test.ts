@@ -7,7 +7,6 @@ import { runCommand } from '../../gateway/commands/command-runner.js';
 import { TINY } from '../../engine/db-fixture.js';
 import { bytes, clear, del, keys, serve, serveAgain, set } from './backend-fixture.js';
 
-const never = (): number => 0;
 const nameOf = (key: Uint8Array | undefined): string => Buffer.from(key ?? []).toString('latin1');
 
 async function scanPart(
@@ -16,7 +15,7 @@ async function scanPart(
   count: number,
 ): Promise<[string, string[]]> {
   const args = ['SCAN', cursor, 'COUNT', String(count)].map(bytes);
-  const [next, found] = (await runCommand(backend, args, never)) as [Buffer, Buffer[]];
+  const [next, found] = (await runCommand(backend, args)) as [Buffer, Buffer[]];
   return [String(next), found.map((key) => key.toString('latin1'))];
 }
 
@@ -64,7 +63,7 @@ it('a cursor is read as by strtoul: with a sign, and from the beginning when it 
     expect((await scanPart(backend, other, 100))[1], other).toHaveLength(30);
   }
   for (const none of ['-', '+', 'x', '1x', '--1', ' 1', '99999999999999999999999']) {
-    const answer = await runCommand(backend, ['SCAN', none].map(bytes), never);
+    const answer = await runCommand(backend, ['SCAN', none].map(bytes));
     expect(answer, none).toEqual({ error: 'ERR invalid cursor' });
   }
 });
@@ -79,7 +78,7 @@ it('keysAfter merges what is stored with what is pending', async () => {
   void set(backend, 'z', 'v');
   expect(await keys(backend)).toEqual(['a', 'b', 'd', 'g', 'h', 'z']);
   const after = (key: string): string[] | Promise<string[]> =>
-    backend.update(ALL_KEYS, (view) => Array.from(view.keysAfter(bytes(key)), nameOf));
+    backend.update(ALL_KEYS, (view) => Array.from(view.keysAfter(0, bytes(key)), nameOf));
   expect(after('b')).toEqual(['d', 'g', 'h', 'z']);
   expect(after('c')).toEqual(['d', 'g', 'h', 'z']);
   void clear(backend);
@@ -95,7 +94,7 @@ it('RANDOMKEY can give every key, of few and of many, and gives numbered ones ab
     const random = new Prng(count);
     const times = new Map<string, number>();
     for (let i = 0; i < count * 20; i++) {
-      const key = backend.update(ALL_KEYS, (view) => view.randomKey(() => random.fraction()));
+      const key = backend.update(ALL_KEYS, (view) => view.randomKey(0, () => random.fraction()));
       times.set(String(await key), (times.get(String(await key)) ?? 0) + 1);
     }
     expect(times.size).toBe(count);
@@ -112,10 +111,10 @@ it('RANDOMKEY gives no key that has expired or is deleted and still pending', as
   void set(backend, 'new', 'v');
   void del(backend, 'k7');
   for (let i = 0; i < 20; i++) {
-    const key = backend.update(ALL_KEYS, (view) => view.randomKey(() => random.fraction()));
+    const key = backend.update(ALL_KEYS, (view) => view.randomKey(0, () => random.fraction()));
     expect(nameOf(await key)).toBe('new');
   }
   await del(backend, 'new');
-  const none = backend.update(ALL_KEYS, (view) => view.randomKey(() => random.fraction()));
+  const none = backend.update(ALL_KEYS, (view) => view.randomKey(0, () => random.fraction()));
   expect(none).toBeUndefined();
 });

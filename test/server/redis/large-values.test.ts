@@ -8,10 +8,9 @@ import { runCommand } from '../../gateway/commands/command-runner.js';
 import { bytes, serve, serveAgain } from './backend-fixture.js';
 
 const MIB = 1024 * 1024;
-const never = (): number => 0;
 
 function run(backend: EmbeddedBackend, ...words: string[]): Promise<unknown> {
-  return runCommand(backend, words.map(bytes), never);
+  return runCommand(backend, words.map(bytes));
 }
 
 describe('LargeValues', () => {

@@ -35,7 +35,7 @@ function liveRows(state: State, nowMs: number): string[] {
 /** What a client finds: every key with its value and expiry. */
 function foundRows(backend: EmbeddedBackend): string[] | Promise<string[]> {
   return backend.update(ALL_KEYS, (view) =>
-    Array.from(view.keysAfter(undefined), (key) => {
+    Array.from(view.keysAfter(0, undefined), (key) => {
       const { bytes, expiresAt } = view.get(key) ?? { bytes: key, expiresAt: -1 };
       return `${Buffer.from(key).toString('latin1')}=${Buffer.from(bytes).toString('latin1')}@${expiresAt}`;
     }).sort(),
@@ -48,7 +48,7 @@ function countsOf(rows: readonly string[]): [number, number] {
 }
 
 function foundCounts(backend: EmbeddedBackend): [number, number] | Promise<[number, number]> {
-  return backend.update(ALL_KEYS, (view) => [view.size(), view.expiring()]);
+  return backend.update(ALL_KEYS, (view) => [view.size(0), view.expiring(0)]);
 }
 
 /** All states so far, and how far they are acknowledged. */
@@ -175,7 +175,7 @@ class Life {
   #clear(): void {
     this.#change(
       (state) => state.clear(),
-      (view) => view.clear(),
+      (view) => view.clear(0),
     );
   }
 

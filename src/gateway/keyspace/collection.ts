@@ -1,0 +1,143 @@
+/**
+ * One hash, list, set, sorted set or stream, for the time of one command: a short body in the row of its key, and any
+ * number of rows. The type (src/gateway/types) decides what both hold.
+ *
+ * Rows are found by name only, never by a scan. So deleted elements cost later reads nothing, and a cluster fetches
+ * only what a command asks for.
+ *
+ * Rules for types:
+ * - Call `save` or `remove` after every change, even when the body stays the same. WATCH, and conflicts between
+ *   gateways, look at the key alone.
+ * - Use one object for a key: two do not see each other's body.
+ * - Never alter bytes that were read, or that were given to `put`.
+ */
+import { assert } from '../../base/assert.js';
+import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
+import { RedisError } from '../reply.js';
+import { elementKey, elementSpan, newCollectionId } from './element-keys.js';
+import { bodyOfHead, type CollectionType, encodeHead, HEAD_BYTES_MAX, idOfValue } from './head.js';
+import { giveUpRows, moveDue, setOwner } from './ownership.js';
+
+/** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
+export type RowName = Uint8Array | number;
+
+const NO_BODY = new Uint8Array(0);
+const ROW_MISSING = new RedisError(
+  'ERR a row of this collection is missing: restore the key from a backup, or delete it',
+);
+
+/** What a collection needs of its keyspace. */
+export interface CollectionHost {
+  readonly view: View;
+  /** Counts changes. */
+  writes: number;
+  /** The head is about to be written. */
+  onSave(row: Uint8Array, type: CollectionType, isNew: boolean): void;
+}
+
+export class Collection {
+  readonly type: CollectionType;
+  readonly #host: CollectionHost;
+  readonly #row: Uint8Array;
+  #head: Uint8Array | undefined;
+  #id: Uint8Array | undefined;
+  #expiresAt: number;
+
+  /** Made by Keyspace. `stored` undefined: the key exists from the first `save` on. */
+  constructor(
+    host: CollectionHost,
+    row: Uint8Array,
+    type: CollectionType,
+    stored: StoredValue | undefined,
+  ) {
+    this.type = type;
+    this.#host = host;
+    this.#row = row;
+    this.#head = stored?.bytes;
+    this.#id = stored === undefined ? undefined : idOfValue(stored.bytes);
+    this.#expiresAt = stored?.expiresAt ?? NO_EXPIRY;
+  }
+
+  /** It was never saved. */
+  get isNew(): boolean {
+    return this.#head === undefined;
+  }
+
+  /** As it was saved last; empty when it is new. Each call makes a view. */
+  get body(): Uint8Array {
+    return this.#head === undefined ? NO_BODY : bodyOfHead(this.#head);
+  }
+
+  /** `tag`: an ASCII letter that says what kind of row it is. The value stays valid, and may be replied. */
+  get(tag: number, name: RowName): Uint8Array | undefined {
+    const id = this.#id;
+    return id === undefined ? undefined : this.#host.view.getRow(elementKey(id, tag, name));
+  }
+
+  /** A row that must be there. @throws RedisError when somebody has deleted it past the gateway */
+  require(tag: number, name: RowName): Uint8Array {
+    const value = this.get(tag, name);
+    if (value === undefined) throw ROW_MISSING;
+    return value;
+  }
+
+  /**
+   * Says that these rows are read next. A cluster then fetches them in one call; without it, each row costs a call and
+   * another run of the command. `names` is called only there.
+   */
+  prefetch(tag: number, names: () => Iterable<RowName>): void {
+    const id = this.#id;
+    if (id === undefined) return;
+    this.#host.view.prefetch?.(Array.from(names(), (name) => elementKey(id, tag, name)));
+  }
+
+  /** Keeps the value. An argument of the command may be given as it is. */
+  put(tag: number, name: RowName, value: Uint8Array): void {
+    this.#host.writes++;
+    this.#id ??= this.#takeId();
+    this.#host.view.putRow(elementKey(this.#id, tag, name), value);
+  }
+
+  delete(tag: number, name: RowName): void {
+    if (this.#id === undefined) return;
+    this.#host.writes++;
+    this.#host.view.deleteRow(elementKey(this.#id, tag, name));
+  }
+
+  /** Deletes all rows, at the cost of one. */
+  dropRows(): void {
+    if (this.#id === undefined) return;
+    this.#host.writes++;
+    giveUpRows(this.#host.view, this.#id, this.#expiresAt);
+    this.#id = undefined;
+  }
+
+  /** Writes the key, with a copy of body[0, length). Its expiry stays. */
+  save(body: Uint8Array, length = body.length): void {
+    const head = encodeHead(this.type, this.#id, body, length);
+    assert(head.length <= HEAD_BYTES_MAX, 'collection: the body is too long');
+    this.#host.writes++;
+    this.#host.onSave(this.#row, this.type, this.isNew);
+    this.#host.view.set(this.#row, head, this.#expiresAt);
+    this.#head = head;
+  }
+
+  /** Deletes the key and all rows. The object is new again. */
+  remove(): void {
+    this.dropRows();
+    if (this.isNew) return;
+    this.#host.writes++;
+    this.#host.view.delete(this.#row);
+    this.#head = undefined;
+    this.#expiresAt = NO_EXPIRY;
+  }
+
+  #takeId(): Uint8Array {
+    const { view } = this.#host;
+    const id = newCollectionId(view.nowMs, () => view.random());
+    view.markUnused?.(elementSpan(id));
+    setOwner(view, id, this.#row);
+    moveDue(view, id, NO_EXPIRY, this.#expiresAt);
+    return id;
+  }
+}

@@ -1,0 +1,28 @@
+/** What commands tell the server about keys: keyspace events, and keys that blocked clients may wait for. */
+import type { ValueType } from './head.js';
+
+/** Classes of events, as in the setting notify-keyspace-events. Bits. */
+export const EVENT_GENERIC = 1;
+export const EVENT_STRING = 2;
+export const EVENT_LIST = 4;
+export const EVENT_SET = 8;
+export const EVENT_HASH = 16;
+export const EVENT_ZSET = 32;
+export const EVENT_STREAM = 64;
+export const EVENT_EXPIRED = 128;
+export const EVENT_KEY_MISS = 256;
+export const EVENT_NEW = 512;
+
+/**
+ * Called while a body runs. The body may still fail or run again, so a listener only collects; it acts when the body is
+ * committed. Keys are given as their rows (row-keys.ts).
+ */
+export interface KeyspaceListener {
+  /** The classes for which `onEvent` is called. */
+  readonly eventClasses: number;
+  onEvent(event: string, row: Uint8Array): void;
+  /** A collection was written, or moved here; or a stream is gone. `isNew`: the key did not hold this collection before. */
+  onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void;
+  /** All keys of a database are gone. */
+  onCleared(db: number): void;
+}

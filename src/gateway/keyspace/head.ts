@@ -1,0 +1,77 @@
+/**
+ * The value in the row of a key. A string is stored as it is. Any other type is stored as a head:
+ *
+ *   MARK (12 bytes) | type u8 | id length u8 | id | body
+ *
+ * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
+ * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/redis-storage.md.
+ */
+import { copyBytes } from '../../base/bytes.js';
+import { KIB } from '../../base/limits.js';
+
+/** The position is the byte on disk, frozen. */
+const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const;
+
+export type ValueType = (typeof TYPES)[number];
+export type CollectionType = Exclude<ValueType, 'string'>;
+
+const MARK = Buffer.from('f86e6b769d3be1c7528af406', 'hex'); // on disk, frozen
+const TYPE_AT = MARK.length;
+const ID_LENGTH_AT = TYPE_AT + 1;
+/** These first bytes of a value decide whether it is a head. */
+export const HEAD_BYTES_MIN = ID_LENGTH_AT + 1;
+/** No head of a collection is longer, so a longer value need not be read to know its type. */
+export const HEAD_BYTES_MAX = 8 * KIB;
+
+/** Is bytes[start, start + length) a head? */
+export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boolean {
+  if (length < HEAD_BYTES_MIN) return false;
+  for (let i = 0; i < TYPE_AT; i++) if (bytes[start + i] !== MARK[i]) return false;
+  return (bytes[start + TYPE_AT] as number) < TYPES.length;
+}
+
+/** Is it a head, or would it be one with another byte at `at`? */
+export function isHeadWith(value: Uint8Array, at: number, byte: number): boolean {
+  if (isHead(value)) return true;
+  if (at >= HEAD_BYTES_MIN) return false;
+  return isHead(
+    Uint8Array.from(value.subarray(0, HEAD_BYTES_MIN), (old, i) => (i === at ? byte : old)),
+  );
+}
+
+export function typeOfValue(value: Uint8Array): ValueType {
+  return isHead(value) ? (TYPES[value[TYPE_AT] as number] as ValueType) : 'string';
+}
+
+/** undefined: the value has no rows. */
+export function idOfValue(value: Uint8Array): Uint8Array | undefined {
+  const length = isHead(value) ? (value[ID_LENGTH_AT] as number) : 0;
+  return length === 0 ? undefined : partOf(value, HEAD_BYTES_MIN, length);
+}
+
+export function bodyOfHead(head: Uint8Array): Uint8Array {
+  const start = HEAD_BYTES_MIN + (head[ID_LENGTH_AT] as number);
+  return partOf(head, start, head.length - start);
+}
+
+/** Faster than `subarray`, which looks up the constructor. */
+function partOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, length);
+}
+
+/** Copies body[0, length). */
+export function encodeHead(
+  type: ValueType,
+  id: Uint8Array | undefined,
+  body: Uint8Array,
+  length: number,
+): Uint8Array {
+  const idLength = id?.length ?? 0;
+  const head = Buffer.allocUnsafe(HEAD_BYTES_MIN + idLength + length);
+  copyBytes(MARK, 0, head, 0, MARK.length);
+  head[TYPE_AT] = TYPES.indexOf(type);
+  head[ID_LENGTH_AT] = idLength;
+  if (id !== undefined) copyBytes(id, 0, head, HEAD_BYTES_MIN, idLength);
+  copyBytes(body, 0, head, HEAD_BYTES_MIN + idLength, length);
+  return head;
+}

@@ -1,0 +1,154 @@
+/**
+ * Deletes the rows of collections that are gone, in the background. It keeps nothing that a crash could lose, and several
+ * may work on one cluster.
+ *
+ * Due rows (ownership.ts) name the collections that were deleted or have expired. A slow round over all owner rows finds
+ * the others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import type { Clock, Log } from '../../base/env.js';
+import { type Backend, COUNT_NONE, type View } from '../backend.js';
+import { elementSpan } from './element-keys.js';
+import { idOfValue } from './head.js';
+import { dueKey, idOfRow, ownerIn, ownerKey } from './ownership.js';
+import { DUE_ROWS, OWNER_ROWS } from './row-keys.js';
+
+/** Collections in one step. */
+const STEP_COLLECTIONS = 128;
+/** After a step that has left nothing to do. */
+const PAUSE_MS = 1000;
+/** Between two rounds over all owners. */
+const ROUND_PAUSE_MS = 60_000;
+/** A due row is committed some time after its moment, and clocks differ. A later one waits for the next round. */
+const LAG_MS = 1000;
+
+export class Reaper {
+  readonly #backend: Backend;
+  readonly #clock: Clock;
+  readonly #log: Log;
+  /** Due rows before this one are done: a look from the start would pass all their tombstones. */
+  #dueFrom: Uint8Array;
+  /** Where the round goes on; undefined between rounds. */
+  #roundFrom: Uint8Array | undefined;
+  /** The round follows a FLUSHDB, and does not pause. */
+  #isRoundUrgent: boolean;
+  #clears: number;
+  /** Monotonic milliseconds. */
+  #nextRoundMs: number;
+  #nextWorkMs: number;
+  #isStopped: boolean;
+  #hasFailed: boolean;
+
+  constructor(backend: Backend, clock: Clock, log: Log) {
+    this.#backend = backend;
+    this.#clock = clock;
+    this.#log = log;
+    this.#dueFrom = DUE_ROWS.start;
+    this.#roundFrom = OWNER_ROWS.start;
+    this.#isRoundUrgent = false;
+    this.#clears = 0;
+    this.#nextRoundMs = 0;
+    this.#nextWorkMs = clock.monotonicMs() + PAUSE_MS;
+    this.#isStopped = false;
+    this.#hasFailed = false;
+  }
+
+  /** Called by a timer, as often as it likes. */
+  wake(): void {
+    if (this.#clock.monotonicMs() >= this.#nextWorkMs) void this.work();
+  }
+
+  /** It begins nothing more. */
+  stop(): void {
+    this.#isStopped = true;
+  }
+
+  /** Goes on in steps until nothing is urgent. Never rejects: what fails is tried again later. */
+  async work(): Promise<void> {
+    this.#nextWorkMs = Infinity;
+    try {
+      while (!this.#isStopped) {
+        const isMoreDue = await this.#stepDue();
+        const isMoreInRound = await this.#stepRound();
+        if (!isMoreDue && !isMoreInRound) break;
+        await this.#clock.nextTurn();
+      }
+      this.#hasFailed = false;
+    } catch (error) {
+      const message = error instanceof Error ? error.message : String(error);
+      if (!this.#hasFailed && !this.#isStopped) {
+        this.#log.write('warn', 'redis_cleanup_failed', { message });
+      }
+      this.#hasFailed = true;
+    }
+    this.#nextWorkMs = this.#clock.monotonicMs() + PAUSE_MS;
+  }
+
+  async #stepDue(): Promise<boolean> {
+    const span = { start: this.#dueFrom, end: dueKey(Math.max(0, this.#clock.nowMs() - LAG_MS)) };
+    if (compareArrays(span.start, span.end) >= 0) return false;
+    const { keys, next } = await this.#backend.listRows(span, STEP_COLLECTIONS);
+    await this.#reap(keys);
+    this.#dueFrom = next ?? span.end;
+    return next !== undefined;
+  }
+
+  async #stepRound(): Promise<boolean> {
+    const { clears = 0 } = this.#backend;
+    if (clears !== this.#clears) this.#isRoundUrgent = true;
+    if (this.#roundFrom === undefined) {
+      if (!this.#isRoundUrgent && this.#clock.monotonicMs() < this.#nextRoundMs) return false;
+      this.#clears = clears;
+      this.#roundFrom = OWNER_ROWS.start;
+      this.#dueFrom = DUE_ROWS.start;
+    }
+    const span = { start: this.#roundFrom, end: OWNER_ROWS.end };
+    const { keys, next } = await this.#backend.listRows(span, STEP_COLLECTIONS);
+    const reaped = await this.#reap(keys);
+    this.#roundFrom = next;
+    if (next !== undefined) return this.#isRoundUrgent || reaped > 0;
+    this.#isRoundUrgent = false;
+    this.#nextRoundMs = this.#clock.monotonicMs() + ROUND_PAUSE_MS;
+    return false;
+  }
+
+  /** `rows`: due rows or owner rows. They go last, so that a crash leaves the work to be found. Returns how many went. */
+  async #reap(rows: readonly Uint8Array[]): Promise<number> {
+    if (rows.length === 0 || this.#isStopped) return 0;
+    const backend = this.#backend;
+    const owners = rows.map((row) => ownerKey(idOfRow(row)));
+    const dead = await backend.update(owners, (view) => findDead(view, rows), this);
+    if (dead.length === 0 || this.#isStopped) return 0;
+    await backend.dropRows(dead.map((row) => elementSpan(idOfRow(row))));
+    const forget = (view: View): void => {
+      for (const row of dead) {
+        view.deleteRow(row);
+        view.deleteRow(ownerKey(idOfRow(row)));
+      }
+    };
+    await backend.update(dead, forget, this);
+    return dead.length;
+  }
+}
+
+/** Those of the rows whose collection no key names. That is final: an id is never used again. */
+function findDead(view: View, rows: readonly Uint8Array[]): Uint8Array[] {
+  view.counting = COUNT_NONE;
+  const owners = rows.map((row) => {
+    const value = view.getRow(ownerKey(idOfRow(row)));
+    return value === undefined ? undefined : ownerIn(value);
+  });
+  view.prefetch?.(owners.filter((owner) => owner !== undefined));
+  return rows.filter((row, i) => {
+    const owner = owners[i];
+    if (owner === undefined) return true;
+    const head = view.peek(owner);
+    if (head === undefined) {
+      // It may only have expired, and must not come back without its rows when the clock is set back.
+      view.deleteRow(owner);
+      return true;
+    }
+    const id = idOfValue(head.bytes);
+    return id === undefined || compareArrays(id, idOfRow(row)) !== 0;
+  });
+}

@@ -1,0 +1,11 @@
+/** What commands on keys of any type (COPY, OBJECT, MEMORY) ask of a type of collection. */
+import type { Collection } from '../keyspace/collection.js';
+
+export interface CollectionKind {
+  /** For OBJECT ENCODING: what Redis would call a value of this size. */
+  encoding(collection: Collection): string;
+  /** For MEMORY USAGE: stored bytes, about. Reads a few rows at most. */
+  bytes(collection: Collection): number;
+  /** Fills a new collection with the same elements, and saves it. */
+  copy(from: Collection, to: Collection): void;
+}

@@ -1,0 +1,171 @@
+/**
+ * What the bodies of a batch come to, on the rows of one moment. It grows in rounds: bodies run in order until one misses
+ * a row, the batch fetches what is wanted, and the next round goes on with that body.
+ */
+import type { Random } from '../../base/env.js';
+import { CHANGED, type CursorStore, type Stamp } from '../../gateway/backend.js';
+import { databaseOf, hasDatabase } from '../../gateway/keyspace/row-keys.js';
+import { RedisError } from '../../gateway/reply.js';
+import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/calls.js';
+import { Changes } from './changes.js';
+import type { ClusterReader } from './cluster-reader.js';
+import { ClusterView, Dependencies } from './cluster-view.js';
+import type { Job } from './job.js';
+import { MISSING, type MomentReads, type Wants } from './moment-reads.js';
+
+/** Changes of a batch; a single command may have more. */
+const BATCH_BYTES = 4 * 1024 * 1024;
+const BATCH_CHANGES = 10_000;
+/** Bodies behind one that misses a row run to say what they want, until so many in a row have wanted nothing new. */
+const IDLE_LOOKS_MAX = 16;
+/** A body that has missed rows so often is let go on past them (ViewParts.guesses). */
+const MISSES_BEFORE_GUESSING = 3;
+const GUESSES_MAX = 65_536;
+
+export interface Outcome {
+  readonly job: Job;
+  readonly view: ClusterView | undefined;
+  readonly result: unknown;
+  readonly error: unknown;
+}
+
+export interface DecisionHost {
+  readonly random: Random;
+  readonly reader: ClusterReader;
+  readonly cursors: CursorStore;
+}
+
+export class Decision {
+  /** Of the first jobs. */
+  readonly outcomes: Outcome[];
+  readonly changes: Changes;
+  readonly dependencies: Dependencies;
+  /** From here on answers wait for the write. */
+  firstWaiting: number;
+  readonly reads: MomentReads;
+  readonly #host: DecisionHost;
+  readonly #jobs: readonly Job[];
+  /** How often the next job has missed something. */
+  #misses: number;
+
+  constructor(host: DecisionHost, jobs: readonly Job[], reads: MomentReads) {
+    this.outcomes = [];
+    this.changes = new Changes();
+    this.dependencies = new Dependencies();
+    this.firstWaiting = 0;
+    this.reads = reads;
+    this.#host = host;
+    this.#jobs = jobs;
+    this.#misses = 0;
+  }
+
+  /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing. */
+  advance(wants: Wants): boolean {
+    const { outcomes } = this;
+    for (
+      let job = this.#jobs[outcomes.length];
+      job !== undefined;
+      job = this.#jobs[outcomes.length]
+    ) {
+      if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
+      const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
+      const outcome = this.#run(
+        job,
+        wants,
+        isGuessing ? Math.min(GUESSES_MAX, 4 ** this.#misses) : 0,
+      );
+      if (outcome === undefined) {
+        this.#misses++;
+        this.#lookAhead(wants);
+        return false;
+      }
+      if (outcomes.length > 0 && !this.#hasRoomFor(outcome)) return true;
+      this.#add(outcome);
+    }
+    return true;
+  }
+
+  #hasRoomFor({ view }: Outcome): boolean {
+    if (view === undefined) return true;
+    const rows = rowsOf(this) + rowsOf(view);
+    return this.changes.bytes + view.changes.bytes <= BATCH_BYTES && rows <= 2 * BATCH_CHANGES;
+  }
+
+  #add(outcome: Outcome): void {
+    const { job, view } = outcome;
+    const isWaiting =
+      this.firstWaiting < this.outcomes.length ||
+      job.watched !== undefined ||
+      view?.changes.isEmpty === false;
+    if (!isWaiting) this.firstWaiting++;
+    else if (view !== undefined) {
+      this.dependencies.add(view.dependencies);
+      this.changes.add(view.changes);
+    }
+    this.outcomes.push(outcome);
+    this.#misses = 0;
+  }
+
+  #lookAhead(wants: Wants): void {
+    // In the first round nothing is read yet, and each body ends at its first key.
+    const idleMax = this.reads.rows.size === 0 ? Infinity : IDLE_LOOKS_MAX;
+    let idle = 0;
+    for (let i = this.outcomes.length + 1; i < this.#jobs.length && idle < idleMax; i++) {
+      const wanted = wants.keys.size;
+      this.#run(this.#jobs[i] as Job, wants, 0);
+      idle = wants.keys.size > wanted ? 0 : idle + 1;
+    }
+  }
+
+  /** undefined: it misses something. */
+  #run(job: Job, wants: Wants, guesses: number): Outcome | undefined {
+    const { reads, changes: before } = this;
+    if (job.watched !== undefined && hasTouched(before, job.watched)) {
+      return { job, view: undefined, result: CHANGED, error: undefined };
+    }
+    let draws = 0;
+    const random = (): number => (job.drawn[draws++] ??= this.#host.random.u32() / 2 ** 32);
+    const { cursors } = this.#host;
+    const view = new ClusterView({ reads, wants, before, cursors, random, guesses });
+    try {
+      const result = job.body(view);
+      mustFit(view);
+      if (!view.hasMissed) return { job, view, result, error: undefined };
+    } catch (error) {
+      // It changes nothing; what it says may come from what it has read.
+      view.changes.discard();
+      if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
+    }
+    view.prefetch(job.keys);
+    return undefined;
+  }
+}
+
+function rowsOf({ changes, dependencies }: ClusterView | Decision): number {
+  return changes.byName.size + dependencies.rows.size;
+}
+
+function hasTouched(changes: Changes, watched: ReadonlyMap<string, Stamp>): boolean {
+  if (changes.isEmpty) return false;
+  for (const name of watched.keys()) {
+    if (changes.byName.has(name)) return true;
+    if (hasDatabase(changes.cleared, databaseOf(Buffer.from(name, 'latin1')))) return true;
+  }
+  return false;
+}
+
+/** @throws RedisError for a command that changes more than goes into one write */
+function mustFit({ changes, dependencies }: ClusterView): void {
+  if (changes.isEmpty) return;
+  let { bytes } = changes;
+  for (const key of dependencies.rows.values()) bytes += key.length;
+  if (bytes > WRITE_BYTES_MAX) {
+    throw new RedisError(
+      `ERR too large for a cluster: ${bytes} bytes of keys and values exceed the ${WRITE_BYTES_MAX} of one write`,
+    );
+  }
+  const count = changes.byName.size + dependencies.rows.size;
+  if (count > WRITE_OPERATIONS_MAX - 100) {
+    throw new RedisError('ERR too many keys or elements for a cluster: one write takes 50,000');
+  }
+}

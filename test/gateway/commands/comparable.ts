@@ -1,0 +1,9 @@
+/** An answer as text that is equal for nokv and Redis: what has no order in Redis is sorted. */
+import { type Answer, answerLines } from './command-runner.js';
+
+const UNORDERED = new Set(['keys', 'scan']);
+
+export function comparable(args: readonly Buffer[], answer: Answer): string {
+  const lines = answerLines(answer);
+  return (UNORDERED.has(String(args[0]).toLowerCase()) ? lines.sort() : lines).join('\n');
+}
