@@ -62,7 +62,8 @@ describe('nokv find', () => {
       expect([status, (stdout + stderr).includes('NOKV_NOT_FOUND')]).toEqual([3, true]);
     }
     expect(nokv(['find', 'k', '--workdir', join(base, 'nowhere')]).status).toBe(3);
-    expect(find('').status).toBe(2);
+    expect(find('').status).toBe(3);
+    expect(find('k'.repeat(65_536)).status).toBe(2);
   });
 
   it('ends with status 6 when something cannot be read, and tells the rest', () => {

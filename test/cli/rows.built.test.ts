@@ -162,7 +162,7 @@ describe('put, get and del', () => {
     expect(line).toBe('{"key":"","value":"of nothing"}\n');
     expect(nokv(['del', ''], env).status).toBe(0);
     expect(runNode([RUN_JS, 'import', '-'], env, { input: line }).status).toBe(0);
-    expect(nokv(['get', '', '--json'], env).stdout).toContain('"key":""');
+    expect(nokv(['get', '', '--json'], env).stdout).toContain('"key": ""');
     expect(nokv(['del', ''], env).status).toBe(0);
     expect(nokv(['get', ''], env).status).toBe(3);
   });

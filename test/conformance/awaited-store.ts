@@ -177,8 +177,20 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       expect(await rowsOf(store.scan())).toEqual(['a=2']);
     });
 
+    test('takes the empty key, before all others', async ({ store }) => {
+      await store.put('a', '1');
+      await store.put('', '0', { ifAbsent: true });
+      await expect(store.put('', '1', { ifAbsent: true })).rejects.toMatchObject(UNMET);
+      expect([text(await store.get('')), await store.has('')]).toEqual(['0', true]);
+      expect(await rowsOf(store.scan({ reverse: true }))).toEqual(['a=1', '=0']);
+      expect(await rowsOf(store.scan({ lte: '' }))).toEqual(['=0']);
+      expect(await rowsOf(store.scan({ gt: '' }))).toEqual(['a=1']);
+      expect(await rowsOf(store.scan({ lt: '' }))).toEqual([]);
+      await store.del('');
+      expect(await rowsOf(store.scan())).toEqual(['a=1']);
+    });
+
     test('refuses what cannot be right', async ({ store }) => {
-      await expect(store.put('', 'v')).rejects.toThrow(RangeError);
       await expect(store.put('x'.repeat(65_536), 'v')).rejects.toThrow(RangeError);
       await expect(store.put('a', 5 as never)).rejects.toThrow(TypeError);
       await expect(store.put('a', 'v', { ttl: 5 } as never)).rejects.toThrow(

@@ -64,6 +64,28 @@ describe('a workdir of format version 2', () => {
   });
 });
 
+describe('a workdir of format version 3', () => {
+  it('keeps its rows, and is closed to older builds before it takes an empty key', async () => {
+    const env = diskOf('version-3');
+    const versions = (): unknown[] =>
+      env.fs
+        .list(WORKDIR)
+        .filter((name) => name.startsWith('MANIFEST'))
+        .map((name) => env.fs.readFile(`${WORKDIR}/${name}`)[8]);
+    expect(versions()).toEqual([3]);
+    const db = await openDb(env, WORKDIR);
+    expect(versions()).toEqual([FORMAT_VERSION]);
+    const rows = rowsOf(db.scan());
+    expect(rows.length).toBeGreaterThan(10);
+    await db.put('', 'first');
+    await db.compact();
+    await db.close();
+    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    expect(rowsOf(again.scan())).toEqual(['=first', ...rows]);
+    await again.close();
+  });
+});
+
 /** The checksum types in the footers of tables and the headers of value-log segments, ascending. */
 function checksumTypesOf(env: SimEnv): { sst: number[]; vlog: number[] } {
   const typesOf = (

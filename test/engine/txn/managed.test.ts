@@ -124,7 +124,7 @@ describe('Db.versions', () => {
     snapshot.close();
     expect(() => historyOf('k', { since: -1 })).toThrow(RangeError);
     expect(() => historyOf('k', { after: 1 } as object)).toThrow(TypeError);
-    expect(() => historyOf('')).toThrow(RangeError);
+    expect(() => historyOf('k'.repeat(65_536))).toThrow(RangeError);
   });
 
   it('lets go when it is not read to its end', async () => {

@@ -205,7 +205,7 @@ describe('a transaction', () => {
   it('survives a wrong argument of commit and of put', async () => {
     const txn = db.begin();
     txn.put('a', '1');
-    expect(() => txn.put('', '2')).toThrow(RangeError);
+    expect(() => txn.put('k'.repeat(65_536), '2')).toThrow(RangeError);
     await expect(txn.commit({ version: -1 })).rejects.toThrow(RangeError);
     await txn.commit();
     expect(get('a')).toBe('1');
