@@ -13,6 +13,8 @@ export const MODE_NAME = 'MODE.json';
 export const PROGRESS_NAME = 'MIGRATION_PROGRESS.json';
 /** There while a backup is restored into a workdir. */
 export const RESTORING_NAME = 'RESTORING';
+/** Marks a directory of backups, which is no workdir. */
+export const BACKUPS_NAME = 'NOKV-BACKUPS';
 export const VALUE_LOG_DIRECTORY = 'vlog';
 /** In the workdir of a node: tables of copies of regions, from others and for others. Its start empties both. */
 export const INCOMING_DIRECTORY = 'incoming';

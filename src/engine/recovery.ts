@@ -17,6 +17,7 @@ import { COPY_OF_LIVE, withWordOfCopy } from './copied-workdir.js';
 import { cutOffRestore } from './cut-off-restore.js';
 import { makeDurableDirectory, syncDirectoryNames } from './durable-directory.js';
 import {
+  BACKUPS_NAME,
   bucketName,
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
@@ -88,6 +89,7 @@ async function openCore(
   modes: readonly string[],
 ): Promise<Core> {
   checkMode(env, workdir, options.readOnly, modes);
+  refuseBackups(env, workdir);
   if (options.readOnly) return openReadOnlyCore(env, workdir, options);
 
   prepareDirectory(env, workdir, options);
@@ -215,6 +217,17 @@ async function closeFailed(manifest: ManifestLog, tree: Tree | undefined): Promi
   ];
   // What goes wrong now follows from what went wrong first.
   await runAll('Cannot close cleanly: see errors', steps).catch(() => undefined);
+}
+
+/** A new database in a directory of backups would look like a backup that has lost all rows. */
+function refuseBackups({ fs }: Env, workdir: string): void {
+  if (fs.stat(workdir)?.isDirectory !== true) return;
+  const has = (name: string): boolean => fs.stat(fs.join(workdir, name)) !== undefined;
+  if (has(CURRENT_NAME) || !has(BACKUPS_NAME)) return;
+  throw new NokvError('NOKV_INVALID', `Cannot open ${workdir}: it holds backups`, {
+    details: { workdir },
+    hint: 'Restore one into a new directory, with restoreBackup() or "nokv backup restore"',
+  });
 }
 
 /** Without CURRENT there must be none of our data: an empty database over old files would hide a loss. */

@@ -10,7 +10,7 @@ import { NokvError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/patient-lock.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { makeDurableDirectory } from '../durable-directory.js';
-import { CURRENT_NAME, LOCK_NAME } from '../file-names.js';
+import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../file-names.js';
 import { EVERYWHERE } from '../inspect/workdir-files.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import {
@@ -22,7 +22,6 @@ import {
   encodeMarker,
   encodeRecord,
   FILES_DIRECTORY,
-  MARKER_NAME,
   parseStoredName,
   recordId,
   recordName,
@@ -57,7 +56,7 @@ export class BackupDirectory {
   /** To read. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID when it holds something else; FormatError, CorruptionError */
   static open(fs: Fs, path: string): BackupDirectory {
     if (fs.stat(path) === undefined) throw noBackups(path, 'it is not there');
-    const marker = fs.join(path, MARKER_NAME);
+    const marker = fs.join(path, BACKUPS_NAME);
     if (fs.stat(marker) === undefined) {
       if (fs.stat(path)?.isDirectory === true && othersIn(fs, path) === undefined)
         throw noBackups(path, 'it is empty');
@@ -77,7 +76,7 @@ export class BackupDirectory {
     const stat = fs.stat(path);
     if (stat?.isDirectory === false) throw notBackups(fs, path);
     if (stat === undefined) makeDurableDirectory(fs, path);
-    const marker = fs.join(path, MARKER_NAME);
+    const marker = fs.join(path, BACKUPS_NAME);
     if (fs.stat(marker) === undefined && othersIn(fs, path) !== undefined)
       throw notBackups(fs, path);
     const lock = await lockPatiently(() => fs.lockDirectory(path), env.clock, env.log);
@@ -94,7 +93,7 @@ export class BackupDirectory {
   #prepare(marker: string): void {
     const fs = this.#fs;
     this.#removeTemporary(this.path);
-    if (fs.stat(marker) === undefined) this.#publish(MARKER_NAME, encodeMarker());
+    if (fs.stat(marker) === undefined) this.#publish(BACKUPS_NAME, encodeMarker());
     else checkMarker(fs.readFile(marker), marker);
     if (fs.stat(this.files) === undefined) {
       fs.makeDirectory(this.files);
@@ -229,7 +228,7 @@ export class BackupDirectory {
 export function othersIn(fs: Fs, path: string): string | undefined {
   return fs
     .list(path)
-    .find((name) => !isOfLock(name) && !EVERYWHERE.has(name) && name !== `${MARKER_NAME}.tmp`);
+    .find((name) => !isOfLock(name) && !EVERYWHERE.has(name) && name !== `${BACKUPS_NAME}.tmp`);
 }
 
 function isOfLock(name: string): boolean {

@@ -21,7 +21,6 @@ import {
 } from '../manifest/version.js';
 
 export const BACKUP_FORMAT = 1;
-export const MARKER_NAME = 'NOKV-BACKUPS';
 export const FILES_DIRECTORY = 'files';
 /** There while the directory is changed. */
 export const UNFINISHED_NAME = 'UNFINISHED';

@@ -310,6 +310,17 @@ describe('refused with a reason', () => {
     await db.close();
   });
 
+  it('an open of the directory of backups, which would look like an empty database', async () => {
+    const { db, env } = await openOn();
+    await db.backup(BACKUPS);
+    const before = env.fs.list(BACKUPS);
+    for (const readOnly of [false, true]) {
+      await expect(openDb(env, BACKUPS, { readOnly })).rejects.toThrow('it holds backups');
+    }
+    expect(env.fs.list(BACKUPS)).toEqual(before);
+    await db.close();
+  });
+
   it('a second one at the same time, and a restore over something', async () => {
     const { db, env } = await openOn();
     await db.put('k', 'v');
