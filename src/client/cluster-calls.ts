@@ -121,6 +121,8 @@ export class ClusterCalls {
    * @throws (rejects) TimeoutError when the control plane does not answer within `patienceMs`
    */
   async moment(patienceMs = this.#queue.timeoutMs): Promise<ReadMoment | undefined> {
+    // The client has connected before a region had started.
+    if (this.#nodes.routes.list.length === 0) await this.#askNodes();
     if (!this.isSplit) return undefined;
     return momentAt(await this.timestamps.next(0, this.nowMs() + patienceMs));
   }
@@ -168,12 +170,15 @@ export class ClusterCalls {
 
   /** Another range, or one that nobody has told of. @throws TimeoutError */
   async #refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
-    const { clock } = this.#env;
     if (this.nowMs() + REFRESH_MS >= endMs) {
       const message = `Cannot ${name}: no node has the region of a key`;
       throw new TimeoutError(message, { outcome: 'none', cause, hint: 'Look with nokv regions' });
     }
-    await Promise.race([this.#nodes.refresh(), clock.sleep(REFRESH_MS)]);
+    await this.#askNodes();
+  }
+
+  #askNodes(): Promise<void> {
+    return Promise.race([this.#nodes.refresh(), this.#env.clock.sleep(REFRESH_MS)]);
   }
 
   /** To the leader of a region, again when a lock was in the way. */

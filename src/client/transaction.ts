@@ -6,6 +6,7 @@ import { detach } from '../base/bytes.js';
 import type { Env, Timer } from '../base/env.js';
 import {
   ConflictError,
+  hasCode,
   ReadOnlyError,
   type TransactionEnd,
   TransactionDoneError,
@@ -205,10 +206,18 @@ export class ClusterTransaction implements Attempted<object> {
       ? this.#host.moment().then((at) => this.#host.read(call, family, keys, at))
       : Promise.resolve(this.#moment).then((at) => this.#host.read(call, family, keys, at));
     if (isFirst) this.#setMoment(reading.then(({ at }) => at));
+    return this.#answerOf(reading);
+  }
+
+  /** A region that cannot show the moment of the transaction is a conflict: it can be repeated, at another moment. */
+  async #answerOf<T>(reading: Promise<T>): Promise<T> {
     try {
       return await reading;
-    } catch (error) {
-      // It can still be repeated, at another moment.
+    } catch (cause) {
+      const startTs = this.#at?.version ?? 0;
+      const error = hasCode(cause, 'NOKV_CHANGED')
+        ? new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 })
+        : cause;
       if (error instanceof ConflictError && this.isOpen) this.#fail(error);
       throw error;
     }
@@ -296,7 +305,7 @@ export class ClusterTransaction implements Attempted<object> {
     }
     const at = await this.#moment;
     this.#mustBeOpen('scan');
-    return new ClusterScan((call) => this.#host.run('scan', call, 0), plan, at);
+    return new ClusterScan((call) => this.#answerOf(this.#host.run('scan', call, 0)), plan, at);
   }
 
   #noteRange(family: number, rows: KeyRange): void {

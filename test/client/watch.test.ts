@@ -27,6 +27,31 @@ describe.each([
   ['one region', []],
   ['several regions', ['g', 'n', 't']],
 ])('watch of %s', (_, cuts) => {
+  it('has the empty key: in a transaction, in a token, at the end of a page', async () => {
+    const world = await new SplitWorld(1, cuts).start();
+    const db = await world.connect();
+    const watch = db.watch();
+    const written = db.transaction(
+      async (txn) => {
+        expect(await txn.get('')).toBeUndefined();
+        txn.put('', '0');
+        txn.put('z', '1');
+        expect(await txn.scan({ reverse: true }).take(3)).toHaveLength(2);
+      },
+      { isolation: 'serializable' },
+    );
+    await world.settled(written);
+    const { value: first } = await world.settled(watch.next());
+    expect(shown(first)).toBe('=0 +');
+    expect(await take(world, db.watch({ after: first?.token as string }), 1)).toEqual(['z=1']);
+    await world.settled(db.put('', new Uint8Array(5 << 20)));
+    for (const reverse of [false, true]) {
+      const rows = await world.settled(db.scan({ reverse }).take(5));
+      expect(rows.map(({ key }) => text(key))).toEqual(reverse ? ['z', ''] : ['', 'z']);
+    }
+    await world.settled(db.close());
+  });
+
   it('tells what is written behind the call, and nothing from before', async () => {
     const world = await new SplitWorld(1, cuts).start();
     const db = await world.connect();

@@ -1,0 +1,25 @@
+/** A client that connects before the regions have started does not know yet that there are several. */
+import { expect, it } from 'vitest';
+import type { ClusterTransaction } from '../../src/client/index.js';
+import { SplitWorld } from './split-world.js';
+
+it.each<[string, (txn: ClusterTransaction) => Promise<unknown>]>([
+  ['get', (txn) => txn.get('z')],
+  ['scan', (txn) => txn.scan().take(5)],
+])(
+  'repeats a transaction whose %s meets a region that does not know its moment',
+  async (_, read) => {
+    const world = await new SplitWorld(1).start();
+    const db = await world.connect();
+    let attempts = 0;
+    const written = db.transaction(async (txn) => {
+      attempts++;
+      await txn.get('a');
+      await read(txn);
+      txn.put('z', '1');
+    });
+    await world.settled(written);
+    expect([attempts, await world.settled(db.has('z'))]).toEqual([2, true]);
+    await world.settled(db.close());
+  },
+);
