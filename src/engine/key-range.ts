@@ -59,6 +59,11 @@ export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): 
   return { start, end };
 }
 
+/** Can no key lie in it? */
+export function isEmptyRange({ start = new Uint8Array(0), end }: KeyRange): boolean {
+  return end !== undefined && compareArrays(start, end) >= 0;
+}
+
 function bytesOf(key: Key): Uint8Array {
   boundOf(0, key);
   return typeof key === 'string' ? Buffer.from(key, 'utf8') : detach(key, 0, key.length);

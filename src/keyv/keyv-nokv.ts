@@ -6,11 +6,11 @@ import { Db as ByteDb } from '../api/db.js';
 import type { Db } from '../api/open.js';
 import { ClosedError } from '../base/errors.js';
 import { openShared, type SharedDb } from '../api/shared-db.js';
-import type { BatchInput } from '../engine/requests.js';
+import type { BatchInput, Key } from '../engine/requests.js';
 import type { OpenOptions } from '../engine/options.js';
 import { createNodeEnv } from '../env/node-env.js';
-import { clearRange } from '../level/clear.js';
 import { refuseLevelDb } from '../level/location.js';
+import { givenKey, Namespace, prefixOf } from './namespace.js';
 import { fromBytes, toBytes } from './stored-value.js';
 
 /** One of `setMany`. */
@@ -30,10 +30,12 @@ export interface KeyvNokvOptions {
 
 type Listener = (error: unknown) => void;
 
+/** More than 100,000 years: programs mean "never" by it. */
+const TTL_MS_MAX = 2 ** 52;
+
 export class KeyvNokv {
   readonly opts: KeyvNokvOptions;
-  /** Set by keyv: the part of the keys before the first colon. `clear` heeds it. */
-  namespace: string | undefined;
+  readonly #namespace: Namespace;
   readonly #listeners: Set<Listener>;
   readonly #open: () => Promise<SharedDb>;
   #opened: Promise<SharedDb> | undefined;
@@ -49,13 +51,22 @@ export class KeyvNokv {
     const directory = typeof place === 'string' ? place : place.workdir;
     // keyv iterates over those only whose dialect it knows, and asks no more of them.
     this.opts = { url: `nokv:${directory}`, dialect: 'sqlite' };
-    this.namespace = undefined;
+    this.#namespace = new Namespace();
     this.#listeners = new Set();
     this.#open = typeof place === 'string' ? () => openAt(place, options) : () => opened(place);
     this.#opened = undefined;
     this.#isOver = false;
     // Whoever calls first hears of it, too, and tries again.
     this.#database().catch((error: unknown) => this.#tell(error));
+  }
+
+  /** Set by keyv. `clear` deletes only its rows. */
+  get namespace(): string | undefined {
+    return this.#namespace.name;
+  }
+
+  set namespace(name: string | undefined) {
+    this.#namespace.name = name;
   }
 
   /** `listener` is told what goes wrong; there is only the event `error`. */
@@ -65,32 +76,32 @@ export class KeyvNokv {
   }
 
   async get(key: string): Promise<unknown> {
-    return this.#read((db) => valueAt(db, key));
+    return this.#read((db) => valueAt(db, this.#keyOf(key)));
   }
 
   async getMany(keys: readonly string[]): Promise<unknown[]> {
-    return this.#read((db) => keys.map((key) => valueAt(db, key)));
+    return this.#read((db) => keys.map((key) => valueAt(db, this.#keyOf(key))));
   }
 
   async has(key: string): Promise<boolean> {
-    return this.#read((db) => db.has(key));
+    return this.#read((db) => db.has(this.#keyOf(key)));
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return this.#read((db) => keys.map((key) => db.has(key)));
+    return this.#read((db) => keys.map((key) => db.has(this.#keyOf(key))));
   }
 
   /** `ttl` in milliseconds. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const db = await this.#database();
-    await db.batch([operationOf({ key, value, ttl })]);
+    await db.batch([operationOf(this.#keyOf(key), value, ttl)]);
     return true;
   }
 
   /** All or none. */
   async setMany(entries: readonly KeyvNokvEntry[]): Promise<boolean[]> {
     const db = await this.#database();
-    await db.batch(entries.map(operationOf));
+    await db.batch(entries.map(({ key, value, ttl }) => operationOf(this.#keyOf(key), value, ttl)));
     return entries.map(() => true);
   }
 
@@ -102,24 +113,24 @@ export class KeyvNokv {
   /** Was one of them there? */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
     const db = await this.#database();
-    const found = keys.filter((key) => db.has(key));
-    if (found.length > 0) await db.batch(found.map((key) => ({ type: 'del', key })));
-    return found.length > 0;
+    const stored = keys.map((key) => this.#keyOf(key));
+    const isFound = stored.some((key) => db.has(key));
+    // Also those that are not there: a write of them may be under way.
+    await db.batch(stored.map((key) => ({ type: 'del', key })));
+    return isFound;
   }
 
   /** Deletes the rows of the namespace; all, when there is none. */
   async clear(): Promise<void> {
     const db = await this.#database();
-    const { namespace } = this;
-    const bounds = namespace === undefined ? {} : { gte: `${namespace}:`, lt: `${namespace};` };
-    await clearRange(db, { ...bounds, reverse: false, limit: -1 }, undefined);
+    await db.clear({ prefix: prefixOf(this.namespace) });
   }
 
   /** Rows in the order of their keys, as of one moment. */
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
     const db = await this.#database();
-    const rows = db.scan(namespace === undefined ? {} : { prefix: `${namespace}:` });
-    for await (const { key, value } of rows) yield [Buffer.from(key).toString(), fromBytes(value)];
+    const rows = db.scan({ prefix: prefixOf(namespace) });
+    for await (const { key, value } of rows) yield [givenKey(key), fromBytes(value)];
   }
 
   /** Closes the database, when no other adapter uses it and it was opened by one. */
@@ -127,6 +138,10 @@ export class KeyvNokv {
     this.#isOver = true;
     const shared = await this.#opened?.catch(() => undefined);
     await shared?.close();
+  }
+
+  #keyOf(key: string): Key {
+    return this.#namespace.storedKey(key);
   }
 
   /** keyv makes nothing of an error of a read: it is an event. */
@@ -164,14 +179,14 @@ function opened(db: Db): Promise<SharedDb> {
   return Promise.resolve({ db, close: () => Promise.resolve() });
 }
 
-function valueAt(db: Db, key: string): unknown {
+function valueAt(db: Db, key: Key): unknown {
   const bytes = db.get(key);
   return bytes === undefined ? undefined : fromBytes(bytes);
 }
 
 /** What would be over at once is not written; without a number there is no end. */
-function operationOf({ key, value, ttl }: KeyvNokvEntry): BatchInput {
-  if (ttl === undefined || !Number.isFinite(ttl))
+function operationOf(key: Key, value: unknown, ttl: number | undefined): BatchInput {
+  if (ttl === undefined || !Number.isFinite(ttl) || ttl > TTL_MS_MAX)
     return { type: 'put', key, value: toBytes(value) };
   if (ttl <= 0) return { type: 'del', key };
   return { type: 'put', key, value: toBytes(value), ttlMs: Math.ceil(ttl) };

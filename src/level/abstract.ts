@@ -23,3 +23,4 @@ export const AbstractIterator = abstract.AbstractIterator;
 export const AbstractSnapshot = abstract.AbstractSnapshot;
 export const AbstractKeyIterator = abstract.AbstractKeyIterator;
 export const AbstractValueIterator = abstract.AbstractValueIterator;
+export const AbstractChainedBatch = abstract.AbstractChainedBatch;

@@ -6,39 +6,24 @@
 import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
-import type { BatchOperation } from '../engine/batch.js';
-import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
-import { FAMILY_DEFAULT } from '../engine/key.js';
-import { EMPTY, expiryOf, type PutOptions } from '../engine/requests.js';
+import type { PutOptions } from '../engine/requests.js';
 import type { Snapshot } from '../engine/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
+import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from './batch.js';
 import { clearRange } from './clear.js';
 import { LevelError, levelError, rethrow } from './errors.js';
 import { type Data, decodeTo, valueOf } from './format.js';
 import { EntryIterator, type IterateOptions, KeyIterator, ValueIterator } from './iterators.js';
 import type { LevelOpenOptions, LevelOptions } from './options.js';
 import { destroyAt, type OpenLocation, openAt, repairAt } from './location.js';
-import { propertyOf, sizeOf } from './properties.js';
+import { propertyOf } from './properties.js';
 import type { Range } from './rows.js';
 
 interface ReadOptions {
   readonly keyEncoding: string;
   readonly valueEncoding: string;
   readonly snapshot?: AbstractSnapshotClass;
-}
-
-interface WriteOptions {
-  /** Resolves when the write survives a power loss: durability `disk`. */
-  readonly sync?: boolean;
-  readonly ttlMs?: number;
-  readonly expiresAt?: number;
-}
-
-interface Operation extends WriteOptions {
-  readonly type: 'put' | 'del';
-  readonly key: Data;
-  readonly value?: Data;
 }
 
 /** What every `Level` can do, in the words of level-supports. */
@@ -103,8 +88,9 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     if (this.status === 'opening') {
       return this.deferAsync(() => this.approximateSize(start, end, options));
     }
-    const { encode } = this.keyEncoding(options?.keyEncoding as 'utf8');
-    return sizeOf(this.nokv, encode(start as string), encode(end as string));
+    const keys = this.keyEncoding(options?.keyEncoding as 'utf8');
+    return this.nokv.estimate({ gte: keys.encode(start as string), lt: keys.encode(end as string) })
+      .bytes;
   }
 
   /** Rewrites the whole database, so that what was deleted takes no room; the range only has to be there. */
@@ -217,6 +203,11 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /** @internal */
+  _chainedBatch(): ChainedBatch {
+    return new ChainedBatch(this);
+  }
+
+  /** @internal */
   _clear(options: Range & { snapshot?: AbstractSnapshotClass }): Promise<void> {
     const { snapshot } = pinnedBy(options.snapshot) ?? {};
     return clearRange(this.nokv, rangeOf(options), snapshot).catch(rethrow);
@@ -277,18 +268,5 @@ function putOptionsOf({ sync, ttlMs, expiresAt }: WriteOptions): PutOptions | un
     ...(sync === true ? SYNCED : {}),
     ...(ttlMs === undefined ? {} : { ttlMs }),
     ...(expiresAt === undefined ? {} : { expiresAt }),
-  };
-}
-
-function batchOperation(operation: Operation, nowMs: number): BatchOperation {
-  const { type, key, value } = operation;
-  const isPut = type === 'put';
-  return {
-    kind: isPut ? KIND_PUT : KIND_DELETE,
-    family: FAMILY_DEFAULT,
-    key,
-    value: isPut ? valueOf(value as Data) : EMPTY,
-    expiresAt: isPut ? expiryOf(operation, nowMs) : NO_EXPIRY,
-    version: 0,
   };
 }

@@ -6,6 +6,7 @@ import type { Env, Fs } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
 import {
   bucketName,
+  CHANGES_DIRECTORY,
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
   MODE_NAME,
@@ -14,6 +15,8 @@ import {
   VALUE_LOG_DIRECTORY,
 } from '../engine/file-names.js';
 import { hasDatabase } from '../engine/mode-file.js';
+import { settledPath } from '../engine/settled-path.js';
+import { INDEX_NAME } from '../engine/watch/index-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { LevelError } from './errors.js';
 import { type LevelOpenOptions, openOptionsOf } from './options.js';
@@ -58,7 +61,7 @@ export function refuseLevelDb(fs: Fs, location: string): void {
   if (stat?.isFile !== true || stat.bytes > 64) return;
   if (!/^MANIFEST-\d+\n$/.test(new TextDecoder().decode(fs.readFile(current)))) return;
   throw new LevelError(
-    `Cannot open ${location}: it is a database of LevelDB. Copy its rows into a new directory, as docs/level.md of nokv shows`,
+    `Cannot open ${location}: it is a database of LevelDB. Copy its rows, as docs/coming-from/classic-level.md of nokv shows`,
     'LEVEL_NOT_SUPPORTED',
   );
 }
@@ -88,6 +91,10 @@ function removeFiles({ fs }: Env, location: string): void {
     removeIfEmpty(fs, directory);
   }
   removeIfEmpty(fs, values);
+  const changes = fs.join(location, CHANGES_DIRECTORY);
+  if (namesIn(fs, changes).includes(INDEX_NAME)) fs.remove(fs.join(changes, INDEX_NAME));
+  removeDataFiles(fs, changes);
+  removeIfEmpty(fs, changes);
   removeDataFiles(fs, location);
   // Last: as long as it is there, what is left of the others is known to be of a database.
   for (const name of [CURRENT_TEMP_NAME, MODE_NAME, CURRENT_NAME]) {
@@ -113,11 +120,12 @@ function removeIfEmpty(fs: Fs, directory: string): void {
 }
 
 /** @throws as `nokv repair` */
-export async function repairAt(location: string): Promise<void> {
-  mustBePath(location);
+export async function repairAt(given: string): Promise<void> {
+  mustBePath(given);
   const { fs } = createNodeEnv();
+  const location = settledPath(fs, given);
   refuseLevelDb(fs, location);
-  const [repaired, damaged] = [`${location}.repaired`, `${location}.damaged`];
+  const repaired = unusedPath(fs, `${location}.repaired`);
   const { repairWorkdir } = await import('../server/salvage.js');
   await repairWorkdir(location, repaired, {
     keepDoubtful: false,
@@ -125,8 +133,15 @@ export async function repairAt(location: string): Promise<void> {
     onProgress: () => undefined,
     onFailure: () => Promise.resolve(destroyAt(repaired)),
   });
-  fs.rename(location, damaged);
+  fs.rename(location, unusedPath(fs, `${location}.damaged`));
   fs.rename(repaired, location);
+}
+
+/** The path, with a number behind it when it is taken. */
+function unusedPath(fs: Fs, wanted: string): string {
+  let path = wanted;
+  for (let n = 2; fs.stat(path) !== undefined; n++) path = `${wanted}-${n}`;
+  return path;
 }
 
 function mustBePath(location: string): void {

@@ -1,8 +1,6 @@
 /** What LevelDB tells of itself as text, from the stats of a database. */
 import type { Db } from '../api/open.js';
 import { MIB } from '../base/limits.js';
-import { RangeSizes } from '../engine/range-sizes.js';
-import type { Data } from './format.js';
 
 const FILES_AT_LEVEL = 'leveldb.num-files-at-level';
 
@@ -21,13 +19,4 @@ export function propertyOf(db: Db, name: string): string {
         .join(''),
     );
   return ['   Level   Files Size(MB)', ...lines, ''].join('\n');
-}
-
-/** Of the rows in [start, end), about. */
-export function sizeOf(db: Db, start: Data, end: Data): number {
-  const state = db.parts.state();
-  if (state === undefined) return 0;
-  const sizes = new RangeSizes();
-  sizes.refresh(state);
-  return Math.round(sizes.bytesIn(Buffer.from(start), Buffer.from(end)));
 }

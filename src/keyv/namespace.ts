@@ -1,0 +1,47 @@
+/**
+ * The stored keys of an adapter. keyv puts `NAMESPACE:` before each key, unless it has `useKeyPrefix: false`. Such a bare key is
+ * stored as `NAMESPACE:`, byte 255, key. So a namespace is always one range. UTF-8 has no byte 255.
+ */
+import { isUtf8Text } from '../base/utf8.js';
+import type { Key } from '../engine/requests.js';
+
+const BARE = 0xff;
+
+export class Namespace {
+  #name: string | undefined;
+  /** Of every name that it had: several `Keyv` may share one adapter, and each sets its own. */
+  readonly #prefixes: Set<string>;
+
+  constructor() {
+    this.#name = undefined;
+    this.#prefixes = new Set();
+  }
+
+  get name(): string | undefined {
+    return this.#name;
+  }
+
+  set name(name: string | undefined) {
+    this.#name = name;
+    if (prefixOf(name) !== '') this.#prefixes.add(prefixOf(name));
+  }
+
+  storedKey(given: string | number): Key {
+    const key = String(given);
+    const prefix = prefixOf(this.#name);
+    // The database refuses a key that has no UTF-8.
+    if (key.startsWith(prefix) || !isUtf8Text(key)) return key;
+    for (const former of this.#prefixes) if (key.startsWith(former)) return key;
+    return Buffer.concat([Buffer.from(prefix), Uint8Array.of(BARE), Buffer.from(key)]);
+  }
+}
+
+/** What the stored keys of a namespace begin with. */
+export function prefixOf(name: string | undefined): string {
+  return name === undefined || name === '' ? '' : `${name}:`;
+}
+
+/** The key as keyv gave it. */
+export function givenKey(stored: Uint8Array): string {
+  return Buffer.from(stored.subarray(stored.indexOf(BARE) + 1)).toString();
+}

@@ -1,0 +1,63 @@
+/** Batches of a `Level`. They copy keys and values at once: callers of classic-level may use their buffers again. */
+import type { BatchOperation } from '../engine/batch.js';
+import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
+import { FAMILY_DEFAULT } from '../engine/key.js';
+import { EMPTY, expiryOf } from '../engine/requests.js';
+import { AbstractChainedBatch } from './abstract.js';
+import type { Data } from './format.js';
+
+export interface WriteOptions {
+  /** Resolves when the write survives a power loss: durability `disk`. */
+  readonly sync?: boolean;
+  readonly ttlMs?: number;
+  readonly expiresAt?: number;
+}
+
+export interface Operation extends WriteOptions {
+  readonly type: 'put' | 'del';
+  readonly key: Data;
+  readonly value?: Data;
+}
+
+/** For the engine. A `ttlMs` counts from `nowMs`. @throws RangeError */
+export function batchOperation(operation: Operation, nowMs: number): BatchOperation {
+  const { type, key, value } = operation;
+  const isPut = type === 'put';
+  return {
+    kind: isPut ? KIND_PUT : KIND_DELETE,
+    family: FAMILY_DEFAULT,
+    key: copyOf(key),
+    value: isPut ? Buffer.from(value as Data) : EMPTY,
+    expiresAt: isPut ? expiryOf(operation, nowMs) : NO_EXPIRY,
+    version: 0,
+  };
+}
+
+const copyOf = (data: Data): Data => (typeof data === 'string' ? data : Buffer.from(data));
+
+interface BatchWriter {
+  _batch(operations: readonly Operation[], options: WriteOptions): Promise<void>;
+}
+
+export class ChainedBatch extends AbstractChainedBatch<BatchWriter, unknown, unknown> {
+  #operations: Operation[];
+
+  constructor(level: BatchWriter) {
+    // The declaration leaves out what only implementations see.
+    super(...([level, { add: true }] as unknown as [BatchWriter]));
+    this.#operations = [];
+  }
+
+  _add(operation: Operation): void {
+    const { key, value = '' } = operation;
+    this.#operations.push({ ...operation, key: copyOf(key), value: copyOf(value) });
+  }
+
+  _clear(): void {
+    this.#operations = [];
+  }
+
+  _write(options: WriteOptions): Promise<void> {
+    return this.db._batch(this.#operations, options);
+  }
+}

@@ -1,0 +1,73 @@
+/** What programs on classic-level rely on, beyond the suite of abstract-level. */
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { Level } from '../../src/level/index.js';
+import { SimLevel } from './sim-level.js';
+
+function newDirectory(): string {
+  const path = mkdtempSync(join(tmpdir(), 'nokv-level-'));
+  onTestFinished(() => rmSync(path, { recursive: true }));
+  return path;
+}
+
+it.each([
+  [{}, []],
+  [{ lte: '' }, ['a', 'b']],
+  [{ gte: '', lt: 'b' }, ['b']],
+  [{ gt: '' }, ['']],
+  [{ lt: '' }, ['', 'a', 'b']],
+  [{ gt: 'b', lt: 'a' }, ['', 'a', 'b']],
+  [{ limit: 1 }, ['a', 'b']],
+])('clear(%j) leaves %j', async (range, left) => {
+  const db = new SimLevel('/clear');
+  for (const key of ['', 'a', 'b']) await db.put(key, 'x');
+  await db.clear(range);
+  const keys = await db.keys().all();
+  await db.close();
+  expect(keys).toEqual(left);
+});
+
+it('a chained batch copies a buffer that the caller uses again', async () => {
+  const db = new SimLevel<Buffer, Buffer>('/reuse', {
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+  });
+  await db.open();
+  const [batch, buffer] = [db.batch(), Buffer.alloc(1)];
+  for (const letter of 'ab') batch.put(buffer.fill(letter), buffer);
+  await batch.write();
+  expect((await db.iterator().all()).join(' ')).toBe('a,a b,b');
+  await db.close();
+});
+
+it.each([true, false])(
+  'destroy removes the history of watchers; other file: %s',
+  async (hasOther) => {
+    const location = join(newDirectory(), 'db');
+    const db = new Level(location);
+    await db.open();
+    db.nokv.watch();
+    await db.put('secret', 'x');
+    await db.nokv.flush();
+    await db.close();
+    if (hasOther) writeFileSync(join(location, 'changes', 'notes.txt'), '');
+    await Level.destroy(location);
+    if (hasOther) expect(readdirSync(join(location, 'changes'))).toEqual(['notes.txt']);
+    else expect(existsSync(location)).toBe(false);
+  },
+);
+
+it('repair takes a path that ends with a slash, and runs twice', async () => {
+  const parent = newDirectory();
+  const db = new Level(`${parent}/db/`);
+  await db.put('a', 'x');
+  await db.close();
+  await Level.repair(db.location);
+  await Level.repair(db.location);
+  await db.open();
+  expect(await db.get('a')).toBe('x');
+  await db.close();
+  expect(readdirSync(parent).sort()).toEqual(['db', 'db.damaged', 'db.damaged-2']);
+});
