@@ -8,13 +8,13 @@
  * console.log(new TextDecoder().decode(db.get('hello')));
  * await db.close();
  */
+import { attachReader, type Reader } from './api/attach.js';
 import { type Db, type EncodedOpenOptions, openDb } from './api/open.js';
-import type { TypedEncodings } from './api/row-calls.js';
-import type { As, Asked } from './api/types.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from './encoding/types.js';
 import type { OpenOptions } from './engine/options.js';
 import { TableWriter, type TableWriterOptions } from './engine/external/table-writer.js';
 import type { DbHandle } from './engine/shared/messages.js';
-import { type AttachOptions, attachWith, type Reader } from './engine/shared/reader.js';
+import type { AttachOptions } from './engine/shared/reader.js';
 import { createNodeEnv } from './env/node-env.js';
 import type { MetricsServer, MetricsServerOptions } from './server/metrics-server.js';
 
@@ -42,8 +42,17 @@ export function open(workdir: string, options: OpenOptions = {}): Promise<unknow
  * `handle` is that of `db.handle`. Close the reader before the thread ends. docs/api.md
  * @throws ClosedError, BusyError, TimeoutError when the thread of the database does not answer
  */
-export function attach(handle: DbHandle, options: AttachOptions = {}): Reader {
-  return attachWith(createNodeEnv(), handle, options);
+export function attach<KE extends Asked = undefined, VE extends Asked = undefined>(
+  handle: DbHandle,
+  options: AttachOptions & CallEncodings<KE, VE>,
+): Reader<As<Uint8Array, KE>, As<Uint8Array, VE>>;
+export function attach<K, V>(
+  handle: DbHandle,
+  options: AttachOptions & TypedEncodings<K, V>,
+): Reader<K, V>;
+export function attach(handle: DbHandle, options?: AttachOptions): Reader;
+export function attach(handle: DbHandle, options: AttachOptions = {}): unknown {
+  return attachReader(createNodeEnv(), handle, options);
 }
 
 /**
@@ -61,7 +70,7 @@ export function openTableWriter(directory: string, options: TableWriterOptions =
  * @throws IoError when the address cannot be taken
  */
 export async function startMetricsServer(
-  db: Db,
+  db: Pick<Db, 'stats'>,
   options: MetricsServerOptions = {},
 ): Promise<MetricsServer> {
   const server = await import('./server/metrics-server.js');
@@ -81,6 +90,7 @@ export type {
   DeleteChange,
   DeleteRangeChange,
   PutChange,
+  TypedDeleteRangeChange,
   Watch,
   WatchOptions,
 } from './base/change.js';
@@ -163,7 +173,8 @@ export type {
   ValuePolicy,
 } from './engine/options.js';
 export type { MetricsServer, MetricsServerOptions } from './server/metrics-server.js';
-export type { AttachOptions, Reader } from './engine/shared/reader.js';
+export type { Reader, ReaderRows } from './api/attach.js';
+export type { AttachOptions } from './engine/shared/reader.js';
 export type { DbHandle } from './engine/shared/messages.js';
 export type { Snapshot } from './engine/snapshot.js';
 export type { BeginOptions } from './engine/txn/oracle.js';

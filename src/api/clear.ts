@@ -10,7 +10,7 @@ import {
   type DeleteRangeOptions,
   durabilityOf,
 } from '../engine/requests.js';
-import { storedRange } from './row-view.js';
+import { storedRange } from '../encoding/call-options.js';
 
 export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
 

@@ -3,7 +3,7 @@ import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { AT_END, AT_KEY } from '../engine/key-walk.js';
 import { checkNames, NAMES } from '../engine/requests.js';
-import { storedRange } from './row-view.js';
+import { storedRange } from '../encoding/call-options.js';
 
 export interface CountOptions {
   /** Rejects with its reason, soon after it was aborted. */

@@ -4,11 +4,15 @@
  */
 import { assert } from '../base/assert.js';
 import {
-  behindName,
-  collectionPrefix,
-  innerPrefix,
-  nameAt,
-} from '../encoding/collection-prefix.js';
+  type CallOptions,
+  collectionFormat,
+  ENCODING_NAMES,
+  plainOptions,
+  rangeOptions,
+  storedOperations,
+} from '../encoding/call-options.js';
+import { behindName, innerPrefix, nameAt } from '../encoding/collection-prefix.js';
+import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import type { RangeEstimate } from '../engine/range-estimate.js';
@@ -24,26 +28,15 @@ import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions } from '../engine/txn/run.js';
 import type { Transaction, TransactionParts } from '../engine/txn/transaction.js';
 import type { KeyVersion } from '../engine/txn/versions.js';
+import { watch } from '../engine/watch/watch.js';
 import { clear, type ClearOptions } from './clear.js';
 import { count, type CountOptions } from './count.js';
 import { estimate } from './estimate.js';
-import { type CallOptions, plainOptions, RowView } from './row-view.js';
+import { RowView } from './row-view.js';
 import { ByteTransaction, type Place, TransactionView } from './transaction.js';
-
-const COLLECTION_NAMES = new Set(['keyEncoding', 'valueEncoding']);
 
 type Body = (transaction: TransactionView) => unknown;
 type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
-
-/** An operation of a batch, as far as it is looked at here. */
-interface Operation extends EncodingOptions {
-  readonly in?: DbView;
-  readonly key?: unknown;
-  readonly value?: unknown;
-  readonly start?: unknown;
-  readonly end?: unknown;
-  readonly ifValue?: unknown;
-}
 
 export class DbView extends RowView<EngineDb> implements Place {
   mustBeOf(parts: TransactionParts): void {
@@ -78,31 +71,18 @@ export class DbView extends RowView<EngineDb> implements Place {
   /** Operations say with `in` where they belong; else it is here, with the encodings of the options. */
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
-      if (!Array.isArray(operations)) return this.rows.batch(operations as BatchInput[]);
-      const own = this.formatOf(options);
-      // Of a copy, which has no holes: `map` would pass them over.
-      const stored = Array.from(operations as unknown[]).map((one) => this.#stored(one, own));
-      return this.rows.batch(stored, plainOptions(options));
+      const stored = storedOperations(operations, this.formatOf(options), (place) => {
+        if (!(place instanceof DbView)) throw new TypeError('Cannot use collection: it is none');
+        place.mustBeOf(this.rows.parts);
+        return place.format;
+      });
+      return this.rows.batch(stored as BatchInput[], plainOptions(options));
     });
   }
 
-  #stored(given: unknown, own: RowFormat): BatchInput {
-    if (typeof given !== 'object' || given === null) return given as BatchInput;
-    const operation = given as Operation;
-    const { in: place, keyEncoding, valueEncoding, ...rest } = operation;
-    if (place !== undefined) {
-      if (!(place instanceof DbView)) throw new TypeError('Cannot use collection: it is none');
-      place.mustBeOf(this.rows.parts);
-    }
-    const format = (place?.format ?? own).with({ keyEncoding, valueEncoding });
-    const { key, value, start, end, ifValue } = operation;
-    const stored: Record<string, unknown> = rest;
-    if ('key' in operation) stored['key'] = format.keyOf(key);
-    if ('value' in operation) stored['value'] = format.valueOf(value, key);
-    if ('start' in operation) stored['start'] = format.keyOf(start);
-    if ('end' in operation) stored['end'] = format.keyOf(end);
-    if (ifValue !== undefined) stored['ifValue'] = format.valueOf(ifValue, key);
-    return stored as unknown as BatchInput;
+  watch(options?: CallOptions): DecodedWatch {
+    const format = this.formatOf(options);
+    return new DecodedWatch(watch(this.rows.parts, rangeOptions(format, options)), format);
   }
 
   versions(key: unknown, options?: CallOptions): Generator<Version, void, void> {
@@ -143,9 +123,8 @@ export class DbView extends RowView<EngineDb> implements Place {
   }
 
   collection(name: string, options: EncodingOptions = {}): CollectionView {
-    checkNames(options, COLLECTION_NAMES);
-    const prefix = collectionPrefix(this.format.prefix, name);
-    return new CollectionView(this.rows, this.format.with(options, prefix), name);
+    checkNames(options, ENCODING_NAMES);
+    return new CollectionView(this.rows, collectionFormat(this.format, name, options), name);
   }
 
   /** Names of the collections in it that have rows. It looks at one or two rows of each. */

@@ -3,15 +3,11 @@
  * on them. Each of these is a call to a file of its own. Programs see it as the interface of open.ts; a database opened with
  * encodings (typed-db.ts) has the same calls.
  */
-import type { Watch, WatchOptions } from '../base/change.js';
 import {
   type BackupOptions,
   type BackupResult,
   createBackup,
 } from '../engine/backup/create-backup.js';
-import type { FamilyName } from '../engine/options.js';
-import type { Key } from '../engine/requests.js';
-import { watch } from '../engine/watch/watch.js';
 import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {
@@ -21,10 +17,5 @@ export class Db extends EncodedDb {
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
     return createBackup(this.parts, () => this.refresh(), directory, options);
-  }
-
-  /** Changes of a range, as they come, or behind a token. docs/watch.md @throws ClosedError, ReadOnlyError, TypeError, RangeError */
-  watch(options?: WatchOptions<Key, FamilyName>): Watch {
-    return watch(this.parts, options);
   }
 }

@@ -2,11 +2,12 @@
  * The engine's database, whose calls of rows also take encodings, and which has collections. Without encodings every call is the
  * engine's. Its types are those of bytes; what programs see is the interface of open.ts.
  */
+import type { Watch, WatchOptions } from '../base/change.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { Core } from '../engine/core.js';
 import type { DbIterator } from '../engine/db-iterator.js';
 import { Db as EngineDb } from '../engine/db.js';
-import type { Options } from '../engine/options.js';
+import type { FamilyName, Options } from '../engine/options.js';
 import type { Env } from '../base/env.js';
 import type {
   BatchInput,
@@ -22,10 +23,11 @@ import type {
 import type { RangeEstimate } from '../engine/range-estimate.js';
 import type { Scan } from '../engine/scan.js';
 import type { KeyVersion, VersionsOptions } from '../engine/txn/versions.js';
+import { watch } from '../engine/watch/watch.js';
 import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import { type CollectionView, DbView } from './db-view.js';
-import { BYTE_ROWS, isEncoded } from './row-view.js';
+import { BYTE_ROWS, isEncoded } from '../encoding/call-options.js';
 import { ByteTransaction } from './transaction.js';
 
 export class EncodedDb extends EngineDb {
@@ -96,6 +98,11 @@ export class EncodedDb extends EngineDb {
 
   count(range?: object, options?: CountOptions): Promise<number> {
     return this.#view.count(range, options);
+  }
+
+  watch(options?: WatchOptions<Key, FamilyName>): Watch {
+    if (!isEncoded(options)) return watch(this.parts, options);
+    return this.#view.watch(options) as Watch;
   }
 
   collection(name: string, options?: EncodingOptions): CollectionView {

@@ -4,7 +4,7 @@ import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { estimateRange, type RangeEstimate } from '../engine/range-estimate.js';
 import { familyOf, NAMES, rangeOf } from '../engine/requests.js';
-import { storedRange } from './row-view.js';
+import { storedRange } from '../encoding/call-options.js';
 
 /** `format`: of the keys. @throws TypeError, RangeError, ClosedError */
 export function estimate(db: EngineDb, format: RowFormat, given: object = {}): RangeEstimate {

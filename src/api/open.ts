@@ -2,17 +2,27 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
+import type { BuiltTable } from '../engine/external/built-table.js';
+import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
 import { openFor } from '../engine/recovery.js';
 import { Db as ByteDb } from './db.js';
-import type { RowCalls, TypedEncodings } from './row-calls.js';
-import { BYTE_ROWS, isEncoded, plainOptions } from './row-view.js';
+import type { KeyRange } from './range-calls.js';
+import type { RowCalls } from './row-calls.js';
+import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';
 import { TypedDb } from './typed-db.js';
-import type { As, Asked, CallEncodings } from './types.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 
 /** An open database with keys `K` and values `V`. `Db` alone is one of bytes. */
 export interface Db<K = Uint8Array, V = Uint8Array>
-  extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown>> {}
+  extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
+  /** Writes the rows of a range to tables, for `ingest`. docs/external-tables.md */
+  exportTables(
+    range: KeyRange<K>,
+    directory: string,
+    options?: ExportTablesOptions,
+  ): Promise<BuiltTable[]>;
+}
 
 export type EncodedOpenOptions<KE, VE> = OpenOptions & CallEncodings<KE, VE>;
 

@@ -2,7 +2,8 @@
  * The calls of whatever has rows: a database, a collection, a transaction. Each has two forms. The first one is for a call that
  * names encodings, and has their types; the second one has those of the database or collection.
  */
-import type { Encoding, EncodingOf, Given } from '../encoding/encoding.js';
+import type { Encoding, Given } from '../encoding/encoding.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import type { ReadOptions, WriteOptions } from '../engine/requests.js';
 import type { Snapshot } from '../engine/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
@@ -16,9 +17,6 @@ import type { VersionsOptions } from '../engine/txn/versions.js';
 import type { OperationIn, OwnOperation } from './operations.js';
 import type { KeyRange, RangeCalls } from './range-calls.js';
 import type {
-  As,
-  Asked,
-  CallEncodings,
   DbIterator,
   DeleteOptions,
   DeleteRangeOptions,
@@ -68,7 +66,7 @@ interface Reads<K, V, R, Past extends string = never> {
 }
 
 /** Of a database and of a collection. */
-export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K>, Place<K, V> {
+export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, V>, Place<K, V> {
   /**
    * Sets a key. Key and value are copied before it returns. Resolves when the write is visible and as durable as asked;
    * rejects with IoError, ReadOnlyError, BusyError, and ConflictError when ifAbsent or ifValue does not hold: nothing was written.
@@ -163,12 +161,6 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K>,
 
   /** Names of the collections in it that have rows, sorted; not of those within them. */
   collections(): string[];
-}
-
-/** Encodings for types that the caller names. */
-export interface TypedEncodings<K, V> {
-  readonly keyEncoding: EncodingOf<K>;
-  readonly valueEncoding: EncodingOf<V>;
 }
 
 /** A named part of a database. */

@@ -2,6 +2,7 @@
  * Transactions as programs see them: the engine's, with encodings for a call, and views of collections. `TransactionView` is one
  * with encodings of its own.
  */
+import { BYTE_ROWS, isEncoded, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { DbIterator } from '../engine/db-iterator.js';
 import { mustBeMeant } from '../engine/key-range.js';
@@ -21,7 +22,7 @@ import {
   type TxnScanOptions,
 } from '../engine/txn/transaction.js';
 import type { Savepoint } from '../engine/txn/write-set.js';
-import { BYTE_ROWS, isEncoded, RowView, storedRange } from './row-view.js';
+import { RowView } from './row-view.js';
 
 /** What belongs to a database and has rows: a collection, or the database itself. */
 export interface Place {

@@ -1,8 +1,10 @@
 /** A database that was opened with encodings: rows as its view has them, and every other call as it is. */
+import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { EntryReader } from '../engine/entry-reader.js';
 import type { StoredEntry } from '../engine/entry-scan.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
+import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import type { Ingester, IngestOptions, IngestResult } from '../engine/external/ingest.js';
 import type { Options } from '../engine/options.js';
 import type { RecoveryReport } from '../engine/recovery-report.js';
@@ -60,16 +62,18 @@ export class TypedDb extends DbView {
     return this.#db.ingest(paths, options);
   }
 
-  exportTables(...args: Parameters<Db['exportTables']>): Promise<BuiltTable[]> {
-    return this.#db.exportTables(...args);
+  /** Without bounds it exports the collections, too. */
+  async exportTables(
+    range: object,
+    directory: string,
+    options?: ExportTablesOptions,
+  ): Promise<BuiltTable[]> {
+    const stored = hasBounds(range) ? storedRange(this.format, range) : range;
+    return this.#db.exportTables(stored, directory, options);
   }
 
   backup(...args: Parameters<Db['backup']>): ReturnType<Db['backup']> {
     return this.#db.backup(...args);
-  }
-
-  watch(...args: Parameters<Db['watch']>): ReturnType<Db['watch']> {
-    return this.#db.watch(...args);
   }
 
   refresh(): boolean {

@@ -2,7 +2,8 @@
  * The types of rows in a program's own terms: keys `K` and values `V`, and other ones for a call that names encodings. Without
  * parameters they are the types of bytes.
  */
-import type { Decoded, Encoding, Given } from '../encoding/encoding.js';
+import type { Given } from '../encoding/encoding.js';
+import type { Range } from '../encoding/types.js';
 import type { DbIterator as ByteIterator } from '../engine/db-iterator.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
@@ -13,29 +14,6 @@ import type {
 import type { TxnPutOptions } from '../engine/txn/transaction.js';
 import type { Scan as ByteScan } from '../engine/scan.js';
 import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
-
-/** The encodings of one call; where there is none, it is that of the database or collection. */
-export interface CallEncodings<KE = undefined, VE = undefined> {
-  readonly keyEncoding?: KE;
-  readonly valueEncoding?: VE;
-}
-
-export type Asked = Encoding | undefined;
-
-/** The type of keys, or values, of a call that asks for encoding `E`. */
-export type As<T, E> = [E] extends [undefined] ? T : Decoded<E>;
-
-/** What keys can begin with: of a tuple its first elements. */
-export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | PrefixOf<Head> : K;
-
-/** Bounds of a range; any may be left out. */
-export interface Range<K = Uint8Array> {
-  readonly gte?: Given<K>;
-  readonly gt?: Given<K>;
-  readonly lte?: Given<K>;
-  readonly lt?: Given<K>;
-  readonly prefix?: Given<K> | PrefixOf<K>;
-}
 
 export interface Row<K = Uint8Array, V = Uint8Array> {
   readonly key: K;

@@ -15,10 +15,10 @@ export interface ChangeOrigin {
 }
 
 /** A key has this value now. */
-export interface PutChange extends ChangeOrigin {
+export interface PutChange<K = Uint8Array, V = Uint8Array> extends ChangeOrigin {
   readonly type: 'put';
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
+  readonly key: K;
+  readonly value: V;
   /** Wall milliseconds at which the key is gone. That it expires is no change of its own. */
   readonly expiresAt?: number;
   /** Of a managed write: the version that its writer gave it. */
@@ -26,9 +26,9 @@ export interface PutChange extends ChangeOrigin {
 }
 
 /** A key is gone; perhaps it was not there. */
-export interface DeleteChange extends ChangeOrigin {
+export interface DeleteChange<K = Uint8Array> extends ChangeOrigin {
   readonly type: 'del';
-  readonly key: Uint8Array;
+  readonly key: K;
   readonly version?: number;
 }
 
@@ -41,8 +41,17 @@ export interface DeleteRangeChange extends ChangeOrigin {
   readonly version?: number;
 }
 
+/** Where keys have an encoding, the bounds stay bytes: the end of a prefix is no key. */
+export interface TypedDeleteRangeChange<K> extends DeleteRangeChange {
+  /** Is this key among those that are gone? */
+  includes(key: K): boolean;
+}
+
 /** One write. All bytes are the receiver's own. */
-export type Change = PutChange | DeleteChange | DeleteRangeChange;
+export type Change<K = Uint8Array, V = Uint8Array> =
+  | PutChange<K, V>
+  | DeleteChange<K>
+  | ([K] extends [Uint8Array] ? DeleteRangeChange : TypedDeleteRangeChange<K>);
 
 /** Which changes: those of a range of keys, from now on or behind a token. `Family` names the column families there are. */
 export interface WatchOptions<Key = Uint8Array | string, Family = string> {

@@ -9,32 +9,68 @@
  * await db.close();
  */
 import type { Env } from '../base/env.js';
+import { BYTE_ROWS, callFormat, isEncoded, plainOptions } from '../encoding/call-options.js';
+import type { EncodingOptions } from '../encoding/row-format.js';
+import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ClusterClient } from './cluster-client.js';
 import { type ConnectOptions, reachCluster } from './reach-cluster.js';
+import { TypedClient } from './typed-client.js';
+
+type Addresses = string | readonly string[];
+/** At least one of the two. */
+type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
+  ({ readonly keyEncoding: unknown } | { readonly valueEncoding: unknown });
 
 /**
  * Connects to a cluster by the address of any of its nodes, or of several: "10.0.0.7:20170". The others are found.
+ * With `keyEncoding` or `valueEncoding` the client has typed rows and collections: docs/encodings.md
  * @throws IoError when none of them answers, TimeoutError when that takes too long,
  * NokvError NOKV_REFUSED when they do not let this client in; NOKV_INVALID, TypeError
  */
-export function connect(
-  addresses: string | readonly string[],
-  options: ConnectOptions = {},
-): Promise<ClusterClient> {
+export function connect<KE extends Asked = undefined, VE extends Asked = undefined>(
+  addresses: Addresses,
+  options: ConnectOptions & SomeEncodings<KE, VE>,
+): Promise<TypedClient<As<Uint8Array, KE>, As<Uint8Array, VE>>>;
+export function connect<K, V>(
+  addresses: Addresses,
+  options: ConnectOptions & TypedEncodings<K, V>,
+): Promise<TypedClient<K, V>>;
+export function connect(addresses: Addresses, options?: ConnectOptions): Promise<ClusterClient>;
+export function connect(addresses: Addresses, options: ConnectOptions = {}): Promise<unknown> {
   return connectWithEnv(createNodeEnv(), addresses, options);
 }
 
 /** `connect` with an environment of the caller's making: another clock or network. */
+export function connectWithEnv<KE extends Asked = undefined, VE extends Asked = undefined>(
+  env: Env,
+  addresses: Addresses,
+  options: ConnectOptions & SomeEncodings<KE, VE>,
+): Promise<TypedClient<As<Uint8Array, KE>, As<Uint8Array, VE>>>;
+export function connectWithEnv<K, V>(
+  env: Env,
+  addresses: Addresses,
+  options: ConnectOptions & TypedEncodings<K, V>,
+): Promise<TypedClient<K, V>>;
+export function connectWithEnv(
+  env: Env,
+  addresses: Addresses,
+  options?: ConnectOptions,
+): Promise<ClusterClient>;
 export async function connectWithEnv(
   env: Env,
-  addresses: string | readonly string[],
-  options: ConnectOptions = {},
-): Promise<ClusterClient> {
-  const { calls, nodes } = await reachCluster(env, addresses, options);
-  return new ClusterClient(env, calls, nodes);
+  addresses: Addresses,
+  options: ConnectOptions & EncodingOptions = {},
+): Promise<unknown> {
+  const format = callFormat(BYTE_ROWS, options);
+  const { calls, nodes } = await reachCluster(env, addresses, plainOptions(options));
+  const client = new ClusterClient(env, calls, nodes);
+  return isEncoded(options) ? new TypedClient(client, client, format) : client;
 }
 
+export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed-client.js';
+export type { TypedRow, TypedScan } from './typed-scan.js';
+export type { TypedTransaction } from './typed-transaction.js';
 export type { ConnectOptions };
 export type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
 export type {

@@ -102,21 +102,27 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
   },
 };
 
+const NAMES = Object.keys(CODERS).join(', ');
+
 /** `option` is the name under which it was given. @throws TypeError when there is no such encoding */
 export function coderOf(encoding: Encoding, option: 'keyEncoding' | 'valueEncoding'): Coder {
   if (typeof encoding === 'string') {
     if (Object.hasOwn(CODERS, encoding)) return CODERS[encoding];
     const closest = closestName(encoding, Object.keys(CODERS));
-    const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
+    const suggestion =
+      closest === undefined ? `; there are ${NAMES}` : `; did you mean "${closest}"?`;
     throw new TypeError(`Cannot use ${option}: there is no "${encoding as string}"${suggestion}`);
   }
   const given = encoding as Partial<Codec<unknown>> | null | undefined;
   if (typeof given?.encode !== 'function' || typeof given.decode !== 'function') {
-    const names = Object.keys(CODERS).join(', ');
-    throw new TypeError(`Cannot use ${option}: it must be one of ${names}, or { encode, decode }`);
+    throw new TypeError(`Cannot use ${option}: it must be one of ${NAMES}, or { encode, decode }`);
   }
   const codec = encoding;
-  const encode = (value: unknown): Uint8Array | string => bytesOf(codec.encode(value));
+  const encode = (value: unknown): Uint8Array | string => {
+    const bytes = bytesOf(codec.encode(value));
+    // A copy: the next call may fill the same buffer.
+    return typeof bytes === 'string' ? bytes : Buffer.from(bytes);
+  };
   return {
     label: `${option} of your own`,
     encode,

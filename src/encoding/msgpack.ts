@@ -1,11 +1,21 @@
 /**
  * MessagePack, for values with more than JSON has: Date, bigint, undefined, Map, Set, bytes, typed arrays. Each value stands for
- * itself: there are no record structures that live elsewhere. Written are the standard and the extensions of msgpackr, and one
- * more for a Map, which msgpackr takes for an object.
+ * itself: there are no record structures that live elsewhere. Written are the standard and the extensions of msgpackr, and two
+ * more: for a Map, which msgpackr takes for an object, and for a long text whose byte order mark it would drop.
  *
  * What has no MessagePack is refused, and never left out.
  */
-import { isAnyArrayBuffer, isDate, isMap, isRegExp, isSet } from 'node:util/types';
+import {
+  isAnyArrayBuffer,
+  isBoxedPrimitive,
+  isDate,
+  isMap,
+  isPromise,
+  isRegExp,
+  isSet,
+  isWeakMap,
+  isWeakSet,
+} from 'node:util/types';
 import type * as Msgpackr from 'msgpackr';
 import * as pack from 'msgpackr/pack';
 import { bufferOver } from '../base/bytes.js';
@@ -17,6 +27,10 @@ const { addExtension, Packr } = pack as unknown as typeof Msgpackr;
 
 /** Extension type of a Map: an array of its keys and values in turn; on disk, frozen. */
 const MAP_TYPE = 0x4d;
+/** Extension type of a long text that begins with a byte order mark: its UTF-8; on disk, frozen. */
+const MARKED_TEXT_TYPE = 0x55;
+/** msgpackr decodes longer texts with a TextDecoder. */
+const SHORT_TEXT_BYTES = 64;
 /** What decoders give for a byte that MessagePack never has. */
 const NEVER_USED = 0xc1;
 
@@ -34,6 +48,21 @@ addExtension({
   type: MAP_TYPE,
   write: (map: PackedMap) => map.items,
   read: (items: unknown) => mapOf(items),
+});
+
+class MarkedText {
+  readonly bytes: Uint8Array;
+
+  constructor(text: string) {
+    this.bytes = Buffer.from(text);
+  }
+}
+
+addExtension({
+  Class: MarkedText,
+  type: MARKED_TEXT_TYPE,
+  pack: (text: MarkedText) => text.bytes,
+  unpack: (bytes) => Buffer.from(bytes).toString(),
 });
 
 const packr = new Packr({
@@ -64,8 +93,7 @@ function mapOf(items: unknown): Map<unknown, unknown> {
 function packable(value: unknown): unknown {
   switch (typeof value) {
     case 'string':
-      if (!isUtf8Text(value)) throw new TypeError('it has half of a surrogate pair in it');
-      return value;
+      return packableText(value);
     case 'function':
     case 'symbol':
       throw new TypeError(`it has a ${typeof value} in it`);
@@ -76,19 +104,47 @@ function packable(value: unknown): unknown {
   }
 }
 
+function packableText(text: string): string | MarkedText {
+  if (!isUtf8Text(text)) throw new TypeError('it has half of a surrogate pair in it');
+  const isMarked = text.startsWith('\uFEFF') && Buffer.byteLength(text) > SHORT_TEXT_BYTES;
+  return isMarked ? new MarkedText(text) : text;
+}
+
 function packableObject(value: object): unknown {
   if (Array.isArray(value)) return packableItems(value);
+  if (Object.getPrototypeOf(value) === Object.prototype) return packableRecord(value);
   if (isMap(value)) return new PackedMap([...value].flat(1).map(packable));
   if (isSet(value)) return new Set(packableItems([...value]));
+  if (isBoxedPrimitive(value)) return packable(value.valueOf());
+  if (isPromise(value)) throw new TypeError('it has a promise in it');
+  if (isWeakMap(value) || isWeakSet(value)) throw new TypeError('it has a weak collection in it');
+  return packableBuiltIn(value) ?? packableRecord(value);
+}
+
+/** msgpackr knows these by their class: one of another realm, or of a subclass, is made anew. Undefined for other objects. */
+function packableBuiltIn(value: object): object | undefined {
   // Other languages know bytes, and no Uint8Array.
   if (isBytes(value)) return bufferOver(value.buffer, value.byteOffset, value.length);
   if (isDate(value)) {
     if (Number.isNaN(value.getTime())) throw new TypeError('it has an invalid date in it');
-    return value;
+    // eslint-disable-next-line no-restricted-globals -- a value of the caller, not the time
+    return value instanceof Date ? value : new Date(value);
   }
-  if (isAnyArrayBuffer(value) || ArrayBuffer.isView(value) || isError(value) || isRegExp(value)) {
-    return value;
+  if (isAnyArrayBuffer(value)) return new Uint8Array(value).slice().buffer;
+  if (ArrayBuffer.isView(value)) {
+    const View = globalThis[(value as Int8Array)[Symbol.toStringTag]];
+    if (value.constructor === View) return value;
+    return new View(
+      new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice().buffer,
+    );
   }
+  if (isRegExp(value)) return new RegExp(value);
+  if (!isError(value)) return undefined;
+  const { name, message, cause } = value;
+  return Object.assign(new Error(message), { name, cause: packable(cause) });
+}
+
+function packableRecord(value: object): unknown {
   const { toJSON } = value as { toJSON?: unknown };
   if (typeof toJSON === 'function') return packable(toJSON.call(value));
   return packableFields(value as Record<string, unknown>);
@@ -110,6 +166,9 @@ function packableFields(fields: Readonly<Record<string, unknown>>): object {
   for (const name of Object.keys(fields)) {
     // Readers give it another name, so that nobody's prototype is changed.
     if (name === '__proto__') throw new TypeError('it has a property __proto__ in it');
+    if (packableText(name) !== name) {
+      throw new TypeError('it has a long property name that begins with a byte order mark');
+    }
     const field = packable(fields[name]);
     if (field === fields[name] || Number.isNaN(field)) continue;
     changed ??= { ...fields };

@@ -18,7 +18,7 @@ export interface EncodingOptions {
 }
 
 /** Bounds of keys in the options of a call. */
-interface Bounds<K> {
+export interface Bounds<K> {
   readonly prefix?: K;
   readonly gte?: K;
   readonly gt?: K;

@@ -1,7 +1,7 @@
 /** Connects to a cluster as the flags of a command say it: secrets and certificates come from files. */
 import { NokvError } from '../base/errors.js';
-import type { ClusterClient } from '../client/cluster-client.js';
-import { connectWithEnv, type ConnectOptions } from '../client/index.js';
+import { ClusterClient } from '../client/cluster-client.js';
+import { type ConnectOptions, reachCluster } from '../client/reach-cluster.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 /** Which cluster, as the flags of a command say it. */
@@ -19,8 +19,11 @@ export interface ClusterPlace {
 export type Credentials = Pick<ConnectOptions, 'secret' | 'tls'>;
 
 /** @throws what `connect` throws; IoError for a file that cannot be read */
-export function connectTo(place: ClusterPlace): Promise<ClusterClient> {
-  return connectWithEnv(createNodeEnv(), place.cluster ?? '', credentialsOf(place));
+export async function connectTo(place: ClusterPlace): Promise<ClusterClient> {
+  // Not by `connect`: a command starts faster without the encodings.
+  const env = createNodeEnv();
+  const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
+  return new ClusterClient(env, calls, nodes);
 }
 
 /** Their addresses. @throws NokvError NOKV_INVALID when there are none */

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Db as ByteDb } from '../../src/api/db.js';
+import { openDb } from '../../src/api/open.js';
 import { TypedDb } from '../../src/api/typed-db.js';
-import { openTexts } from './fixture.js';
+import { newEnv, openTexts } from './fixture.js';
 
 interface User {
   readonly name: string;
@@ -39,6 +40,42 @@ describe('a database with encodings', () => {
     };
     const typed = namesOf(TypedDb.prototype);
     expect(namesOf(ByteDb.prototype).filter((name) => !typed.includes(name))).toEqual([]);
+  });
+
+  it('takes an encoding that uses one buffer for all values', async () => {
+    const buffer = Buffer.alloc(1);
+    const db = await openTexts<number>({
+      encode: (n: number) => buffer.fill(n),
+      decode: (bytes) => bytes[0],
+    });
+    await db.batch([
+      { type: 'put', key: 'a', value: 1 },
+      { type: 'put', key: 'b', value: 2 },
+    ]);
+    expect(db.getMany(['a', 'b'])).toEqual([1, 2]);
+    await db.close();
+  });
+
+  // Here, because a file that imports msgpackr itself gets its native decoder.
+  it('keeps a byte order mark in msgpack, at every length', async () => {
+    const db = await openTexts('msgpack');
+    const value = { '\uFEFFid': Array.from({ length: 300 }, (_, n) => `\uFEFF${'x'.repeat(n)}`) };
+    await db.put('a', value);
+    expect(db.get('a')).toEqual(value);
+    await db.close();
+  });
+
+  it('exports a range of its own keys', async () => {
+    const env = newEnv();
+    const options = { keyEncoding: 'ordered', valueEncoding: 'json' } as const;
+    const [from, to] = [await openDb(env, '/from', options), await openDb(env, '/to', options)];
+    for (const key of ['ada', 'bob']) await from.put(key, 1);
+    await from.collection('pets').put('rex', 1);
+    await to.ingest((await from.exportTables({ prefix: 'a' }, '/some')).map(({ file }) => file));
+    expect([...to.scan()]).toEqual([{ key: 'ada', value: 1 }]);
+    await to.ingest((await from.exportTables({}, '/all')).map(({ file }) => file));
+    expect(to.collections()).toEqual(['pets']);
+    await Promise.all([from.close(), to.close()]);
   });
 
   it('compares values with their encoding in conditions', async () => {

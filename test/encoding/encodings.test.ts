@@ -1,3 +1,4 @@
+import { runInNewContext } from 'node:vm';
 import { pack, unpack } from 'msgpackr';
 import { describe, expect, it } from 'vitest';
 import { coderOf, type Encoding } from '../../src/encoding/encoding.js';
@@ -38,6 +39,23 @@ describe('msgpack', () => {
     expect(roundTrip('msgpack', value)).toEqual(value);
   });
 
+  it('keeps values of another realm, as Jest makes them, and of subclasses', () => {
+    const code = `[new Date(5), Float32Array.of(1, 2).subarray(1), /a/g, new TypeError('x'), new Number(3),
+      new (class Vector extends Int16Array {})([7]), Uint8Array.of(1).buffer, new SharedArrayBuffer(1),
+      new DataView(Uint8Array.of(1, 2).buffer, 1)]`;
+    expect(roundTrip('msgpack', runInNewContext(code))).toStrictEqual([
+      new Date(5),
+      Float32Array.of(2),
+      /a/g,
+      new TypeError('x'),
+      3,
+      Int16Array.of(7),
+      Uint8Array.of(1).buffer,
+      new ArrayBuffer(1),
+      new DataView(Uint8Array.of(2).buffer),
+    ]);
+  });
+
   it('writes what others read, each value by itself', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
     const value = { a: 1, b: [true, 'x'], c: new Date(5000) };
@@ -62,6 +80,10 @@ describe('msgpack', () => {
     [new Date(NaN), 'invalid date'],
     ['\ud800', 'surrogate'],
     [JSON.parse('{"__proto__": 1}'), '__proto__'],
+    [{ '\ud800': 1 }, 'surrogate'],
+    [{ [`\uFEFF${'x'.repeat(100)}`]: 1 }, 'byte order mark'],
+    [{ user: Promise.resolve(1) }, 'a promise in it'],
+    [new WeakMap(), 'weak collection'],
   ])('refuses what it would change: case %#', (value, reason) => {
     expect(() => coderOf('msgpack', 'valueEncoding').encode(value)).toThrow(reason);
   });

@@ -1,7 +1,8 @@
 /** A program that uses the types of databases, for the compilers of installed.built.test.ts. Nobody runs it. */
 export const TYPED_PROGRAM = `
 import type { BatchInput, Collection, Codec, Db, DbIterator, OrderedKey, Row, Scan, ScanOptions, Transaction } from 'nokv';
-import { open } from 'nokv';
+import { attach, open, startMetricsServer } from 'nokv';
+import { type ClusterClient, connect } from 'nokv/client';
 
 type Same<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
 const same = <A, B>(_: Same<A, B>): void => undefined;
@@ -80,6 +81,19 @@ export async function typed(): Promise<void> {
     same<typeof when, Date | undefined>(true);
     txn.put('a', session);
   });
+  for await (const change of visits.watch({ prefix: ['ada'] })) {
+    if (change.type === 'put') same<typeof change.value, Date>(true);
+    if (change.type === 'deleteRange') change.includes(['ada', 1]);
+  }
+  await startMetricsServer(db);
+  const encodings = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
+  const read = attach<string, Session>(db.handle, encodings).collection('inner').get('a');
+  same<typeof read, Session | undefined>(true);
+  const cluster = await connect<string, Session>('node:1', encodings);
+  const far = await cluster.view((txn) => txn.in(cluster.collection('a', { valueEncoding: 'utf8' })).get('a'));
+  same<typeof far, string | undefined>(true);
+  const plain = await connect('node:1', { timeoutMs: 5 });
+  same<typeof plain, ClusterClient>(true);
   // @ts-expect-error the key is a string
   db.get(new Uint8Array(1));
   // @ts-expect-error half a session

@@ -1,0 +1,82 @@
+/** A watch over rows that have encodings: the changes of bytes, decoded one by one. For databases and clients of clusters. */
+import { compareArrays } from '../base/bytes.js';
+import type { Change, DeleteRangeChange, Watch } from '../base/change.js';
+import type { RowFormat } from './row-format.js';
+
+type AnyChange = Change<unknown, unknown>;
+
+const DONE = { done: true, value: undefined } as const;
+
+/** A change that cannot be decoded ends it. The token stays before that change, so that nobody passes it unseen. */
+export class DecodedWatch implements Watch<AnyChange> {
+  readonly #watch: Watch;
+  readonly #format: RowFormat;
+  /** Behind the last change that was handed out. */
+  #lastToken: string | undefined;
+  #hasFailed: boolean;
+
+  constructor(watch: Watch, format: RowFormat) {
+    this.#watch = watch;
+    this.#format = format;
+    this.#lastToken = watch.token;
+    this.#hasFailed = false;
+  }
+
+  get token(): string | undefined {
+    return this.#hasFailed ? this.#lastToken : this.#watch.token;
+  }
+
+  async next(): Promise<IteratorResult<AnyChange, undefined>> {
+    const step = await this.#watch.next();
+    if (step.done === true || this.#hasFailed) return DONE;
+    try {
+      const value = this.#decode(step.value);
+      this.#lastToken = value.token;
+      return { done: false, value };
+    } catch (error) {
+      this.#hasFailed = true;
+      await this.#watch.return();
+      throw error;
+    }
+  }
+
+  async return(): Promise<IteratorResult<AnyChange, undefined>> {
+    await this.#watch.return();
+    return DONE;
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  #decode(change: Change): AnyChange {
+    if (change.type === 'deleteRange') return decodeRange(change, this.#format);
+    const key = this.#format.keyFrom(change.key);
+    if (change.type === 'del') return { ...change, key };
+    return { ...change, key, value: this.#format.valueFrom(change.value, key) };
+  }
+}
+
+/** A bound outside of the collection becomes an open end. */
+function decodeRange(change: DeleteRangeChange, format: RowFormat): AnyChange {
+  const { start, end } = change;
+  const { prefix } = format;
+  const ownPart = (bound: Uint8Array): Uint8Array | undefined =>
+    compareArrays(bound.subarray(0, prefix.length), prefix) === 0
+      ? bound.slice(prefix.length)
+      : undefined;
+  const includes = (key: unknown): boolean => {
+    const stored = Buffer.from(format.keyOf(key));
+    return (
+      compareArrays(stored, start) >= 0 && (end === undefined || compareArrays(stored, end) < 0)
+    );
+  };
+  const own = {
+    ...change,
+    start: ownPart(start) ?? new Uint8Array(0),
+    end: end && ownPart(end),
+    includes,
+  };
+  // So that `postMessage` takes the change.
+  return Object.defineProperty(own, 'includes', { enumerable: false });
+}

@@ -1,0 +1,31 @@
+/** Types of calls with encodings, for databases and clients of clusters. */
+import type { Decoded, Encoding, EncodingOf, Given } from './encoding.js';
+
+/** The encodings of one call; where there is none, it is that of the database or collection. */
+export interface CallEncodings<KE = undefined, VE = undefined> {
+  readonly keyEncoding?: KE;
+  readonly valueEncoding?: VE;
+}
+
+export type Asked = Encoding | undefined;
+
+/** The type of keys, or values, of a call that asks for encoding `E`. */
+export type As<T, E> = [E] extends [undefined] ? T : Decoded<E>;
+
+/** What keys can begin with: of a tuple its first elements. */
+export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | PrefixOf<Head> : K;
+
+/** Bounds of a range; any may be left out. */
+export interface Range<K = Uint8Array> {
+  readonly gte?: Given<K>;
+  readonly gt?: Given<K>;
+  readonly lte?: Given<K>;
+  readonly lt?: Given<K>;
+  readonly prefix?: Given<K> | PrefixOf<K>;
+}
+
+/** Encodings for types that the caller names. */
+export interface TypedEncodings<K, V> {
+  readonly keyEncoding: EncodingOf<K>;
+  readonly valueEncoding: EncodingOf<V>;
+}
