@@ -35,7 +35,7 @@ function promisedBy(examples: readonly string[]): string[] {
 
 const isCommonJs = (code: string): boolean => code.includes('require(');
 
-describe.each(['README.md', 'docs/api.md'])('%s', (page) => {
+describe.each(['README.md', 'docs/api.md', 'docs/encodings.md'])('%s', (page) => {
   const examples = examplesOf(page);
   afterAll(() => rmSync(join(project.path, 'data'), { recursive: true }));
 

@@ -9,7 +9,9 @@ const project = new Project();
 for (const name of ['classic-level', 'keyv']) {
   symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
 }
-const page = readFileSync(join(project.installed, 'docs/level.md'), 'utf8');
+const page = ['docs/level.md', 'docs/coming-from/classic-level.md']
+  .map((name) => readFileSync(join(project.installed, name), 'utf8'))
+  .join('');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 function run(code: string): string {
