@@ -8,6 +8,7 @@ const BUILT = ['test/**/*.built.test.ts'];
 const shared = {
   env: { NOKV_INVARIANTS: '1' },
   pool: 'forks',
+  setupFiles: 'test/equal-bytes.ts',
   testTimeout: 60_000,
 } as const;
 
