@@ -1,13 +1,21 @@
 /** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB. */
 import { MIB } from '../../base/limits.js';
 import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
-import type { KeyspaceCommand } from '../command.js';
+import type { DataCommand } from '../command.js';
 import { matchesGlob } from '../glob-pattern.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import { OK, RedisError, type Reply } from '../reply.js';
 import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
-import { keyspaceCommand, READ, READ_FAST, WRITE, WRITE_FAST } from './command-specs.js';
+import {
+  keyCommand,
+  keyspaceCommand,
+  NO_KEYS,
+  READ,
+  READ_FAST,
+  WRITE,
+  WRITE_FAST,
+} from './command-specs.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { cursorNumber, patternOf, scanOptionsOf } from './scan-arguments.js';
 
@@ -157,7 +165,7 @@ function detachAll(keyspace: Keyspace): Map<Uint8Array, StoredValue> {
   return values;
 }
 
-export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
+export const KEYSPACE_COMMANDS: readonly DataCommand[] = [
   {
     ...keyspaceCommand(
       'generic',
@@ -218,5 +226,6 @@ export const KEYSPACE_COMMANDS: readonly KeyspaceCommand[] = [
     'Remove all keys from all databases',
     flushall,
   ),
-  keyspaceCommand('server', 'swapdb', 3, WRITE_FAST, '4.0.0', 'Swap two databases', swapdb),
+  // It reads and then writes: as a command on all keys, later ones could overtake it on a cluster.
+  keyCommand('server', 'swapdb', 3, WRITE_FAST, NO_KEYS, '4.0.0', 'Swap two databases', swapdb),
 ];

@@ -4,13 +4,10 @@
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { CHANGED } from '../../gateway/backend.js';
 import { databasesIn, spansOf } from '../../gateway/keyspace/row-keys.js';
-import { EMPTY_KEY } from '../redis/layout.js';
 import { clearInSteps, isTooMuchToClear } from './clear-steps.js';
 import { type CommonMoments, isOtherMoment, NoCommonMoment } from './common-moments.js';
-import { rowKeyIn } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
 import { Decision, type DecisionHost, type Outcome } from './decision.js';
 import { type Job, SEVERAL_REGIONS } from './job.js';
@@ -25,7 +22,6 @@ const BACKOFF_MS_MAX = 50;
 const CONFLICTS_MS_MAX = 10_000;
 
 export interface BatchHost extends DecisionHost {
-  readonly calls: ClusterCalls;
   readonly clock: Clock;
   readonly moments: CommonMoments;
   /** A job is answered; the view has counted its lookups. */
@@ -120,35 +116,15 @@ export class Batch {
     let decision = new Decision(this.#host, this.#jobs, reads);
     for (let round = 0; ; round++) {
       const wants = new Wants();
-      if (decision.advance(wants)) break;
-      if (round >= ROUNDS_MAX && decision.outcomes.length > 0) break;
+      const isDone = decision.advance(wants);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
-      if (!isWide && this.#leavesRegion(wants.keys.values())) return this.#decideWide();
+      if (!isWide && calls.isSplit && !areTogether(this.#jobs)) return this.#decide();
+      if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
       const needed = (this.#jobs[0] as Job).keys.length;
       // The time was an estimate so far: all bodies are to see the same one.
       if (reads.at === undefined) decision = new Decision(this.#host, this.#jobs, reads);
       await fetch(wants, Math.max(1, needed));
     }
-    if (isWide || !calls.isSplit) return decision;
-    const { changes, dependencies } = decision;
-    const isOnAll = changes.cleared !== 0 || dependencies.databases !== 0;
-    const written = Array.from(changes.byName.values(), ({ key }) => key);
-    return isOnAll || this.#leavesRegion(written) ? this.#decideWide() : decision;
-  }
-
-  /** The rows of a collection, and the keys of a script, may lie in another region than the keys that were named. */
-  #leavesRegion(keys: Iterable<Uint8Array>): boolean {
-    const { calls } = this.#host;
-    if (!calls.isSplit) return false;
-    const [first = EMPTY_KEY] = (this.#jobs[0] as Job).keys;
-    const regionId = calls.regionOf(rowKeyIn(first));
-    for (const key of keys) if (calls.regionOf(rowKeyIn(key)) !== regionId) return true;
-    return false;
-  }
-
-  #decideWide(): Promise<Decision> {
-    this.#isWide = true;
-    return this.#decide();
   }
 
   async #commit(decision: Decision): Promise<void> {

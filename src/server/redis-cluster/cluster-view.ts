@@ -74,6 +74,8 @@ export class ClusterView implements KeyspaceView {
   readonly random: () => number;
   /** It has wanted something that was not read yet. */
   hasMissed: boolean;
+  /** The rows that this body has added to the wants. */
+  readonly wanted: Uint8Array[];
   #guesses: number;
 
   /** One for each body. */
@@ -89,6 +91,7 @@ export class ClusterView implements KeyspaceView {
     this.misses = 0;
     this.random = random;
     this.hasMissed = false;
+    this.wanted = [];
     this.#guesses = guesses;
   }
 
@@ -133,12 +136,17 @@ export class ClusterView implements KeyspaceView {
     for (const key of keys) {
       if (key.length > KEY_BYTES_MAX) continue;
       const name = watchName(key);
-      if (!this.#isKnown(name)) this.#wants.keys.set(name, key);
+      if (!this.#isKnown(name)) this.#want(name, key);
     }
   }
 
   markUnused({ start }: BoundedSpan): void {
     this.#reads.unused.add(watchName(start).slice(0, COLLECTION_PREFIX_BYTES));
+  }
+
+  #want(name: string, key: Uint8Array): void {
+    this.#wants.keys.set(name, key);
+    this.wanted.push(key);
   }
 
   #isKnown(name: string): boolean {
@@ -172,7 +180,7 @@ export class ClusterView implements KeyspaceView {
   #fetched(name: string, key: Uint8Array): StoredValue | undefined {
     const value = this.#reads.rows.get(name);
     if (value !== undefined || this.#isKnown(name)) return value;
-    this.#wants.keys.set(name, key);
+    this.#want(name, key);
     this.hasMissed = true;
     if (this.#guesses-- > 0) return undefined;
     throw MISSING;

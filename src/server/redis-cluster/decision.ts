@@ -3,14 +3,15 @@
  * a row, the batch fetches what is wanted, and the next round goes on with that body.
  */
 import type { Random } from '../../base/env.js';
+import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { CHANGED, type CursorStore, type Stamp } from '../../gateway/backend.js';
 import { databaseOf, hasDatabase } from '../../gateway/keyspace/row-keys.js';
 import { RedisError } from '../../gateway/reply.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/calls.js';
 import { Changes } from './changes.js';
-import type { ClusterReader } from './cluster-reader.js';
+import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
-import type { Job } from './job.js';
+import { type Job, SEVERAL_REGIONS } from './job.js';
 import { MISSING, type MomentReads, type Wants } from './moment-reads.js';
 
 /** Changes of a batch; a single command may have more. */
@@ -30,6 +31,7 @@ export interface Outcome {
 }
 
 export interface DecisionHost {
+  readonly calls: ClusterCalls;
   readonly random: Random;
   readonly reader: ClusterReader;
   readonly cursors: CursorStore;
@@ -135,9 +137,21 @@ export class Decision {
       // It changes nothing; what it says may come from what it has read.
       view.changes.discard();
       if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
+    } finally {
+      if (this.#leavesRegion(job, view)) job.widen();
     }
     view.prefetch(job.keys);
     return undefined;
+  }
+
+  /** The rows of a collection, and the keys of a script, may lie in another region than the keys that were named. */
+  #leavesRegion({ regionId }: Job, { wanted, changes, dependencies }: ClusterView): boolean {
+    const { calls } = this.#host;
+    if (!calls.isSplit || regionId === SEVERAL_REGIONS) return false;
+    if (changes.cleared !== 0 || dependencies.databases !== 0) return true;
+    const isOutside = (key: Uint8Array): boolean => calls.regionOf(rowKeyIn(key)) !== regionId;
+    for (const { key } of changes.byName.values()) if (isOutside(key)) return true;
+    return wanted.some(isOutside);
   }
 }
 

@@ -93,6 +93,12 @@ export class Job implements Wish {
     caller.onJob(regionId);
   }
 
+  /** Its body has turned out to need other regions, too. */
+  widen(): void {
+    this.regionId = SEVERAL_REGIONS;
+    this.caller.regionId = SEVERAL_REGIONS;
+  }
+
   resolve(result: unknown): void {
     this.#resolve(result);
     this.caller.onAnswer();

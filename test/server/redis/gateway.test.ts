@@ -97,8 +97,8 @@ describe('a gateway on an embedded database', () => {
       '*2\r\n$3\r\nGET\r\n$1\r\na\r\n',
     );
     const { calls, failed } = gateway.table.find(Buffer.from('get'))!;
-    expect([calls, failed]).toEqual([12, 0]);
-    expect(served.backend.lookups).toEqual({ hits: 8, misses: 4 });
+    expect([calls, failed]).toEqual([14, 0]);
+    expect(served.backend.lookups).toEqual({ hits: 8, misses: 6 });
   });
 
   it('tells how many keys there are on a full disk, also when some have expired', async () => {
