@@ -256,7 +256,7 @@ function printFailure({ message, code, hint }: Failure): void {
 }
 
 /** What a message quotes, a line of a file or a path, may hold codes that a terminal obeys: they are written out. */
-function harmless(text: string): string {
+export function harmless(text: string): string {
   return text.replace(/(?![\n\t])\p{Cc}/gu, (one) => {
     return `\\x${one.charCodeAt(0).toString(16).padStart(2, '0')}`;
   });

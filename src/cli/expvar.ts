@@ -4,6 +4,7 @@ import { NokvError } from '../base/errors.js';
 const STATS_NAME = 'NoKV.Stats';
 const PATH = '/debug/vars';
 const TIMEOUT_MS = 10_000;
+const UNAVAILABLE = 503;
 
 /** The URL a user means: the scheme defaults to http, the path to /debug/vars. */
 export function expvarUrl(text: string): URL {
@@ -33,15 +34,7 @@ export function expvarUrl(text: string): URL {
  */
 export async function fetchExpvar(text: string): Promise<Record<string, unknown>> {
   const url = expvarUrl(text);
-  let response: Response;
-  try {
-    response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-  } catch (cause) {
-    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: nobody answers`, {
-      hint: 'Check the address, and that the process serves its metrics',
-      cause,
-    });
-  }
+  const response = await request(url);
   if (!response.ok) {
     throw new NokvError(
       'NOKV_BUSY',
@@ -52,16 +45,7 @@ export async function fetchExpvar(text: string): Promise<Record<string, unknown>
       },
     );
   }
-  let body: string;
-  try {
-    body = await response.text();
-  } catch (cause) {
-    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: the answer was cut`, {
-      hint: 'Check that the process still runs, and run the command again',
-      cause,
-    });
-  }
-  const stats = statsIn(body);
+  const stats = statsIn(await bodyOf(response, url));
   if (stats !== undefined) return stats;
   throw new NokvError(
     'NOKV_INVALID',
@@ -70,6 +54,36 @@ export async function fetchExpvar(text: string): Promise<Record<string, unknown>
       hint: 'Give the address of the metrics server of a nokv process',
     },
   );
+}
+
+/** Why a node cannot answer requests, as its page /health says. '' when it can, or has no such page. @throws NokvError NOKV_BUSY */
+export async function fetchHealthProblem(text: string): Promise<string> {
+  const url = new URL('../health', expvarUrl(text));
+  const response = await request(url);
+  const body = await bodyOf(response, url);
+  return response.status === UNAVAILABLE ? body.trim() : '';
+}
+
+async function request(url: URL): Promise<Response> {
+  try {
+    return await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+  } catch (cause) {
+    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: nobody answers`, {
+      hint: 'Check the address, and that the process serves its metrics',
+      cause,
+    });
+  }
+}
+
+async function bodyOf(response: Response, url: URL): Promise<string> {
+  try {
+    return await response.text();
+  } catch (cause) {
+    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: the answer was cut`, {
+      hint: 'Check that the process still runs, and run the command again',
+      cause,
+    });
+  }
 }
 
 function statsIn(body: string): Record<string, unknown> | undefined {

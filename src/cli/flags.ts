@@ -25,6 +25,13 @@ export const optionalWorkdirFlag = string({
   helpValue: 'DIR',
 });
 
+/** `--expvar` of commands that also take a cluster. */
+export const expvarFlag = string({
+  description: 'address of the metrics server of a running process (default none)',
+  env: 'NOKV_EXPVAR',
+  helpValue: 'URL',
+});
+
 const CLUSTER = 'CLUSTER';
 
 /** `--cluster`, in the place of `--workdir`, and what its nodes may ask for. */

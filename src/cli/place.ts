@@ -19,9 +19,11 @@ interface Parsed {
  */
 export function settlePlace(parsed: Parsed, known: object, other = ''): void {
   const { flags, raw, metadata } = parsed;
+  if (other === 'expvar') refuseSecondPlace(parsed);
   if (!('cluster' in known) || isElsewhere(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
   if (!hasWorkdir && !hasCluster) {
+    if (other === 'expvar') throw missingProcess(known);
     throw new NokvError('NOKV_INVALID', 'Missing required flag workdir', {
       hint: 'Give --workdir DIR, or --cluster HOST:PORT',
     });
@@ -34,6 +36,25 @@ export function settlePlace(parsed: Parsed, known: object, other = ''): void {
     });
   }
   flags[given[0] === 'workdir' ? 'cluster' : 'workdir'] = undefined;
+}
+
+/** A report on the process alone must not pass for one on the workdir or the cluster, too. */
+function refuseSecondPlace({ raw }: Parsed): void {
+  const given = ['workdir', 'cluster', 'expvar'].filter((name) =>
+    raw.some(({ flag }) => flag === name),
+  );
+  if (given.length < 2) return;
+  throw new NokvError('NOKV_INVALID', `Cannot use --${given.join(' and --')} at once`, {
+    hint: 'Run the command once for each',
+  });
+}
+
+/** Of commands that also look at a running process. */
+function missingProcess(known: object): NokvError {
+  const workdir = 'workdir' in known ? '--workdir DIR, ' : '';
+  return new NokvError('NOKV_INVALID', 'Missing what to look at', {
+    hint: `Give ${workdir}--cluster HOST:PORT, or --expvar with the metrics address of a process`,
+  });
 }
 
 /** The other place is taken unless only a variable names it, and a flag one of these two. */

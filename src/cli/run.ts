@@ -10,13 +10,17 @@ import { GLOBAL_FLAGS, isJsonAsked, JSON_SCHEMA } from './envelope.js';
 /** `additionalVersionFlags` of package.json, and oclif's own. */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['--version', '-V']);
 
+/** The scripts of `nokv completion` call it. It is no oclif command, because the words after it must not be parsed as flags. */
+const COMPLETE = '__complete';
+
 /** Runs the command that the arguments name, then ends the process with its exit status. */
 export async function run(binUrl: string): Promise<void> {
   // Whatever NODE_ENV says, run what was built: never TypeScript that happens to lie beside it.
   settings.enableAutoTranspile = false;
   if (process.env['NOKV_NO_COLOR']) process.env['NO_COLOR'] = '1';
   const args = process.argv.slice(2);
-  if (isVersionAsked(args) && isJsonAsked(args)) await printVersion(binUrl);
+  if (args[0] === COMPLETE) await printCompletions(binUrl, args.slice(1));
+  else if (isVersionAsked(args) && isJsonAsked(args)) await printVersion(binUrl);
   else await execute({ dir: binUrl, args: withHelp(args) });
   await Promise.all([drain(process.stdout), drain(process.stderr)]);
   process.exit();
@@ -42,6 +46,11 @@ async function printVersion(binUrl: string): Promise<void> {
   const { version, platform, arch } = await Config.load(binUrl);
   const data = { version, node: process.version, platform: `${platform}-${arch}` };
   process.stdout.write(`${JSON.stringify({ ok: true, schema: JSON_SCHEMA, data }, null, 2)}\n`);
+}
+
+async function printCompletions(binUrl: string, words: readonly string[]): Promise<void> {
+  const { completionLines } = await import('./completion/complete.js');
+  process.stdout.write(`${completionLines(await Config.load(binUrl), words).join('\n')}\n`);
 }
 
 /** Resolves when everything written so far was handed to the system, or nobody reads any more. */

@@ -240,12 +240,18 @@ export function numberAt(from: unknown, path: string): number | null {
   return typeof value === 'number' ? value : null;
 }
 
+/** '' when there is none. */
+export function textAt(from: unknown, path: string): string {
+  const value = valueAt(from, path);
+  return typeof value === 'string' ? value : '';
+}
+
 export function listAt(from: unknown, path: string): ShownStats[] {
   const value = valueAt(from, path);
   return Array.isArray(value) ? (value as ShownStats[]) : [];
 }
 
-function count(value: number | null): string {
+export function count(value: number | null): string {
   return value === null ? NONE : formatCount(value);
 }
 
@@ -253,7 +259,7 @@ function countOf(value: number | null, one: string): string {
   return value === null ? `${NONE} ${one}s` : formatCountOf(value, one);
 }
 
-function bytes(value: number | null): string {
+export function bytes(value: number | null): string {
   return value === null ? NONE : formatBytes(value);
 }
 
@@ -261,10 +267,10 @@ function ratio(value: number | null): string {
   return value === null ? NONE : value.toFixed(2);
 }
 
-function duration(value: number | null): string {
+export function duration(value: number | null): string {
   return value === null ? NONE : formatDuration(value);
 }
 
-function percent(value: number | null): string {
+export function percent(value: number | null): string {
   return value === null ? NONE : formatPercent(value, 1);
 }

@@ -77,7 +77,11 @@ export class DiskRoom {
 }
 
 function reserveOf({ tree, valueLog }: Pick<Core, 'tree' | 'valueLog'>): number {
-  const stored = storedBytes(tree.current.version) + valueLog.openBytes;
+  return reserveFor(storedBytes(tree.current.version) + valueLog.openBytes);
+}
+
+/** Bytes of the disk that a database of `stored` bytes leaves free. */
+export function reserveFor(stored: number): number {
   return Math.min(RESERVE_MAX, Math.max(RESERVE_MIN, stored * RESERVE_SHARE));
 }
 

@@ -55,7 +55,7 @@ const ATTEMPTS_MAX = 40;
 const PAUSE_MS = 2;
 
 /** Elsewhere a disk that is not said to be shared may be so all the same (disk-reach.ts). */
-const IS_DISK_KNOWN = process.platform === 'linux';
+export const IS_DISK_KNOWN = process.platform === 'linux';
 
 /** A guard of a guard of a guard: each level needs a crash within a replacement. */
 const GUARD_DEPTH_MAX = 3;

@@ -2,7 +2,7 @@
 import type { MemberState } from './member-states.js';
 import type { Finding, RegionCase } from './region-case.js';
 
-const COPIES_WANTED = 3;
+export const COPIES_WANTED = 3;
 
 const trouble = (text: string, run = ''): Finding => ({ kind: 'trouble', text, run });
 const note = (text: string, run = ''): Finding => ({ kind: 'note', text, run });

@@ -18,7 +18,7 @@ export interface Explanation {
 }
 
 /** A client that lives may take so long for a transaction. */
-const OLD_LOCK_MS = 60_000;
+export const OLD_LOCK_MS = 60_000;
 const KEY_LENGTH_MAX = 60;
 
 /** undefined: no node that answers has it. */

@@ -48,6 +48,6 @@ function regionProblem({ best, replicas }: SeenRegion, only: string | undefined)
 }
 
 /** Also while writes are under way. */
-function leads({ role, progress }: RegionStatus): boolean {
+export function leads({ role, progress }: RegionStatus): boolean {
   return role === 'leader' && 2 * progress.filter((one) => one.isActive).length > progress.length;
 }

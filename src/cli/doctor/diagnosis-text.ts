@@ -1,0 +1,42 @@
+/** A diagnosis as lines for people. Commands are never folded: they are there to be copied. */
+import chalk from 'chalk';
+import { harmless } from '../base-command.js';
+import { fold, LINE_WIDTH } from '../fold.js';
+import { formatCountOf } from '../format.js';
+import { type Diagnosis, type Finding, SEVERITIES } from './diagnosis.js';
+
+const LABEL_WIDTH = 9;
+const COLORS = { error: 'red', warning: 'yellow', note: 'cyan' } as const;
+
+/** With `mayColor`, a terminal that has colors gets them. */
+export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[] {
+  const { kind, target, overview, findings } = diagnosis;
+  const counts = SEVERITIES.flatMap((severity) => {
+    const { length } = findings.filter((finding) => finding.severity === severity);
+    return length === 0 ? [] : [formatCountOf(length, severity)];
+  });
+  return [
+    ...labelled(kind, target, Infinity),
+    ...labelled('', overview),
+    ...findings.flatMap((finding) => ['', ...findingLines(finding, mayColor)]),
+    '',
+    [diagnosis.is_healthy ? 'healthy' : 'not healthy', ...counts].join(', '),
+  ];
+}
+
+function findingLines(finding: Finding, mayColor: boolean): string[] {
+  const { id, severity, summary, evidence, advice, commands } = finding;
+  const head = labelled(severity.toUpperCase(), `${id}: ${summary}`);
+  return [
+    ...head.map((line) => (mayColor ? chalk[COLORS[severity]](line) : line)),
+    ...evidence.flatMap((line) => labelled('  seen', line)),
+    ...labelled('  do', advice),
+    ...commands.flatMap((command) => labelled('  run', command, Infinity)),
+  ];
+}
+
+function labelled(label: string, text: string, width = LINE_WIDTH - LABEL_WIDTH): string[] {
+  return fold(harmless(text), width).map(
+    (line, i) => (i === 0 ? label : '').padEnd(LABEL_WIDTH) + line,
+  );
+}

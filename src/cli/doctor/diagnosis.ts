@@ -1,0 +1,72 @@
+/** What `nokv doctor` reports, in the shape that --json prints. docs/doctor.md lists the findings. */
+import { NokvError } from '../../base/errors.js';
+import { formatCount } from '../format.js';
+
+/** The worst first. A note does not change the exit status. */
+export const SEVERITIES = ['error', 'warning', 'note'] as const;
+
+export interface Finding {
+  /** For scripts: it stays the same from version to version. */
+  readonly id: string;
+  readonly severity: (typeof SEVERITIES)[number];
+  readonly summary: string;
+  readonly evidence: readonly string[];
+  readonly advice: string;
+  /** Whole lines for a POSIX shell, without placeholders. */
+  readonly commands: readonly string[];
+}
+
+export interface Diagnosis {
+  readonly kind: 'workdir' | 'process' | 'cluster';
+  /** The path or the address. */
+  readonly target: string;
+  /** What was looked at, in a few words. */
+  readonly overview: string;
+  readonly is_healthy: boolean;
+  readonly findings: readonly Finding[];
+}
+
+const EVIDENCE_LINES_MAX = 10;
+
+/** `results`: of all checks; undefined for one that found nothing. */
+export function diagnosisOf(
+  subject: Pick<Diagnosis, 'kind' | 'target' | 'overview'>,
+  results: readonly (Finding | undefined)[],
+): Diagnosis {
+  const findings = results
+    .filter((finding) => finding !== undefined)
+    .map((finding) => ({ ...finding, evidence: firstLines(finding.evidence) }))
+    .sort((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+  return {
+    ...subject,
+    is_healthy: findings.every(({ severity }) => severity === 'note'),
+    findings,
+  };
+}
+
+function firstLines(lines: readonly string[]): readonly string[] {
+  const more = lines.length - EVIDENCE_LINES_MAX;
+  return more > 1
+    ? [...lines.slice(0, EVIDENCE_LINES_MAX), `and ${formatCount(more)} more`]
+    : lines;
+}
+
+/** Findings with the exit status that `nokv check` gives them. */
+const CODES: Readonly<Record<string, NokvError['code']>> = {
+  damage: 'NOKV_CORRUPTION',
+  'newer-format': 'NOKV_FORMAT',
+};
+
+/** The error that the command ends with; undefined when there are only notes. */
+export function errorOf({ findings }: Diagnosis): NokvError | undefined {
+  const ids = findings.filter(({ severity }) => severity !== 'note').map(({ id }) => id);
+  if (ids[0] === undefined) return undefined;
+  return new NokvError(
+    CODES[ids[0]] ?? 'NOKV_UNHEALTHY',
+    `Not healthy: ${[...new Set(ids)].join(', ')}`,
+    {
+      hint: 'Each finding says what to do',
+      details: { findings: ids.length },
+    },
+  );
+}

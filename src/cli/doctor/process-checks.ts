@@ -1,0 +1,192 @@
+/** The findings of a running process, from its stats object. The limits are those of monitoring/nokv-rules.yml. Pure. */
+import { shellWord } from '../../base/shell-word.js';
+import { formatCountOf, formatDuration } from '../format.js';
+import { p99Ms, syncHistograms } from '../latency.js';
+import { numberAt, type ShownStats, textAt, valueAt } from '../stats-text.js';
+import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
+import { checkDisk } from './disk-check.js';
+
+export interface ProcessFacts {
+  readonly address: string;
+  /** It may come from another version: every field may be missing. */
+  readonly stats: ShownStats;
+  /** What the page /health of a node complains of; '' for nothing. */
+  readonly healthProblem: string;
+  /** Wall time. */
+  readonly nowMs: number;
+}
+
+interface Rule extends Omit<Finding, 'evidence' | 'commands'> {
+  /** false or '': nothing is wrong. `at` gives a figure of the stats, 0 when it is missing. */
+  readonly evidence: (at: (path: string) => number, facts: ProcessFacts) => string | false;
+  /** The command that shows more. */
+  readonly command?: 'stats' | 'top';
+}
+
+const SCORE_MAX = 2;
+/** A bound of a bucket. */
+const SYNC_MS_MAX = 524.288;
+/** Fewer syncs have no 99th percentile. */
+const SYNC_COUNT_MIN = 100;
+const READER_AGE_MS_MAX = 3_600_000;
+
+const BEHIND = 'If it lasts, write less, or give the process a faster disk or more cores.';
+const ASK_CLUSTER =
+  'Run "nokv doctor --cluster" with the address of a store: it names the stores and regions.';
+
+const heldBack =
+  (mode: string): Rule['evidence'] =>
+  (_, { stats }) =>
+    textAt(stats, 'write.throttle_mode') === mode &&
+    (textAt(stats, 'write.throttle_reason') || mode);
+
+const counted =
+  (one: string, ...paths: string[]): Rule['evidence'] =>
+  (at) => {
+    const count = paths.reduce((sum, path) => sum + at(path), 0);
+    return count > 0 && formatCountOf(count, one);
+  };
+
+const tooOld = (ageMs: number): string | false =>
+  ageMs > READER_AGE_MS_MAX && `open for ${formatDuration(ageMs)}`;
+
+const RULES: readonly Rule[] = [
+  {
+    id: 'writes-failed',
+    severity: 'error',
+    summary: 'Writes are refused after a failure of the disk.',
+    evidence: (_, { stats }) =>
+      valueAt(stats, 'write.is_failed') === true && 'write.is_failed is true',
+    advice: 'Check the disk and the log of the process. Then restart the process.',
+  },
+  {
+    id: 'background-failed',
+    severity: 'error',
+    summary: 'The last flush or compaction failed.',
+    evidence: (_, { stats }) => textAt(stats, 'compaction.last_error'),
+    advice: 'Remove the cause. To look for damage, run "nokv doctor --workdir" on its directory.',
+    command: 'stats',
+  },
+  {
+    id: 'writers-stopped',
+    severity: 'error',
+    summary: 'Writers wait for flushes or compactions.',
+    evidence: heldBack('stop'),
+    advice: BEHIND,
+    command: 'top',
+  },
+  {
+    id: 'writers-slowed',
+    severity: 'warning',
+    summary: 'Writers are slowed down.',
+    evidence: heldBack('slowdown'),
+    advice: BEHIND,
+    command: 'top',
+  },
+  {
+    id: 'compaction-behind',
+    severity: 'warning',
+    summary: 'Compaction is behind, so reads are slower.',
+    evidence: (at) => {
+      const score = at('compaction.max_score');
+      return score > SCORE_MAX && `a level is ${score.toFixed(1)} times as full as it should be`;
+    },
+    advice: BEHIND,
+    command: 'top',
+  },
+  {
+    id: 'slow-syncs',
+    severity: 'warning',
+    summary: 'The disk is slow to sync.',
+    evidence: (at, { stats }) => {
+      const count = at('write.sync_latency.count') + at('raft.sync_latency.count');
+      const ms = count < SYNC_COUNT_MIN ? 0 : (p99Ms(syncHistograms(stats)) ?? 0);
+      return (
+        ms > SYNC_MS_MAX &&
+        `p99 of ${formatCountOf(count, 'sync')} since the start is over ${formatDuration(ms / 2)}`
+      );
+    },
+    advice: 'Look whether it is still so. Then the disk is overloaded or failing.',
+    command: 'top',
+  },
+  {
+    id: 'old-snapshot',
+    severity: 'warning',
+    summary: 'An old snapshot keeps deleted and replaced rows on disk.',
+    evidence: (at, { nowMs }) => tooOld(nowMs - (at('readers.oldest_snapshot_ms') || nowMs)),
+    advice: 'Close every snapshot in your program, also after an error.',
+    command: 'stats',
+  },
+  {
+    id: 'old-transaction',
+    severity: 'warning',
+    summary: 'An old transaction keeps deleted and replaced rows on disk.',
+    evidence: (at) => tooOld(at('txn.oldest_age_ms')),
+    advice:
+      'Commit or roll back every transaction. The option transactionTimeoutMs ends forgotten ones.',
+  },
+  {
+    id: 'hot-key-refused',
+    severity: 'note',
+    summary: 'Writes to hot keys were refused since the start.',
+    evidence: counted('write', 'write.hot_key_limited'),
+    advice: 'Spread the writes over more keys, or raise the option hotKeyWriteLimit.',
+    command: 'top',
+  },
+  {
+    id: 'clients-refused',
+    severity: 'note',
+    summary: 'Redis clients were refused since the start.',
+    evidence: counted('connection', 'redis.connections_refused'),
+    advice: 'Raise --maxclients. Clients from other machines need a password: --requirepass.',
+  },
+  {
+    id: 'node-unhealthy',
+    severity: 'error',
+    summary: 'The node cannot answer all requests.',
+    evidence: (_, { healthProblem }) => healthProblem,
+    advice: ASK_CLUSTER,
+  },
+  {
+    id: 'no-leader',
+    severity: 'error',
+    summary: 'No store reports as the leader of some regions.',
+    evidence: counted('region', 'pd.regions_without_leader'),
+    advice: ASK_CLUSTER,
+  },
+  {
+    id: 'replica-down',
+    severity: 'warning',
+    summary: 'Leaders do not hear from all replicas.',
+    evidence: counted('region', 'raft.regions_missing_member', 'pd.regions_missing_member'),
+    advice: ASK_CLUSTER,
+  },
+  {
+    id: 'store-down',
+    severity: 'warning',
+    summary: 'Stores do not report to the control plane.',
+    evidence: counted('store', 'pd.stores_by_state.silent', 'pd.stores_by_state.dead'),
+    advice: ASK_CLUSTER,
+  },
+];
+
+/** Judges one moment of the process. */
+export function diagnoseProcess(facts: ProcessFacts): Diagnosis {
+  const { address, stats } = facts;
+  const at = (path: string): number => numberAt(stats, path) ?? 0;
+  const line = (command: string): string => `nokv ${command} --expvar ${shellWord(address)}`;
+  const findings = RULES.map(({ command, ...rule }) => {
+    const seen = rule.evidence(at, facts);
+    if (seen === false || seen === '') return undefined;
+    return { ...rule, evidence: [seen], commands: command === undefined ? [] : [line(command)] };
+  });
+  const disk = {
+    freeBytes: numberAt(stats, 'disk.free_bytes'),
+    reserveBytes: at('disk.reserve_bytes'),
+  };
+  const overview = `up ${formatDuration(at('uptime_ms'))}, ${formatCountOf(at('entries'), 'entry', 'entries')}, files not checked`;
+  return diagnosisOf({ kind: 'process', target: address, overview }, [
+    checkDisk(disk, 'The disk', line('stats')),
+    ...findings,
+  ]);
+}

@@ -1,0 +1,200 @@
+/** The findings of a workdir. A command that writes to it is offered only where it will not be refused. Pure. */
+import { MIB } from '../../base/limits.js';
+import { shellWord } from '../../base/shell-word.js';
+import type { WorkdirSurvey } from '../../base/survey.js';
+import { formatBytes, formatPercent } from '../format.js';
+import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
+import { checkDisk } from './disk-check.js';
+
+const RECLAIM_BYTES_MIN = 4 * MIB;
+const RECLAIM_SHARE_MIN = 0.3;
+
+/** `isQuick`: the survey has not read the rows. */
+export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnosis {
+  const { path, state, role, holder, totalBytes } = survey;
+  const depth = isQuick || state === 'restoring' ? 'rows not checked' : 'all files checked';
+  const who = state === 'running' ? `; open in ${holder}` : '';
+  const overview = `${state}, ${role}, ${formatBytes(totalBytes)}, ${depth}${who}`;
+  const grave = [damage(survey), newerFormat(survey), unfinishedRestore(survey)];
+  // With a damaged manifest every table looks like an orphan, and an open would not recover.
+  const isReadable = grave.every((finding) => finding === undefined);
+  return diagnosisOf({ kind: 'workdir', target: path, overview }, [
+    ...grave,
+    checkDisk(survey, 'The disk', command('space', survey)),
+    unfinishedMigration(survey),
+    liveCopy(survey),
+    unknownHolder(survey),
+    ...(isReadable ? [crash, reclaimableSpace, orphans, foreignFiles] : []).map((check) =>
+      check(survey),
+    ),
+  ]);
+}
+
+function command(name: string, { path }: WorkdirSurvey): string {
+  return `nokv ${name} --workdir ${shellWord(path)}`;
+}
+
+function problemLines({ problems }: WorkdirSurvey, ...kinds: string[]): string[] {
+  return problems
+    .filter(({ kind }) => kinds.includes(kind))
+    .map(({ file, offset, what }) => `${file}${offset === 0 ? '' : ` at ${offset}`}: ${what}`);
+}
+
+const mayBeOpen = ({ state }: WorkdirSurvey): boolean => state === 'running' || state === 'locked';
+
+function damage(survey: WorkdirSurvey): Finding | undefined {
+  const evidence = problemLines(survey, 'damage', 'missing');
+  if (evidence.length === 0) return undefined;
+  const found = {
+    id: 'damage',
+    severity: 'error',
+    summary: 'Files are damaged or missing.',
+    evidence,
+  } as const;
+  const check = command('check', survey);
+  if (evidence.every((line) => line.startsWith('MODE.json'))) {
+    const advice =
+      'Put MODE.json back as it was. Remove it only if the directory was never migrated or served as a node.';
+    return { ...found, advice, commands: [check] };
+  }
+  if (survey.role === 'node') {
+    const advice =
+      'This is a node of a cluster. If its regions have healthy replicas elsewhere, replace it like a lost disk (docs/cluster.md): ' +
+      'stop it, move this directory aside, and start it with --join. Keep the directory until the cluster is healthy.';
+    return { ...found, advice, commands: [check] };
+  }
+  const stop = mayBeOpen(survey) ? 'Stop the process first. ' : '';
+  return {
+    ...found,
+    advice: `${stop}Restore a backup, or copy what can be read into a new database. The repair only reads here, and names what is lost.`,
+    commands: [`${command('repair', survey)} --out ${shellWord(survey.sparePath)}`],
+  };
+}
+
+function newerFormat(survey: WorkdirSurvey): Finding | undefined {
+  const evidence = problemLines(survey, 'format');
+  if (evidence.length === 0) return undefined;
+  return {
+    id: 'newer-format',
+    severity: 'error',
+    summary: 'A newer version of nokv wrote these files.',
+    evidence,
+    advice: 'Upgrade nokv. Do not repair the directory with this version.',
+    commands: [],
+  };
+}
+
+function unfinishedRestore({ state }: WorkdirSurvey): Finding | undefined {
+  if (state !== 'restoring') return undefined;
+  return {
+    id: 'restore-unfinished',
+    severity: 'error',
+    summary: 'The restore of a backup has not finished.',
+    evidence: ['RESTORING is there, and CURRENT is not'],
+    advice: 'If "nokv backup restore" no longer runs, run it again with the same flags.',
+    commands: [],
+  };
+}
+
+function unfinishedMigration(survey: WorkdirSurvey): Finding | undefined {
+  if (survey.role !== 'migrating') return undefined;
+  return {
+    id: 'migration-unfinished',
+    severity: 'error',
+    summary: 'A migration has not finished, so the database cannot be opened.',
+    evidence: ['MODE.json has the mode "preparing"'],
+    advice: 'Finish the migration, or roll it back. Its status names the next step.',
+    commands: [command('migrate status', survey)],
+  };
+}
+
+function liveCopy({ state, holder }: WorkdirSurvey): Finding | undefined {
+  if (state !== 'copied') return undefined;
+  return {
+    id: 'live-copy',
+    severity: 'warning',
+    summary: 'This is a copy of a database that was not closed.',
+    evidence: [`LOCK is a copy of the lock of ${holder}`],
+    advice:
+      'If that process was writing, the copy may miss rows. Copy a running database with "nokv backup create".',
+    commands: [],
+  };
+}
+
+function unknownHolder({ state, holder }: WorkdirSurvey): Finding | undefined {
+  if (state !== 'locked') return undefined;
+  return {
+    id: 'holder-unknown',
+    severity: 'note',
+    summary: 'The lock is from another machine, container or boot.',
+    evidence: [`LOCK names ${holder}`],
+    advice:
+      'Do not delete LOCK. The next open finds out whether that process still runs, or says what to do.',
+    commands: [],
+  };
+}
+
+function crash(survey: WorkdirSurvey): Finding | undefined {
+  const { state, holder, walBytes } = survey;
+  if (state !== 'crashed') return undefined;
+  return {
+    id: 'not-closed',
+    severity: 'note',
+    summary: 'The last process did not close the database.',
+    evidence: [
+      holder === '' ? 'the manifest records no close' : `${holder} has ended`,
+      `${formatBytes(walBytes)} of log to replay`,
+      ...problemLines(survey, 'tail'),
+    ],
+    advice:
+      'Start your program again. It recovers by itself: there is nothing to repair or delete.',
+    commands: [],
+  };
+}
+
+function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {
+  const { compactBytes, collectBytes, totalBytes, role } = survey;
+  // The two estimates may count the same segments.
+  const bytes = Math.max(compactBytes, collectBytes);
+  // A node keeps old versions on purpose, and drops them by itself.
+  if (role !== 'standalone' || bytes < Math.max(RECLAIM_BYTES_MIN, RECLAIM_SHARE_MIN * totalBytes))
+    return undefined;
+  const isOpen = mayBeOpen(survey);
+  return {
+    id: 'reclaimable-space',
+    severity: 'note',
+    summary: 'Old versions and deleted rows take much of the space.',
+    evidence: [
+      `about ${formatBytes(bytes)} of ${formatBytes(totalBytes)} (${formatPercent(bytes, totalBytes)})`,
+    ],
+    advice: `The database frees it over time. To free it now, ${isOpen ? 'call db.compact() in the process' : 'compact it'}.`,
+    commands: (isOpen ? ['space'] : ['compact', 'vlog gc']).map((name) => command(name, survey)),
+  };
+}
+
+function orphans(survey: WorkdirSurvey): Finding | undefined {
+  const evidence = problemLines(survey, 'orphan');
+  // A writer has such files all the time.
+  if (evidence.length === 0 || mayBeOpen(survey)) return undefined;
+  return {
+    id: 'orphan-files',
+    severity: 'note',
+    summary: `Left-over files take ${formatBytes(survey.orphanBytes)}.`,
+    evidence,
+    advice: 'Nothing. The next open for writing removes them.',
+    commands: [],
+  };
+}
+
+function foreignFiles(survey: WorkdirSurvey): Finding | undefined {
+  const evidence = problemLines(survey, 'foreign');
+  if (evidence.length === 0) return undefined;
+  return {
+    id: 'foreign-files',
+    severity: 'note',
+    summary: 'The directory also holds other files.',
+    evidence,
+    advice: 'Keep them elsewhere. nokv never touches them, and its backups leave them out.',
+    commands: [],
+  };
+}

@@ -1,0 +1,137 @@
+/** `nokv top` of a cluster: its stores, and the regions that are in trouble or busiest. */
+import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../base/survey.js';
+import { formatBytes, formatCountOf } from '../format.js';
+import { bytes } from '../stats-text.js';
+import { shortened } from '../table.js';
+import { type Figure, numberColumns, section, type View } from './view.js';
+
+const REGIONS_SHOWN = 20;
+const KEY_WIDTH = 20;
+
+type ClusterSample = ReturnType<typeof clusterSample>;
+
+const FIGURES: readonly Figure<ClusterSample>[] = [
+  { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
+  { name: 'WRITES/s', value: (sample) => sample.writes_per_second, format: String },
+  { name: 'STORES-UP', value: (sample) => sample.stores_up, format: String },
+  { name: 'REGIONS', value: (sample) => sample.regions, format: String },
+  { name: 'SIZE', value: (sample) => sample.bytes, format: formatBytes },
+];
+
+/** `survey` asks the cluster once. */
+export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterSample> {
+  return { figures: FIGURES, sample: async () => clusterSample(await survey()), details };
+}
+
+function clusterSample(survey: ClusterSurvey) {
+  const { stores, regions } = survey;
+  const total = (name: 'reads' | 'writes' | 'bytes'): number =>
+    regions.reduce((sum, region) => sum + region[name], 0);
+  return {
+    state: stateOf(survey),
+    control_plane: survey.controlPlane,
+    reads_per_second: total('reads'),
+    writes_per_second: total('writes'),
+    bytes: total('bytes'),
+    regions: regions.length,
+    stores_up: stores.filter(({ state }) => state !== 'down').length,
+    stores: stores.map(storeSample),
+    top_regions: [...regions]
+      .sort(byUrgency)
+      .slice(0, REGIONS_SHOWN)
+      .map(({ reads, writes, ...region }) => ({
+        ...region,
+        reads_per_second: reads,
+        writes_per_second: writes,
+      })),
+  };
+}
+
+function storeSample(store: StoreSurvey) {
+  const { id, address, state } = store;
+  const known = (value: number): number | null => (state === 'down' ? null : value);
+  return {
+    id,
+    address,
+    state,
+    regions: known(store.regions),
+    leaders: known(store.leaders),
+    reads_per_second: known(store.reads),
+    writes_per_second: known(store.writes),
+    bytes: known(store.bytes),
+    free_bytes: store.freeBytes,
+  };
+}
+
+function byUrgency(a: RegionSurvey, b: RegionSurvey): number {
+  return (
+    Number(b.leader === null) - Number(a.leader === null) ||
+    b.troubles.length - a.troubles.length ||
+    b.reads + b.writes - a.reads - a.writes
+  );
+}
+
+function stateOf({ stores, regions, controlPlane, gaps }: ClusterSurvey): string {
+  const some = ({ length }: readonly unknown[], one: string, what: string): string[] =>
+    length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
+  const problems = [
+    ...some(
+      stores.filter(({ state }) => state === 'down'),
+      'store',
+      'down',
+    ),
+    ...some(
+      regions.filter(({ leader }) => leader === null),
+      'region',
+      'without a leader',
+    ),
+    ...some(
+      regions.filter(({ troubles }) => troubles.includes('down-peer')),
+      'region',
+      'degraded',
+    ),
+    ...some(gaps, 'key range', 'unserved'),
+    ...(controlPlane === 'down' ? ['control plane down'] : []),
+  ];
+  return problems.join(', ') || 'ok';
+}
+
+async function details({ stores, top_regions: regions }: ClusterSample): Promise<string[]> {
+  return [
+    ...(await section(
+      [
+        { name: 'STORE' },
+        { name: 'ADDRESS' },
+        { name: 'STATE' },
+        ...numberColumns('LEADS', 'READS/s', 'WRITES/s', 'SIZE', 'FREE'),
+      ],
+      stores.map((store) => [
+        store.id,
+        store.address,
+        store.state,
+        store.regions === null ? '-' : `${store.leaders ?? 0}/${store.regions}`,
+        store.reads_per_second ?? '-',
+        store.writes_per_second ?? '-',
+        bytes(store.bytes),
+        bytes(store.free_bytes),
+      ]),
+    )),
+    ...(await section(
+      [
+        { name: 'REGION' },
+        { name: 'FROM' },
+        ...numberColumns('LEADER', 'READS/s', 'WRITES/s', 'SIZE'),
+        { name: 'STATE' },
+      ],
+      regions.map((region) => [
+        region.id,
+        shortened(region.start, KEY_WIDTH) || '-',
+        region.leader ?? '-',
+        region.reads_per_second,
+        region.writes_per_second,
+        bytes(region.bytes),
+        region.troubles.join(',') || 'ok',
+      ]),
+    )),
+  ];
+}

@@ -1,0 +1,52 @@
+/** The whole terminal for a live view. The terminal is restored by `close`, and when the process exits. */
+import { harmless } from '../base-command.js';
+
+/** The alternate screen, no cursor, no wrapping: the terminal cuts long lines, however wide their characters are. */
+const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
+const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
+const HOME = '\x1b[H';
+const CLEAR_LINE = '\x1b[2K';
+/** With Ctrl-C and Ctrl-D, which are plain keys in raw mode. */
+const QUIT_KEYS = ['q', 'Q', '\x03', '\x04'];
+
+/** Is standard output a terminal that can show it? */
+export function hasScreen(): boolean {
+  const { isTTY, columns, rows } = process.stdout;
+  return isTTY && columns > 0 && rows > 0 && process.env['TERM'] !== 'dumb';
+}
+
+export class Screen {
+  readonly #onKeys: (keys: Buffer) => void;
+  #page: (width: number) => readonly string[] = () => [];
+
+  constructor(onQuit: () => void) {
+    this.#onKeys = (keys) => {
+      if (QUIT_KEYS.some((key) => keys.includes(key))) onQuit();
+    };
+    process.on('exit', this.close);
+    if (process.stdin.isTTY) process.stdin.setRawMode(true).on('data', this.#onKeys);
+    process.stdout.on('resize', this.#draw).write(ENTER);
+  }
+
+  /** `page` is called again when the size of the terminal changes. */
+  show(page: (width: number) => readonly string[]): void {
+    this.#page = page;
+    this.#draw();
+  }
+
+  readonly close = (): void => {
+    process.off('exit', this.close);
+    process.stdout.off('resize', this.#draw).write(LEAVE);
+    if (process.stdin.isTTY) process.stdin.setRawMode(false).off('data', this.#onKeys).pause();
+  };
+
+  readonly #draw = (): void => {
+    const { columns, rows } = process.stdout;
+    const page = harmless(this.#page(columns).join('\n')).split('\n');
+    const lines = Array.from(
+      { length: rows },
+      (_, i) => CLEAR_LINE + (page[i] ?? '').slice(0, columns),
+    );
+    process.stdout.write(HOME + lines.join('\r\n'));
+  };
+}

@@ -1,0 +1,74 @@
+import { resolve } from 'node:path';
+import { boolean } from '@oclif/core/flags';
+import { diagnoseCluster } from '../cli/doctor/cluster-checks.js';
+import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
+import { type Diagnosis, errorOf } from '../cli/doctor/diagnosis.js';
+import { diagnoseProcess } from '../cli/doctor/process-checks.js';
+import { diagnoseWorkdir } from '../cli/doctor/workdir-checks.js';
+import { fetchExpvar, fetchHealthProblem } from '../cli/expvar.js';
+import { expvarFlag, placeFlags } from '../cli/flags.js';
+import { formatBytes } from '../cli/format.js';
+import { InspectingCommand } from '../cli/inspecting-command.js';
+import { startProgress } from '../cli/progress.js';
+
+export default class Doctor extends InspectingCommand<typeof Doctor> {
+  static override summary = 'Find what is wrong with a workdir, a process or a cluster.';
+  static override description =
+    'Each finding has its evidence and says what to do. The doctor writes nothing and takes no lock, so it also works beside a ' +
+    'running process. Status 0 when there are only notes, 4 for warnings and errors, 6 for damage, 10 for a newer format. ' +
+    'docs/doctor.md lists the findings.';
+  static override examples = [
+    '<%= config.bin %> doctor --workdir ./data',
+    '<%= config.bin %> doctor --expvar 127.0.0.1:6060',
+    '<%= config.bin %> doctor --cluster 127.0.0.1:20170 --json',
+  ];
+  static readonly otherPlace = 'expvar';
+  static override flags = {
+    ...placeFlags,
+    expvar: expvarFlag,
+    quick: boolean({
+      description: 'do not read the rows of a workdir; damage in them is not found',
+      env: 'NOKV_QUICK',
+      default: false,
+    }),
+  };
+
+  override async run(): Promise<Diagnosis> {
+    const diagnosis = await this.staying(this.#diagnose());
+    const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
+    for (const line of diagnosisLines(diagnosis, mayColor)) await this.text(line);
+    await this.output.flush();
+    const error = errorOf(diagnosis);
+    if (error !== undefined) this.failWith(error);
+    return diagnosis;
+  }
+
+  async #diagnose(): Promise<Diagnosis> {
+    const { workdir, expvar } = this.flags;
+    if (workdir !== undefined) return this.#diagnoseWorkdir(workdir);
+    if (expvar !== undefined) {
+      const stats = await fetchExpvar(expvar);
+      const healthProblem = await fetchHealthProblem(expvar);
+      return diagnoseProcess({ address: expvar, stats, healthProblem, nowMs: Date.now() });
+    }
+    const { ClusterSurveyor } = await import('../server/cluster/cluster-surveyor.js');
+    return diagnoseCluster(await new ClusterSurveyor(this.flags).survey(), this.flags);
+  }
+
+  async #diagnoseWorkdir(workdir: string): Promise<Diagnosis> {
+    const { quick: isQuick, quiet: isQuiet } = this.flags;
+    const { surveyWorkdir } = await import('../server/survey-workdir.js');
+    const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
+    try {
+      // With an absolute path the suggested commands work from every directory. An empty one is refused below.
+      const survey = await surveyWorkdir(workdir === '' ? '' : resolve(workdir), {
+        isQuick,
+        signal: this.signal,
+        onProgress: (done) => progress.update(done),
+      });
+      return diagnoseWorkdir(survey, isQuick);
+    } finally {
+      progress.stop();
+    }
+  }
+}

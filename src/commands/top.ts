@@ -1,0 +1,127 @@
+import { integer } from '@oclif/core/flags';
+import { NokvError } from '../base/errors.js';
+import { BaseCommand, harmless } from '../cli/base-command.js';
+import { fetchExpvar } from '../cli/expvar.js';
+import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags.js';
+import { formatDuration } from '../cli/format.js';
+import { clusterView } from '../cli/top/cluster-view.js';
+import { processView } from '../cli/top/process-view.js';
+import { type Reading, readings } from '../cli/top/readings.js';
+import { hasScreen, Screen } from '../cli/top/screen.js';
+import { figureLine, graphLines, headLine, type View } from '../cli/top/view.js';
+
+const INTERVAL_MS_MIN = 100;
+const INTERVAL_MS_MAX = 86_400_000;
+/** Samples that are kept for the graphs: one for each column of a wide terminal. */
+const HISTORY_LENGTH = 400;
+
+interface Sample {
+  /** "ok", or what is wrong. */
+  readonly state: string;
+}
+
+export default class Top extends BaseCommand<typeof Top> {
+  static override summary = 'Show live what a process or a cluster is doing.';
+  static override description =
+    'On a terminal it fills the screen; q or Ctrl-C ends it. Into a pipe, or with --count, it prints one line for each ' +
+    'interval. With --json each line is an object, and the last is {"end":true}. It goes on while a process restarts.';
+  static override examples = [
+    '<%= config.bin %> top --expvar 127.0.0.1:6060',
+    '<%= config.bin %> top --cluster 127.0.0.1:20170',
+    '<%= config.bin %> top --expvar 127.0.0.1:6060 --interval 10s --count 6 --json',
+  ];
+  static readonly otherPlace = 'expvar';
+  static override flags = {
+    expvar: expvarFlag,
+    ...clusterFlags,
+    interval: durationFlag({
+      char: 'i',
+      description: 'time between samples, from 100ms to 1d',
+      env: 'NOKV_INTERVAL',
+      default: 1000,
+    }),
+    count: integer({
+      char: 'n',
+      description: 'print so many samples as lines, then end (default: no end)',
+      env: 'NOKV_COUNT',
+      min: 1,
+    }),
+  };
+
+  override async run(): Promise<void> {
+    const { expvar, interval } = this.flags;
+    if (interval < INTERVAL_MS_MIN || interval > INTERVAL_MS_MAX) {
+      throw new NokvError(
+        'NOKV_INVALID',
+        `Cannot take a sample every ${formatDuration(interval)}`,
+        {
+          hint: 'Give an --interval from 100ms to 1d',
+        },
+      );
+    }
+    if (expvar !== undefined) return this.#watch(processView(() => fetchExpvar(expvar)));
+    const { ClusterSurveyor } = await import('../server/cluster/cluster-surveyor.js');
+    const surveyor = new ClusterSurveyor(this.flags);
+    return this.#watch(clusterView(() => surveyor.survey()));
+  }
+
+  #watch<S extends Sample>(view: View<S>): Promise<void> {
+    const isScreen = hasScreen() && !this.jsonEnabled() && this.flags.count === undefined;
+    return this.staying(isScreen ? this.#fillScreen(view) : this.#printLines(view));
+  }
+
+  async #printLines<S extends Sample>(view: View<S>): Promise<void> {
+    const { interval, count } = this.flags;
+    let samples = 0;
+    for await (const reading of readings(() => view.sample(), interval, this.signal)) {
+      const { time, sample, error } = reading;
+      if (this.jsonEnabled()) {
+        await this.jsonLine({
+          time,
+          ...(error === undefined
+            ? sample
+            : { error: { code: error.code, message: error.message } }),
+        });
+      } else {
+        if (samples === 0) await this.output.line(headLine(view));
+        await this.output.line(`${clockOf(time)} ${figureLine(view, sample)}  ${stateOf(reading)}`);
+      }
+      if (!(await this.output.flush())) return;
+      if (++samples === count) break;
+    }
+    if (this.jsonEnabled()) await this.jsonLine({ end: true, samples });
+  }
+
+  async #fillScreen<S extends Sample>(view: View<S>): Promise<void> {
+    const { expvar, cluster, interval } = this.flags;
+    const title = `nokv top  q quits  every ${formatDuration(interval)}  ${expvar ?? cluster ?? ''}`;
+    const quit = new AbortController();
+    void this.interrupted().then(() => quit.abort());
+    const history: (S | undefined)[] = [];
+    const screen = new Screen(() => quit.abort());
+    try {
+      screen.show(() => [title, 'waiting for the first sample']);
+      for await (const reading of readings(() => view.sample(), interval, quit.signal)) {
+        const { time, sample } = reading;
+        if (history.push(sample) > HISTORY_LENGTH) history.shift();
+        const details = sample === undefined ? [] : await view.details(sample);
+        const head = [title, `${clockOf(time)}  ${stateOf(reading)}`, ''];
+        screen.show((width) => [...head, ...graphLines(view, history, width), ...details]);
+      }
+    } finally {
+      screen.close();
+    }
+  }
+}
+
+/** Local time, as "14:05:09". */
+function clockOf(time: Date): string {
+  return time.toTimeString().slice(0, 8);
+}
+
+function stateOf({ sample, error }: Reading<Sample>): string {
+  return harmless(error === undefined ? sample.state : `DOWN ${error.message}`).replaceAll(
+    '\n',
+    ' ',
+  );
+}

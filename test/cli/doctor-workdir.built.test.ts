@@ -1,0 +1,184 @@
+import {
+  cpSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { crc32 } from 'node:zlib';
+import { describe, expect, it } from 'vitest';
+import { shellWord } from '../../src/base/shell-word.js';
+import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
+import { type Diagnosis, errorOf } from '../../src/cli/doctor/diagnosis.js';
+import { diagnoseWorkdir } from '../../src/cli/doctor/workdir-checks.js';
+import type * as Library from '../../src/index.js';
+import { surveyWorkdir } from '../../src/server/survey-workdir.js';
+import { shellHome } from './in-shell.js';
+import { ROOT, runNode } from './spawn.js';
+
+const LIBRARY = join(ROOT, 'dist/index.js');
+const { open } = (await import(LIBRARY)) as typeof Library;
+const { home, run } = shellHome();
+let count = 0;
+
+/** Its name needs quotes. */
+function workdir(from = join(ROOT, 'test/cli/testdata/workdir')): string {
+  const path = join(home, `Ada's $data ${++count}`);
+  cpSync(from, path, { recursive: true, filter: (file) => !file.includes('.socket') });
+  return path;
+}
+
+const stamps = (path: string): unknown[] =>
+  ['.', ...readdirSync(path, { recursive: true, encoding: 'utf8' })].map((name) => [
+    name,
+    statSync(join(path, name)).ctimeMs,
+  ]);
+
+/** Expects these findings, and that no file has changed. */
+async function expectFindings(path: string, ids: string[], isQuick = false): Promise<Diagnosis> {
+  const before = stamps(path);
+  const diagnosis = diagnoseWorkdir(await surveyWorkdir(path, { isQuick }), isQuick);
+  expect(diagnosis.findings.map(({ id }) => id)).toEqual(ids);
+  expect(stamps(path)).toEqual(before);
+  return diagnosis;
+}
+
+const commandsOf = ({ findings }: Diagnosis): string =>
+  findings.flatMap(({ commands }) => commands).join(' && ');
+
+function changeFile(path: string, part: string, change: (bytes: Buffer) => void): void {
+  const file = join(path, readdirSync(path).find((name) => name.includes(part)) ?? '');
+  const bytes = readFileSync(file);
+  change(bytes);
+  writeFileSync(file, bytes);
+}
+
+describe('nokv doctor --workdir', () => {
+  it('ends with status 0 for a sound one', async () => {
+    const { status, stdout } = await run(`nokv doctor -w ${shellWord(workdir())}`);
+    expect(stdout).toMatch(/stopped, standalone, .*all files checked\n\nhealthy\n$/);
+    expect(status).toBe(0);
+  });
+
+  it('ends with status 6 for damage, and its repair gives a healthy database', async () => {
+    const path = workdir();
+    mkdirSync(`${path}-repaired`);
+    changeFile(path, '.sst', (bytes) => bytes.fill(255, 40, 50));
+    expect((await expectFindings(path, [], true)).overview).toContain('rows not checked');
+    const data = await expectFindings(path, ['damage']);
+    const { status, stdout } = await run(`nokv doctor --json -w ${shellWord(path)}`);
+    expect(JSON.parse(stdout)).toMatchObject({
+      ok: false,
+      error: { code: 'NOKV_CORRUPTION' },
+      data,
+    });
+    expect(status).toBe(6);
+    await run(commandsOf(data));
+    await expectFindings(`${path}-repaired-2`, []);
+  });
+
+  it.each([false, true])(
+    'calls no table an orphan when CURRENT is lost; quick: %s',
+    async (isQuick) => {
+      const path = workdir();
+      rmSync(join(path, 'CURRENT'));
+      expect((await expectFindings(path, ['damage'], isQuick)).overview).toMatch(/^unreadable/);
+    },
+  );
+
+  it('offers no repair for a damaged mode file, or for a node', async () => {
+    const path = workdir();
+    writeFileSync(join(path, 'MODE.json'), '{');
+    expect((await expectFindings(path, ['damage'])).findings[0]?.advice).toContain('MODE.json');
+    writeFileSync(join(path, 'MODE.json'), '{"mode":"cluster"}');
+    changeFile(path, '.sst', (bytes) => bytes.fill(0));
+    const diagnosis = await expectFindings(path, ['damage']);
+    expect(diagnosis.findings[0]?.advice).toContain('--join');
+    expect(commandsOf(diagnosis)).toMatch(/^nokv check [^&]*$/);
+  });
+
+  it('does not call a newer format damage', async () => {
+    const path = workdir();
+    changeFile(path, 'MANIFEST', (bytes) => {
+      bytes.writeUInt16LE(999, 8);
+      bytes.writeUInt32LE(crc32(bytes.subarray(0, 124)), 124);
+    });
+    expect(errorOf(await expectFindings(path, ['newer-format']))?.code).toBe('NOKV_FORMAT');
+  });
+
+  it('tells a running database from a copy of it', async () => {
+    const path = workdir();
+    const db = await open(path);
+    await db.settle();
+    writeFileSync(join(path, '09999.sst'), 'being written');
+    expect((await expectFindings(path, [])).overview).toContain(`open in pid ${process.pid}`);
+    await expectFindings(workdir(path), ['live-copy', 'orphan-files']);
+    await db.close();
+  });
+
+  it('notes a crash, and claims none of a process that it cannot see', async () => {
+    const path = workdir();
+    const program = `const db = await (await import(process.argv[1])).open(process.argv[2]);
+      await db.put('a', 'b'); await db.settle(); process.kill(process.pid, 'SIGKILL')`;
+    runNode(['--input-type=module', '-e', program, LIBRARY, path]);
+    expect((await expectFindings(path, ['not-closed'])).is_healthy).toBe(true);
+    const lock = JSON.parse(readFileSync(join(path, 'LOCK'), 'utf8')) as object;
+    writeFileSync(join(path, 'LOCK'), JSON.stringify({ ...lock, host: 'far', bootId: 'other' }));
+    await expectFindings(path, ['holder-unknown']);
+    rmSync(join(path, 'LOCK'));
+    await expectFindings(path, ['not-closed']);
+  });
+
+  it('finds a restore and a migration that did not finish', async () => {
+    const empty = join(home, 'empty');
+    mkdirSync(empty);
+    await expect(surveyWorkdir(empty)).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    writeFileSync(join(empty, 'RESTORING'), '');
+    await expectFindings(empty, ['restore-unfinished']);
+    const path = workdir();
+    writeFileSync(
+      join(path, 'MODE.json'),
+      '{"mode":"preparing","cluster_id":"c","store_id":1,"region_id":1,"peer_id":101}',
+    );
+    const diagnosis = await expectFindings(path, ['migration-unfinished']);
+    expect((await run(commandsOf(diagnosis))).stdout).toContain('nokv migrate init');
+  });
+
+  it('finds space that its commands give back', async () => {
+    const path = join(home, 'much garbage');
+    const db = await open(path);
+    for (let round = 0; round < 2; round++) {
+      for (let i = 0; i < 100; i++)
+        await db.put(`k${i}`, new Uint8Array(round === 0 ? 60_000 : 10));
+      await db.flush();
+    }
+    await db.settle();
+    expect(commandsOf(await expectFindings(path, ['reclaimable-space']))).toMatch(/^nokv space/);
+    await db.close();
+    expect((await run(commandsOf(await expectFindings(path, ['reclaimable-space'])))).status).toBe(
+      0,
+    );
+    await expectFindings(path, []);
+  });
+
+  it('lists only the first foreign files, without their control characters', async () => {
+    const path = workdir();
+    for (let i = 0; i < 30; i++) writeFileSync(join(path, `\x1b[2J${i}`), '');
+    const text = diagnosisLines(await expectFindings(path, ['foreign-files']), false).join('\n');
+    expect(text).toContain('and 20 more');
+    expect(text).not.toContain('\x1b');
+  });
+
+  it('finds a full disk', async () => {
+    const diagnosis = diagnoseWorkdir({ ...(await surveyWorkdir(workdir())), freeBytes: 4096 });
+    expect(diagnosis.findings).toMatchObject([{ id: 'disk-full' }]);
+    expect((await run(commandsOf(diagnosis))).stdout).toContain('TOTAL ON DISK');
+  });
+
+  it.each(['', '-w a --expvar ""', '-w ""'])('refuses the flags "%s"', async (flags) => {
+    expect((await run(`nokv doctor ${flags}`)).status).toBe(2);
+  });
+});

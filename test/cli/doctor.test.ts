@@ -1,0 +1,176 @@
+/** The findings of processes and clusters. Those of workdirs: doctor-workdir.built.test.ts. */
+import { describe, expect, it } from 'vitest';
+import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
+import { RUN_MANUALLY } from '../../src/env/inline-executor.js';
+import { timestampOf } from '../../src/raft/region/timestamp.js';
+import type { RegionStatus } from '../../src/rpc/calls.js';
+import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/stores-report.js';
+import { clusterSurvey, type ControlPlaneAnswer } from '../../src/server/cluster/cluster-survey.js';
+import type { Statuses } from '../../src/server/cluster/seen-regions.js';
+import { type OpenedDb, openSim, TINY } from '../engine/db-fixture.js';
+import { leaderStatus, regionStatus, statusesOf } from '../server/cluster/node-statuses.js';
+
+describe('diagnoseProcess', () => {
+  function found({ db, env }: OpenedDb, more: object = {}, healthProblem = ''): string[] {
+    const facts = {
+      address: 'a',
+      stats: { ...db.stats(), ...more },
+      healthProblem,
+      nowMs: env.clock.nowMs(),
+    };
+    return diagnoseProcess(facts).findings.map(({ id }) => id);
+  }
+
+  it('finds readers that stay open for more than an hour', async () => {
+    const sim = await openSim(TINY);
+    sim.db.snapshot();
+    sim.db.begin();
+    expect(found(sim)).toEqual([]);
+    sim.env.clock.advance(3_700_000);
+    expect(found(sim)).toEqual(['old-snapshot', 'old-transaction']);
+  });
+
+  it('finds a disk that fills up', async () => {
+    const sim = await openSim(TINY);
+    const { fs } = sim.env;
+    fs.setCapacity(fs.usedBytes + 1024 * 1024);
+    expect(found(sim)).toEqual(['disk-low']);
+    fs.setCapacity(fs.usedBytes + 8192);
+    await expect(sim.db.put('a', 'b')).rejects.toMatchObject({ code: 'NOKV_NO_SPACE' });
+    expect(found(sim)).toEqual(['disk-full']);
+  });
+
+  it.each([
+    ['writes-failed', '.wal'],
+    ['background-failed', '.sst'],
+  ])('finds %s when %s files cannot be synced', async (id, path) => {
+    const sim = await openSim({ ...TINY, durability: 'disk' });
+    sim.env.fs.injectFault({ op: 'sync', path, errno: 'EIO', times: Infinity });
+    await expect(sim.db.put('a', 'b').then(() => sim.db.flush())).rejects.toThrow();
+    expect(found(sim)).toEqual([id]);
+  });
+
+  it('follows a compaction that stands still', async () => {
+    const policy = {
+      ...RUN_MANUALLY,
+      pause: (lane: string) => (lane === 'flush' ? ('microtask' as const) : ('manual' as const)),
+    };
+    const sim = await openSim(
+      { ...TINY, l0CompactionTrigger: 2, l0SlowdownTrigger: 8, l0StopTrigger: 10 },
+      { policy },
+    );
+    const seen = new Set<string>();
+    for (let i = 0; i < 10; i++) {
+      await Promise.all([sim.db.put('a', 'b'), sim.env.clock.run(100)]);
+      await sim.db.flush();
+      for (const id of found(sim)) seen.add(id);
+    }
+    expect(seen).toEqual(new Set(['compaction-behind', 'writers-slowed', 'writers-stopped']));
+  });
+
+  it('finds slow syncs, when there are enough to tell', async () => {
+    const sim = await openSim({ ...TINY, durability: 'disk' });
+    sim.env.fs.onOperation = () => sim.env.clock.advance(600);
+    await sim.db.put('a', 'b');
+    expect(found(sim)).toEqual([]);
+    for (let i = 0; i < 100; i++) await sim.db.put('a', 'b');
+    expect(found(sim)).toEqual(['slow-syncs']);
+  });
+
+  it('notes refused writes', async () => {
+    const sim = await openSim({ ...TINY, hotKeyWriteLimit: 2 });
+    for (let i = 0; i < 5; i++) await sim.db.put('a', 'b').catch(() => undefined);
+    expect(found(sim)).toEqual(['hot-key-refused']);
+  });
+
+  it.each([
+    ['clients-refused', { redis: { connections_refused: 1 } }, ''],
+    ['replica-down', { raft: { regions_missing_member: 1 } }, ''],
+    ['no-leader', { pd: { regions_without_leader: 1 } }, ''],
+    ['store-down', { pd: { stores_by_state: { dead: 1 } } }, ''],
+    ['node-unhealthy', {}, 'region 1 has no leader'],
+  ])('finds %s in the figures of a server', async (id, more, problem) => {
+    expect(found(await openSim(TINY), more, problem)).toEqual([id]);
+  });
+});
+
+describe('diagnoseCluster', () => {
+  const NOW_MS = 1_800_000_000_000;
+  const ALL = ['', ''] as const;
+  const leader = leaderStatus(1, ALL, [1, 2, 3]);
+  const follower = regionStatus(1, ALL, [1, 2, 3]);
+  const led = (fields: Partial<RegionStatus> = {}): Statuses =>
+    statusesOf([{ ...leader, ...fields }], [follower], [follower]);
+  const report = (storeId: number, state: StoreState): StoresReport => ({
+    stores: [
+      {
+        storeId,
+        address: `s${storeId}`,
+        host: '',
+        state,
+        replicas: 0,
+        leaders: 0,
+        bytes: 0,
+        freeBytes: 0,
+        silentMs: 0,
+      },
+    ],
+    operators: [],
+  });
+  const refused = {
+    state: 'refused',
+    regionId: 1,
+    reason: 'no store has room',
+  } as ReportedOperator;
+  const full = new Map(
+    [...led()].map(([name, status]) => [
+      name,
+      status && { ...status, freeBytes: Number(name === 's2') },
+    ]),
+  );
+
+  it.each<[string, Statuses, ControlPlaneAnswer?]>([
+    ['', led()],
+    ['', led(), report(4, 'drained')],
+    ['', statusesOf([leader], [follower], [follower], undefined)],
+    ['store-down', led(), report(4, 'dead')],
+    ['store-silent', led(), report(2, 'silent')],
+    ['control-plane-down', led(), new Error('no answer')],
+    ['move-blocked', led(), { stores: [], operators: [refused] }],
+    ['disk-full', full],
+    ['store-down replica-down', statusesOf([leader], [follower], undefined)],
+    ['replica-down', statusesOf([leader], [follower], [])],
+    ['no-leader store-down', statusesOf([follower], undefined, undefined)],
+    ['no-leader', led(leaderStatus(1, ALL, [1, 2, 3], [1]))],
+    ['replica-behind', led({ applied: 900 })],
+    ['old-lock', led({ oldestLock: timestampOf(NOW_MS - 120_000) })],
+    ['few-replicas', statusesOf([leaderStatus(1, ALL, [1])], [])],
+  ])('case %#: finds "%s"', (ids, statuses, answer?) => {
+    const { findings } = diagnoseCluster(clusterSurvey(statuses, answer, NOW_MS), {
+      cluster: 's1',
+    });
+    expect(findings.map(({ id }) => id).join(' ')).toBe(ids);
+  });
+
+  it('names the keys whose only store is down', () => {
+    const statuses = statusesOf([leaderStatus(1, ['g', 'm'], [1])], undefined);
+    expect(
+      diagnoseCluster(clusterSurvey(statuses, undefined, NOW_MS), {}).findings[0],
+    ).toMatchObject({
+      id: 'keys-unserved',
+      evidence: ['from the first key to before g', 'from m to the last key'],
+    });
+  });
+
+  it('repeats the files of the connection in its commands, and never the secret', () => {
+    const flags = { cluster: '[::1]:1', 'tls-ca': 'my ca.pem', secret: 'hush' };
+    const { findings } = diagnoseCluster(
+      clusterSurvey(led({ applied: 900 }), undefined, NOW_MS),
+      flags,
+    );
+    expect(findings[0]?.commands).toEqual([
+      `nokv regions explain 1 --cluster '[::1]:1' --tls-ca 'my ca.pem'`,
+    ]);
+  });
+});
