@@ -52,7 +52,7 @@ export function tellUnknownCommand(config: Config, id: string, isJson: boolean):
   const visible = config.commands.filter((command) => !command.hidden);
   const known = closestName(
     id,
-    visible.map((command) => command.id),
+    visible.map((command) => command.id).filter((name) => hasHalfOf(id, name)),
   );
   const topic = config.findTopic(id.split(':', 1).join());
   const help = topic === undefined ? 'help' : `help ${topic.name}`;
@@ -61,6 +61,12 @@ export function tellUnknownCommand(config: Config, id: string, isJson: boolean):
       ? `Run "${config.bin} ${help}" for the commands there are`
       : `Did you mean "${config.bin} ${spaced(known)}"?`;
   tell(`Unknown command "${spaced(id)}"`, hint, { command: spaced(id) }, isJson);
+}
+
+/** Are half of the letters of `name` in what was typed? Two edits turn "foo" into "top", but that is no typing error. */
+function hasHalfOf(typed: string, name: string): boolean {
+  const letters = new Set(typed.toLowerCase());
+  return 2 * name.split('').filter((letter) => letters.has(letter)).length >= name.length;
 }
 
 function tell(message: string, hint: string, details: object, isJson: boolean): void {
