@@ -35,6 +35,7 @@ const SKIPS = join(root, 'test', 'gateway', 'redis-suite-skips.txt');
 const UNITS = [
   ...['unit/type/string', 'unit/type/incr', 'unit/expire', 'unit/keyspace', 'unit/scan'],
   ...['unit/protocol', 'unit/quit', 'unit/other', 'unit/bitops', 'unit/bitfield', 'unit/multi'],
+  ...['unit/type/list', 'unit/type/list-2', 'unit/type/list-3'],
 ];
 
 const HOW_TO_GET = `The suite is in the sources of Redis 7.0.15, and needs tclsh (Debian: apt-get install tcl). Either of:

@@ -45,7 +45,7 @@ describe('MULTI and EXEC', () => {
 
   it.each([
     ['an unknown command', 'NOPE'],
-    ['an unsupported command', 'LPUSH a b'],
+    ['an unsupported command', 'PSYNC a b'],
     ['a wrong number of arguments', 'GET'],
     ['a command that is not allowed there', 'SAVE'],
   ])('%s among the queued ones makes EXEC refuse all', async (_name, wrong) => {

@@ -87,6 +87,18 @@ export function positionArg(args: readonly Buffer[], i: number): number {
   return clamp(integerArg(args, i));
 }
 
+/** As positionArg, for an integer from `min` on. @throws `error` for anything else */
+export function countArg(
+  args: readonly Buffer[],
+  i: number,
+  min: number,
+  error: RedisError,
+): number {
+  const count = clamp(integerArg(args, i, error));
+  if (count < min) throw error;
+  return count;
+}
+
 export function clamp(value: number | bigint): number {
   if (typeof value === 'number') return value;
   return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;

@@ -7,6 +7,7 @@ import { EXPIRE_COMMANDS } from './expire.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMANDS } from './lcs.js';
+import { LIST_COMMANDS } from './list/list-commands.js';
 import { SET_COMMANDS } from './set.js';
 import { STRING_COMMANDS } from './strings.js';
 
@@ -20,4 +21,5 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...KEYSPACE_COMMANDS,
   ...BIT_COMMANDS,
   ...BITFIELD_COMMANDS,
+  ...LIST_COMMANDS,
 ];

@@ -16,16 +16,17 @@ export interface KeySpec {
 }
 
 const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
-  RO: 'strlen exists touch type watch',
+  RO: 'strlen exists touch type watch llen',
   'RO access':
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory',
   'OW update': 'mset setex psetex',
   'OW insert': 'msetnx setnx',
-  'RW access delete': 'getdel',
-  'RW insert': 'append',
-  'RW update': 'setrange expire pexpire expireat pexpireat persist',
+  'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop',
+  'RW insert': 'append lpush rpush lpushx rpushx linsert',
+  'RW update': 'setrange expire pexpire expireat pexpireat persist lset',
   'RW access update': 'getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield',
+  'RW delete': 'lrem ltrim',
   'RM delete': 'del unlink',
 };
 
@@ -35,8 +36,17 @@ const FLAGS_BY_NAME: ReadonlyMap<string, string> = new Map(
   ),
 );
 
+const MOVES_ELEMENT = [
+  ['RW access delete', 1, 1],
+  ['RW insert', 2, 2],
+] as const;
+
 /** Commands whose keys are not all treated alike: flags, first and last argument of each kind. */
 const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, number])[]>> = {
+  lmove: MOVES_ELEMENT,
+  blmove: MOVES_ELEMENT,
+  rpoplpush: MOVES_ELEMENT,
+  brpoplpush: MOVES_ELEMENT,
   rename: [
     ['RW access delete', 1, 1],
     ['OW update', 2, 2],

@@ -4,6 +4,7 @@
  */
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
+import { LIST_DRAWS } from './random-list-command.js';
 
 const BITS = ['0', '1', '2', '7', '8', '15', '31', '65', '#0', '#3', '-1', 'x', '4294967296'];
 /** None within a century of now but these. */
@@ -112,6 +113,7 @@ const COMMANDS: readonly Draw[] = [
   (r) => ['BITOP', pick(r, ['AND', 'OR', 'XOR', 'NOT']), key(r), ...keys(r)],
   (r) => ['BITFIELD', key(r), ...several(r, 4, field)],
   (r) => ['BITFIELD_RO', key(r), ...several(r, 2, field)],
+  ...LIST_DRAWS,
   (r) => (r.chance(1, 10) ? ['FLUSHALL'] : ['DBSIZE']),
 ];
 

@@ -1,0 +1,197 @@
+/**
+ * The middle of a long list: chunks of items, under a tree of pages that finds them by position. A chunk is a run in a
+ * row. A page holds, for each child, the varints `row number | items below`. Page: docs/formats/redis-list.md.
+ *
+ * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not
+ * merged, so a change writes one path.
+ */
+import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
+import type { ListRows } from './element-rows.js';
+import { EMPTY_RUN, Run } from './run.js';
+
+const CHUNK = 0x63; // 'c', on disk, frozen
+const PAGE = 0x70; // 'p', on disk, frozen
+export const CHUNK_BYTES_MAX = 320;
+const PAGE_CHILDREN_MAX = 64;
+
+interface Node {
+  readonly number: number;
+  /** Items below it. */
+  readonly count: number;
+}
+
+/** Returns what takes the place of a run whose first item has the position `start`; the run itself for no change. */
+export type RunEdit = (run: Run, start: number) => Run;
+
+/** Returns the nodes that take the place of a chunk. */
+type ChunkEdit = (chunk: Node, start: number) => Node[];
+
+export class ChunkTree {
+  readonly #rows: ListRows;
+
+  /** `height`: levels of pages; with 0 the root is a chunk. A tree without items has no root. */
+  constructor(
+    rows: ListRows,
+    public count: number,
+    public root: number,
+    public height: number,
+  ) {
+    this.#rows = rows;
+  }
+
+  /** The items [from, to). Either bound may lie outside. Reads level by level, which a cluster does in few calls. */
+  read(from: number, to: number): Run[] {
+    if (!this.#overlaps(from, to)) return [];
+    let nodes: Node[] = [{ number: this.root, count: this.count }];
+    let start = 0;
+    for (let level = this.height; level > 0; level--) {
+      const children: Node[] = [];
+      let end = start;
+      for (const page of nodes) {
+        for (const reader = this.#pageReader(page); reader.at < reader.end && end < to;) {
+          const number = reader.read();
+          const count = reader.read();
+          end += count;
+          if (end <= from) start = end;
+          else children.push({ number, count });
+        }
+      }
+      this.#rows.collection.prefetch(level > 1 ? PAGE : CHUNK, () =>
+        children.map(({ number }) => number),
+      );
+      nodes = children;
+    }
+    return nodes.map((chunk) => {
+      const run = this.#readChunk(chunk).slice(from - start, to - start);
+      start += chunk.count;
+      return run;
+    });
+  }
+
+  /** Calls `edit`, in order, for each whole chunk that has items in [from, to). */
+  rewrite(from: number, to: number, edit: RunEdit): void {
+    if (!this.#overlaps(from, to)) return;
+    this.#edit(from, to, (chunk, start) => {
+      const before = this.#readChunk(chunk);
+      const after = edit(before, start);
+      return after === before ? [chunk] : this.#writeChunks(after, chunk);
+    });
+  }
+
+  /** Adds items at one end, as new chunks. */
+  push(isLeft: boolean, run: Run): void {
+    const chunks = this.#writeChunks(run);
+    if (this.count === 0) this.#setRoot(chunks);
+    else if (isLeft) this.#edit(0, 1, (first) => [...chunks, first]);
+    else this.#edit(this.count - 1, this.count, (last) => [last, ...chunks]);
+  }
+
+  /** Removes the chunk at one end, and returns its items. */
+  pop(isLeft: boolean): Run {
+    const at = isLeft ? 0 : this.count - 1;
+    let taken = EMPTY_RUN;
+    this.rewrite(at, at + 1, (run) => {
+      taken = run;
+      return EMPTY_RUN;
+    });
+    return taken;
+  }
+
+  #overlaps(from: number, to: number): boolean {
+    return Math.max(from, 0) < Math.min(to, this.count);
+  }
+
+  #edit(from: number, to: number, edit: ChunkEdit): void {
+    const visit = (node: Node, level: number, start: number): Node[] => {
+      if (level === 0) return edit(node, start);
+      const before = this.#readPage(node);
+      const after: Node[] = [];
+      let at = start;
+      for (const child of before) {
+        if (at >= to || at + child.count <= from) after.push(child);
+        else for (const edited of visit(child, level - 1, at)) after.push(edited);
+        at += child.count;
+      }
+      const isSame =
+        after.length === before.length && after.every((child, i) => child === before[i]);
+      if (isSame) return [node];
+      if (level < this.height || after.length > 1) return this.#writePages(after, node);
+      // A root with one child is not needed.
+      this.#rows.collection.delete(PAGE, node.number);
+      this.height--;
+      return after;
+    };
+    this.#setRoot(visit({ number: this.root, count: this.count }, this.height, 0));
+  }
+
+  #setRoot(topLevel: Node[]): void {
+    let nodes = topLevel;
+    for (; nodes.length > 1; this.height++) nodes = this.#writePages(nodes);
+    this.root = nodes[0]?.number ?? 0;
+    this.count = nodes[0]?.count ?? 0;
+    if (this.count === 0) this.height = 0;
+  }
+
+  #readChunk({ number, count }: Node): Run {
+    const bytes = this.#rows.collection.require(CHUNK, number);
+    return new Run(bytes, 0, bytes.length, count);
+  }
+
+  #pageReader({ number }: Node): VarintReader {
+    const bytes = this.#rows.collection.require(PAGE, number);
+    return new VarintReader(bytes, 0, bytes.length);
+  }
+
+  #readPage(page: Node): Node[] {
+    const reader = this.#pageReader(page);
+    const children: Node[] = [];
+    while (reader.at < reader.end) children.push({ number: reader.read(), count: reader.read() });
+    return children;
+  }
+
+  #writeChunks(run: Run, old?: Node): Node[] {
+    const contents = run
+      .split(CHUNK_BYTES_MAX)
+      .map(({ bytes, start, end, count }) => ({ bytes: bytes.subarray(start, end), count }));
+    return this.#write(CHUNK, contents, old);
+  }
+
+  #writePages(children: readonly Node[], old?: Node): Node[] {
+    const each = Math.ceil(children.length / Math.ceil(children.length / PAGE_CHILDREN_MAX));
+    const contents: Content[] = [];
+    for (let i = 0; i < children.length; i += each)
+      contents.push(encodePage(children.slice(i, i + each)));
+    return this.#write(PAGE, contents, old);
+  }
+
+  /** The first row replaces `old`. While its count stays, it is the same node, and its parent is not written. */
+  #write(tag: number, contents: readonly Content[], old: Node | undefined): Node[] {
+    const { collection } = this.#rows;
+    if (old !== undefined && contents.length === 0) collection.delete(tag, old.number);
+    return contents.map(({ bytes, count }, i) => {
+      const replaced = i === 0 ? old : undefined;
+      const number = replaced?.number ?? this.#rows.nextNumber++;
+      collection.put(tag, number, bytes);
+      return replaced?.count === count ? replaced : { number, count };
+    });
+  }
+}
+
+interface Content {
+  readonly bytes: Uint8Array;
+  readonly count: number;
+}
+
+function encodePage(children: readonly Node[]): Content {
+  let size = 0;
+  let count = 0;
+  for (const child of children) {
+    size += varintLength(child.number) + varintLength(child.count);
+    count += child.count;
+  }
+  const bytes = Buffer.allocUnsafe(size);
+  let at = 0;
+  for (const child of children)
+    at = putVarint(bytes, putVarint(bytes, at, child.number), child.count);
+  return { bytes, count };
+}

@@ -1,0 +1,13 @@
+/** Lists for the commands on keys of any type. */
+import type { CollectionKind } from '../collection-kind.js';
+import { List } from './list.js';
+
+export const LIST_KIND: CollectionKind = {
+  encoding: () => 'quicklist',
+  bytes: (collection) => new List(collection).estimateBytes(),
+  copy(from, to) {
+    const copy = new List(to);
+    for (const portion of new List(from).portions()) copy.push('right', portion);
+    copy.save();
+  },
+};

@@ -1,0 +1,269 @@
+/**
+ * A list, for the time of one command. Its two ends are runs in the body, so most pushes and pops touch no other row. The
+ * items between them are in a ChunkTree. Page: docs/formats/redis-list.md.
+ *
+ *   varints: next row number | items, root and height of the middle | left items | right items | left bytes
+ *   then the left run, then the right run
+ *
+ * Positions count from 0 at the left. Call `save` after changes.
+ */
+import { putVarint, VarintReader } from '../../../base/codec.js';
+import { MIB } from '../../../base/limits.js';
+import type { Collection } from '../../keyspace/collection.js';
+import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
+import {
+  deleteElements,
+  ElementSearch,
+  type ListRows,
+  readElements,
+  storedBytes,
+  storeElements,
+} from './element-rows.js';
+import { EMPTY_RUN, joinRuns, Run } from './run.js';
+
+export type Side = 'left' | 'right';
+
+const HEADER_BYTES_MAX = 32;
+/** Items up to here stay in the body of a list that has no middle. */
+const PACKED_BYTES_MAX = 880;
+/** More than a chunk, so that pushes and pops in turn do not move one chunk back and forth. */
+const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
+/** Walks read portions that grow between these numbers of items. */
+const PORTION_MIN = 16;
+const PORTION_MAX = 65_536;
+/** A trim that removes so many elements, and keeps fewer, copies those it keeps and drops all rows at once. */
+const REBUILD_REMOVED_MIN = 1024;
+const REBUILD_BYTES_MAX = 8 * MIB;
+const SAMPLE_COUNT = 64;
+
+export class List {
+  readonly #rows: ListRows;
+  #left: Run;
+  #middle: ChunkTree;
+  #right: Run;
+
+  constructor(collection: Collection) {
+    const { body } = collection;
+    // The empty body of a new list reads as zeros.
+    const reader = new VarintReader(body, 0, body.length);
+    this.#rows = { collection, nextNumber: reader.read() };
+    this.#middle = new ChunkTree(this.#rows, reader.read(), reader.read(), reader.read());
+    const leftCount = reader.read();
+    const rightCount = reader.read();
+    const leftSize = reader.read();
+    this.#left = new Run(body, reader.at, reader.at + leftSize, leftCount);
+    this.#right = new Run(body, reader.at + leftSize, body.length, rightCount);
+  }
+
+  get length(): number {
+    return this.#left.count + this.#middle.count + this.#right.count;
+  }
+
+  /** Stored bytes, estimated from the first elements. */
+  estimateBytes(): number {
+    const count = Math.min(this.length, SAMPLE_COUNT);
+    return Math.ceil((storedBytes(this.#read(0, count)) * this.length) / count);
+  }
+
+  /** The elements [from, to). */
+  range(from: number, to: number): Uint8Array[] {
+    return readElements(this.#rows.collection, this.#read(from, to));
+  }
+
+  /** All elements from the left, some at a time. */
+  *portions(): Generator<Uint8Array[]> {
+    for (const [from, to] of portionsOf(this.length)) yield this.range(from, to);
+  }
+
+  *[Symbol.iterator](): Generator<Uint8Array> {
+    for (const portion of this.portions()) yield* portion;
+  }
+
+  /** Positions of the first `limit` matches seen from `side`, among the `depth` elements nearest to it. */
+  find(element: Uint8Array, side: Side, limit: number, depth = Infinity): number[] {
+    const search = new ElementSearch(this.#rows.collection, element);
+    const positions: number[] = [];
+    for (const [near, far] of portionsOf(Math.min(depth, this.length))) {
+      const from = side === 'left' ? near : this.length - far;
+      const runs = this.#read(from, from + far - near);
+      for (const index of search.matches(runs, side === 'right', limit - positions.length)) {
+        positions.push(from + index);
+      }
+      if (positions.length === limit) break;
+    }
+    return positions;
+  }
+
+  /** Pushes one after another: the last element becomes the outermost. */
+  push(side: Side, elements: readonly Uint8Array[]): void {
+    if (side === 'right') {
+      this.#right = joinRuns([this.#right, this.#store(elements)]);
+    } else {
+      const inOrder = elements.length === 1 ? elements : [...elements].reverse();
+      this.#left = joinRuns([this.#store(inOrder), this.#left]);
+    }
+    this.#spill();
+  }
+
+  /** Removes up to `countMax` elements. Returns them, the outermost first. */
+  pop(side: Side, countMax: number): Uint8Array[] {
+    const count = Math.min(countMax, this.length);
+    const runs = this.#outerRuns(side, count);
+    const elements = readElements(this.#rows.collection, runs);
+    this.#removeOuter(side, count, runs);
+    return side === 'left' ? elements : elements.reverse();
+  }
+
+  /** Keeps the elements [from, to). Requires 0 <= from <= to <= length. */
+  trim(from: number, to: number): void {
+    const atRight = this.length - to;
+    if (from === to || from + atRight >= Math.max(REBUILD_REMOVED_MIN, 2 * (to - from))) {
+      const kept = this.#read(from, to);
+      if (storedBytes(kept) <= REBUILD_BYTES_MAX) {
+        const elements = readElements(this.#rows.collection, kept);
+        this.#clear();
+        this.push('right', elements);
+        return;
+      }
+    }
+    if (from > 0) this.#removeOuter('left', from, this.#outerRuns('left', from));
+    if (atRight > 0) this.#removeOuter('right', atRight, this.#outerRuns('right', atRight));
+  }
+
+  /** Requires an element at that position. */
+  set(position: number, element: Uint8Array): void {
+    this.#rewrite(position, position + 1, (run, start) => {
+      const i = position - start;
+      deleteElements(this.#rows.collection, run.slice(i, i + 1));
+      return joinRuns([run.slice(0, i), this.#store([element]), run.slice(i + 1)]);
+    });
+  }
+
+  /** Inserts on one side of the element at that position. */
+  insert(position: number, side: Side, element: Uint8Array): void {
+    this.#rewrite(position, position + 1, (run, start) => {
+      const i = position - start + (side === 'left' ? 0 : 1);
+      return joinRuns([run.slice(0, i), this.#store([element]), run.slice(i)]);
+    });
+  }
+
+  /** Requires at least one position, in ascending order. */
+  remove(positions: readonly number[]): void {
+    let next = 0;
+    this.#rewrite(positions[0] as number, (positions.at(-1) as number) + 1, (run, start) => {
+      const end = start + run.count;
+      const kept: Run[] = [];
+      let rest = run;
+      while ((positions[next] ?? end) < end) {
+        const i = (positions[next++] as number) - (end - rest.count);
+        kept.push(rest.slice(0, i));
+        deleteElements(this.#rows.collection, rest.slice(i, i + 1));
+        rest = rest.slice(i + 1);
+      }
+      return rest === run ? run : joinRuns([...kept, rest]);
+    });
+  }
+
+  /** Writes the key, or deletes it when the list is empty. */
+  save(): void {
+    const { collection } = this.#rows;
+    if (this.length === 0) {
+      collection.remove();
+      return;
+    }
+    this.#spill();
+    const body = Buffer.allocUnsafe(HEADER_BYTES_MAX + this.#left.size + this.#right.size);
+    let at = putVarint(body, 0, this.#rows.nextNumber);
+    at = putVarint(body, at, this.#middle.count);
+    at = putVarint(body, at, this.#middle.root);
+    at = putVarint(body, at, this.#middle.height);
+    at = putVarint(body, at, this.#left.count);
+    at = putVarint(body, at, this.#right.count);
+    at = putVarint(body, at, this.#left.size);
+    collection.save(body, this.#right.copyTo(body, this.#left.copyTo(body, at)));
+  }
+
+  /** Bytes that the body can still take as a packed list. Negative when it is none. */
+  get #room(): number {
+    return this.#middle.count > 0 ? -1 : PACKED_BYTES_MAX - this.#left.size - this.#right.size;
+  }
+
+  #store(elements: readonly Uint8Array[]): Run {
+    return storeElements(this.#rows, elements, this.#room);
+  }
+
+  #read(from: number, to: number): Run[] {
+    const middleAt = this.#left.count;
+    const rightAt = middleAt + this.#middle.count;
+    if (to <= middleAt) return [this.#left.slice(from, to)];
+    const right = this.#right.slice(from - rightAt, to - rightAt);
+    if (from >= rightAt) return [right];
+    return [this.#left.slice(from), ...this.#middle.read(from - middleAt, to - middleAt), right];
+  }
+
+  /** Calls `edit`, in order, for each run that has items in [from, to). Positions are those before the change. */
+  #rewrite(from: number, to: number, edit: RunEdit): void {
+    const middleAt = this.#left.count;
+    const rightAt = middleAt + this.#middle.count;
+    if (from < middleAt) this.#left = edit(this.#left, 0);
+    this.#middle.rewrite(from - middleAt, to - middleAt, (run, start) =>
+      edit(run, middleAt + start),
+    );
+    if (to > rightAt) this.#right = edit(this.#right, rightAt);
+  }
+
+  /** The `count` outermost items, which are about to be removed. An empty end takes the next chunk first. */
+  #outerRuns(side: Side, count: number): Run[] {
+    if (side === 'left') {
+      if (this.#left.count === 0) this.#left = this.#middle.pop(true);
+      return this.#read(0, count);
+    }
+    if (this.#right.count === 0) this.#right = this.#middle.pop(false);
+    return this.#read(this.length - count, this.length);
+  }
+
+  #removeOuter(side: Side, count: number, runs: readonly Run[]): void {
+    const kept = this.length - count;
+    if (kept === 0) {
+      this.#clear();
+      return;
+    }
+    for (const run of runs) deleteElements(this.#rows.collection, run);
+    if (side === 'left') this.#rewrite(0, count, (run, start) => run.slice(count - start));
+    else this.#rewrite(kept, this.length, (run, start) => run.slice(0, kept - start));
+  }
+
+  #clear(): void {
+    this.#rows.collection.dropRows();
+    this.#left = EMPTY_RUN;
+    this.#middle = new ChunkTree(this.#rows, 0, 0, 0);
+    this.#right = EMPTY_RUN;
+  }
+
+  /** Moves the inner items of an end that is too long to the middle. */
+  #spill(): void {
+    if (this.#room >= 0) return;
+    const left = this.#left;
+    if (left.size > END_BYTES_MAX) {
+      let kept = left.slice(0, left.countToReach(left.size % CHUNK_BYTES_MAX));
+      if (kept.size > END_BYTES_MAX) kept = EMPTY_RUN;
+      this.#middle.push(true, left.slice(kept.count));
+      this.#left = kept;
+    }
+    const right = this.#right;
+    if (right.size > END_BYTES_MAX) {
+      let kept = right.slice(right.countToReach(right.size - (right.size % CHUNK_BYTES_MAX)) - 1);
+      if (kept.size > END_BYTES_MAX) kept = EMPTY_RUN;
+      this.#middle.push(false, right.slice(0, right.count - kept.count));
+      this.#right = kept;
+    }
+  }
+}
+
+/** Ranges of growing size that cover [0, count). */
+function* portionsOf(count: number): Generator<[from: number, to: number]> {
+  for (let from = 0, size = PORTION_MIN; from < count; size = Math.min(4 * size, PORTION_MAX)) {
+    yield [from, Math.min(from + size, count)];
+    from += size;
+  }
+}

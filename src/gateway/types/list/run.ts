@@ -1,0 +1,120 @@
+/**
+ * A run: neighbouring items of a list, in one piece of memory. Runs never change. Page: docs/formats/redis-list.md.
+ *
+ *   item       varint (2 * payload length + is reference), of 1 or 2 bytes | payload
+ *   payload    the element, or a reference to its row (element-rows.ts)
+ */
+import { copyBytes } from '../../../base/bytes.js';
+import { putVarint, varintLength } from '../../../base/codec.js';
+
+export function itemBytes(payloadLength: number): number {
+  return varintLength(2 * payloadLength) + payloadLength;
+}
+
+/** Returns the offset after the item. Requires a payload below 8 KiB. */
+export function putItem(
+  bytes: Uint8Array,
+  at: number,
+  payload: Uint8Array,
+  isReference: boolean,
+): number {
+  const start = putVarint(bytes, at, 2 * payload.length + (isReference ? 1 : 0));
+  copyBytes(payload, 0, bytes, start, payload.length);
+  return start + payload.length;
+}
+
+export function isReferenceAt(bytes: Uint8Array, at: number): boolean {
+  return ((bytes[at] as number) & 1) === 1;
+}
+
+export function payloadStart(bytes: Uint8Array, at: number): number {
+  return at + 1 + ((bytes[at] as number) >> 7);
+}
+
+export function itemEnd(bytes: Uint8Array, at: number): number {
+  const first = bytes[at] as number;
+  if (first < 0x80) return at + 1 + (first >> 1);
+  return at + 2 + ((first & 0x7f) >> 1) + ((bytes[at + 1] as number) << 6);
+}
+
+/** `count` items in bytes[start, end). */
+export class Run {
+  constructor(
+    readonly bytes: Uint8Array,
+    readonly start: number,
+    readonly end: number,
+    readonly count: number,
+  ) {}
+
+  /** Bytes. */
+  get size(): number {
+    return this.end - this.start;
+  }
+
+  /** The items [from, to), without a copy. Either bound may lie outside the run. */
+  slice(from: number, to = this.count): Run {
+    const first = Math.max(from, 0);
+    const count = Math.min(to, this.count) - first;
+    if (count <= 0) return EMPTY_RUN;
+    if (count === this.count) return this;
+    const start = this.#skip(this.start, first);
+    return new Run(
+      this.bytes,
+      start,
+      to >= this.count ? this.end : this.#skip(start, count),
+      count,
+    );
+  }
+
+  /** How many of the first items it takes to reach `size` bytes; all when the run is shorter. */
+  countToReach(size: number): number {
+    const end = Math.min(this.start + size, this.end);
+    let count = 0;
+    for (let at = this.start; at < end; at = itemEnd(this.bytes, at)) count++;
+    return count;
+  }
+
+  /** Pieces of about equal size. Only a single item makes a piece longer than `sizeMax`. */
+  split(sizeMax: number): Run[] {
+    const target = this.size / Math.ceil(this.size / sizeMax);
+    const pieces: Run[] = [];
+    for (let at = this.start; at < this.end;) {
+      const start = at;
+      let count = 0;
+      do {
+        at = itemEnd(this.bytes, at);
+        count++;
+      } while (at < this.end && at - start < target && itemEnd(this.bytes, at) - start <= sizeMax);
+      pieces.push(new Run(this.bytes, start, at, count));
+    }
+    return pieces;
+  }
+
+  /** Returns the offset after the copy. */
+  copyTo(target: Uint8Array, at: number): number {
+    copyBytes(this.bytes, this.start, target, at, this.size);
+    return at + this.size;
+  }
+
+  #skip(from: number, count: number): number {
+    const { bytes } = this;
+    let at = from;
+    for (let i = 0; i < count; i++) at = itemEnd(bytes, at);
+    return at;
+  }
+}
+
+export const EMPTY_RUN = new Run(new Uint8Array(0), 0, 0, 0);
+
+export function joinRuns(runs: readonly Run[]): Run {
+  let size = 0;
+  let count = 0;
+  for (const run of runs) {
+    size += run.size;
+    count += run.count;
+  }
+  const bytes = Buffer.allocUnsafe(size);
+  let at = 0;
+  for (const run of runs) at = run.copyTo(bytes, at);
+  return new Run(bytes, 0, size, count);
+}
