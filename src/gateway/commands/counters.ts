@@ -15,10 +15,16 @@ import {
   parseInteger,
 } from './data-arguments.js';
 import { GROW_FAST, keyCommand, ONE_KEY } from './command-specs.js';
-import { addLongDoubles, formatLongDouble, parseLongDouble, ZERO } from './long-double.js';
+import {
+  addLongDoubles,
+  formatLongDouble,
+  type LongDouble,
+  parseLongDouble,
+  ZERO,
+} from './long-double.js';
 
 const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
-const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
+export const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
 
 function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply {
   const old = keyspace.get(key);
@@ -30,7 +36,8 @@ function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply
   return after;
 }
 
-function sumOf(a: number | bigint, b: number | bigint): number | bigint {
+/** @throws RedisError beyond 64 bits */
+export function sumOf(a: number | bigint, b: number | bigint): number | bigint {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
     if (Number.isSafeInteger(sum)) return sum;
@@ -38,6 +45,13 @@ function sumOf(a: number | bigint, b: number | bigint): number | bigint {
   const sum = BigInt(a) + BigInt(b);
   if (sum > INT64_MAX || sum < INT64_MIN) throw OVERFLOW;
   return narrow(sum);
+}
+
+/** As text. @throws RedisError unless it is finite */
+export function floatSumOf(a: LongDouble, b: LongDouble): Buffer {
+  const sum = addLongDoubles(a, b);
+  if (sum === undefined) throw new RedisError('ERR increment would produce NaN or Infinity');
+  return Buffer.from(formatLongDouble(sum), 'latin1');
 }
 
 function decrby(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -52,9 +66,7 @@ function incrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const before = old === undefined ? ZERO : parseLongDouble(old.bytes);
   const increment = parseLongDouble(arg(args, 2));
   if (before === undefined || increment === undefined) throw NOT_A_FLOAT;
-  const after = addLongDoubles(before, increment);
-  if (after === undefined) throw new RedisError('ERR increment would produce NaN or Infinity');
-  const bytes = Buffer.from(formatLongDouble(after), 'latin1');
+  const bytes = floatSumOf(before, increment);
   keyspace.set(key, bytes, old === undefined ? NO_EXPIRY : old.expiresAt);
   keyspace.notify(EVENT_STRING, 'incrbyfloat', key);
   return bytes;

@@ -4,11 +4,14 @@ import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
 import { COUNTER_COMMANDS } from './counters.js';
 import { EXPIRE_COMMANDS } from './expire.js';
+import { HASH_COMMANDS } from './hash/hash-commands.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMANDS } from './lcs.js';
 import { LIST_COMMANDS } from './list/list-commands.js';
 import { SET_COMMANDS } from './set.js';
+import { SET_ALGEBRA_COMMANDS } from './set/algebra-commands.js';
+import { SET_MEMBER_COMMANDS } from './set/member-commands.js';
 import { STRING_COMMANDS } from './strings.js';
 
 export const DATA_COMMANDS: readonly DataCommand[] = [
@@ -16,6 +19,9 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...SET_COMMANDS,
   ...COUNTER_COMMANDS,
   ...LCS_COMMANDS,
+  ...HASH_COMMANDS,
+  ...SET_MEMBER_COMMANDS,
+  ...SET_ALGEBRA_COMMANDS,
   ...KEY_COMMANDS,
   ...EXPIRE_COMMANDS,
   ...KEYSPACE_COMMANDS,

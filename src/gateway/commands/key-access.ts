@@ -16,17 +16,17 @@ export interface KeySpec {
 }
 
 const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
-  RO: 'strlen exists touch type watch llen',
+  RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember',
   'RO access':
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory',
   'OW update': 'mset setex psetex',
   'OW insert': 'msetnx setnx',
-  'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop',
-  'RW insert': 'append lpush rpush lpushx rpushx linsert',
-  'RW update': 'setrange expire pexpire expireat pexpireat persist lset',
+  'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop spop',
+  'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd',
+  'RW update': 'setrange expire pexpire expireat pexpireat persist lset hset hmset',
   'RW access update': 'getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield',
-  'RW delete': 'lrem ltrim',
+  'RW delete': 'lrem ltrim hdel srem',
   'RM delete': 'del unlink',
 };
 
@@ -58,6 +58,22 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
   copy: [
     ['RO access', 1, 1],
     ['OW update', 2, 2],
+  ],
+  smove: [
+    ['RW access delete', 1, 1],
+    ['RW insert', 2, 2],
+  ],
+  sinterstore: [
+    ['RW update', 1, 1],
+    ['RO access', 2, -1],
+  ],
+  sunionstore: [
+    ['OW update', 1, 1],
+    ['RO access', 2, -1],
+  ],
+  sdiffstore: [
+    ['OW update', 1, 1],
+    ['RO access', 2, -1],
   ],
   bitop: [
     ['OW update', 2, 2],

@@ -50,8 +50,6 @@ const ALONE = 'it is one server of its own';
 
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
-  hash: `there are no hashes: ${COLLECTIONS}`,
-  set: `there are no sets: ${COLLECTIONS}`,
   'sorted-set': `there are no sorted sets: ${COLLECTIONS}`,
   stream: `there are no streams: ${COLLECTIONS}`,
   geo: `there are no sorted sets: ${COLLECTIONS}`,

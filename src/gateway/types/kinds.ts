@@ -2,8 +2,11 @@
 import type { CollectionType } from '../keyspace/head.js';
 import type { CollectionKind } from './collection-kind.js';
 import { LIST_KIND } from './list/list-kind.js';
+import { TABLE_KIND } from './table/member-table.js';
 
 const KINDS: Partial<Record<CollectionType, CollectionKind>> = {
+  hash: TABLE_KIND,
+  set: TABLE_KIND,
   list: LIST_KIND,
 };
 

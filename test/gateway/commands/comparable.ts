@@ -1,7 +1,8 @@
 /** An answer as text that is equal for nokv and Redis: what has no order in Redis is sorted. */
 import { type Answer, answerLines } from './command-runner.js';
+import { UNORDERED_OF_TABLES } from './random-table-command.js';
 
-const UNORDERED = new Set(['keys', 'scan']);
+const UNORDERED = new Set(['keys', 'scan', ...UNORDERED_OF_TABLES]);
 
 export function comparable(args: readonly Buffer[], answer: Answer): string {
   const lines = answerLines(answer);

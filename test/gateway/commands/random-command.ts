@@ -5,6 +5,7 @@
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
 import { LIST_DRAWS } from './random-list-command.js';
+import { TABLE_DRAWS } from './random-table-command.js';
 
 const BITS = ['0', '1', '2', '7', '8', '15', '31', '65', '#0', '#3', '-1', 'x', '4294967296'];
 /** None within a century of now but these. */
@@ -90,6 +91,7 @@ const COMMANDS: readonly Draw[] = [
   (r) => ['DECRBY', key(r), integer(r)],
   (r) => ['INCRBYFLOAT', key(r), value(r)],
   (r) => ['INCRBYFLOAT', key(r), randomFloat(r)],
+  ...TABLE_DRAWS,
   (r) => ['DEL', ...keys(r)],
   (r) => ['EXISTS', ...keys(r)],
   (r) => ['TYPE', key(r)],
