@@ -63,6 +63,11 @@ export class Collection {
     return this.#head === undefined;
   }
 
+  /** Rows are fetched from a cluster, so it pays to `prefetch` them. */
+  get isRemote(): boolean {
+    return this.#host.view.prefetch !== undefined;
+  }
+
   /** As it was saved last; empty when it is new. Each call makes a view. */
   get body(): Uint8Array {
     return this.#head === undefined ? NO_BODY : bodyOfHead(this.#head);

@@ -1,0 +1,163 @@
+/**
+ * A counted B+tree in the rows of a collection: byte keys of any length in their order, each with a short value. A key
+ * is found by its bytes or by its rank (its position, from 0) in O(log n). Page: docs/formats/redis-tree.md.
+ *
+ * The root is not a row. After a change the caller stores `tree.root` and `rows.next`:
+ *
+ *   const rows = new TreeRows(collection, next); // one for all trees of the collection
+ *   const tree = new Tree(rows, root);
+ *   tree.put(key, value);
+ *
+ * Keys and values that are returned stay valid, and must not be altered. Those that are given are copied.
+ */
+import { assert } from '../../../base/assert.js';
+import { buildPages, Insertion } from './insertion.js';
+import {
+  cellCount,
+  EMPTY_PAGE,
+  entriesBefore,
+  entryCount,
+  isLeaf,
+  NO_BYTES,
+  type Page,
+  valueAt,
+} from './page.js';
+import { prefetchKeyPaths, prefetchRankRanges } from './prefetch.js';
+import { lowestRoot, withoutKey, withoutRanks } from './removal.js';
+import { childIndex, keyIndex, visitRanks } from './search.js';
+import type { TreeEntry, TreeRows } from './tree-rows.js';
+
+const PORTION_FIRST = 16;
+const PORTION_MAX = 4096;
+
+export class Tree {
+  readonly #rows: TreeRows;
+  #root: Page;
+
+  /** No root, or one of no bytes: an empty tree. */
+  constructor(rows: TreeRows, root: Uint8Array = EMPTY_PAGE) {
+    this.#rows = rows;
+    this.#root = root.length === 0 ? EMPTY_PAGE : root;
+  }
+
+  /** At most PAGE_BYTES_MAX long. A change makes another array. */
+  get root(): Uint8Array {
+    return this.#root;
+  }
+
+  /** The number of entries. Reads no row. */
+  get size(): number {
+    return entryCount(this.#root);
+  }
+
+  get(key: Uint8Array): Uint8Array | undefined {
+    const rows = this.#rows;
+    let page = this.#root;
+    while (!isLeaf(page)) page = rows.child(page, childIndex(rows, page, key));
+    const index = keyIndex(rows, page, key);
+    return index < 0 ? undefined : valueAt(page, index);
+  }
+
+  /** The number of keys below this one, which need not be there. */
+  rank(key: Uint8Array): number {
+    return this.#rank(key, 0);
+  }
+
+  /** The number of keys below or equal to this one. */
+  rankAfter(key: Uint8Array): number {
+    return this.#rank(key, 1);
+  }
+
+  at(rank: number): TreeEntry | undefined {
+    return this.slice(rank, rank + 1)[0];
+  }
+
+  /** The key of a rank that is there; or, of a longer key, a prefix of at least `bytesWanted`. */
+  keyPrefixAt(rank: number, bytesWanted: number): Uint8Array {
+    let key = NO_BYTES;
+    visitRanks(this.#rows, this.#root, rank, rank + 1, (leaf, index) => {
+      key = this.#rows.keyAt(leaf, index, bytesWanted);
+    });
+    return key;
+  }
+
+  /** The entries of the ranks [from, to), ascending. A cluster fetches each level in one call. */
+  slice(from: number, to: number): TreeEntry[] {
+    const rows = this.#rows;
+    const entries: TreeEntry[] = [];
+    if (from >= to) return entries;
+    prefetchRankRanges(rows, this.#root, () => [[from, to]], true);
+    visitRanks(rows, this.#root, from, to, (leaf, index) => {
+      entries.push({ key: rows.keyAt(leaf, index), value: valueAt(leaf, index) });
+    });
+    return entries;
+  }
+
+  /** As `slice`, read in growing portions. No key may be added or deleted meanwhile. */
+  *entries(from = 0, to = this.size, isReverse = false): Generator<TreeEntry> {
+    let low = Math.max(from, 0);
+    let high = Math.min(to, this.size);
+    for (let portion = PORTION_FIRST; low < high; portion *= 4) {
+      // Each fetch runs the command again, so a cluster needs portions that keep growing.
+      const count = Math.min(portion, high - low, this.#rows.isRemote ? Infinity : PORTION_MAX);
+      if (isReverse) {
+        yield* this.slice(high - count, high).reverse();
+        high -= count;
+      } else {
+        yield* this.slice(low, low + count);
+        low += count;
+      }
+    }
+  }
+
+  /** Is the key new? The value has at most VALUE_BYTES_MAX bytes. Keys that come in order leave full pages. */
+  put(key: Uint8Array, value: Uint8Array = NO_BYTES): boolean {
+    const insertion = new Insertion(this.#rows, key, value);
+    this.#root = insertion.intoRoot(this.#root);
+    return insertion.isNew;
+  }
+
+  /** Fills an empty tree, and writes each page once. The keys must ascend strictly. */
+  build(entries: Iterable<TreeEntry>): void {
+    assert(cellCount(this.#root) === 0, 'tree: only an empty tree is built');
+    this.#root = buildPages(this.#rows, entries);
+  }
+
+  /** Was it there? */
+  delete(key: Uint8Array): boolean {
+    const root = withoutKey(this.#rows, this.#root, key);
+    if (root === undefined) return false;
+    this.#root = lowestRoot(this.#rows, root);
+    return true;
+  }
+
+  /** Deletes the ranks [from, to), at the cost of their pages. An empty tree has no rows. */
+  deleteRanks(from: number, to: number): void {
+    if (Math.max(from, 0) >= Math.min(to, this.size)) return;
+    prefetchRankRanges(this.#rows, this.#root, () => [[from, to]], false);
+    this.#root = lowestRoot(this.#rows, withoutRanks(this.#rows, this.#root, from, to));
+  }
+
+  /** Says that these keys are looked up, put or deleted next: see Collection.prefetch. */
+  prefetchKeys(keys: () => Iterable<Uint8Array>, isForDelete = false): void {
+    if (this.#rows.isRemote) prefetchKeyPaths(this.#rows, this.#root, [...keys()], isForDelete);
+  }
+
+  /** Says that the entries of these ranks are read next. */
+  prefetchRanks(ranks: readonly number[]): void {
+    prefetchRankRanges(this.#rows, this.#root, () => ranks.map((rank) => [rank, rank + 1]), true);
+  }
+
+  #rank(key: Uint8Array, ifFound: number): number {
+    const rows = this.#rows;
+    let page = this.#root;
+    let rank = 0;
+    while (!isLeaf(page)) {
+      const index = childIndex(rows, page, key);
+      rank += entriesBefore(page, index);
+      page = rows.child(page, index);
+    }
+    const index = keyIndex(rows, page, key);
+    return rank + (index < 0 ? ~index : index + ifFound);
+  }
+}
