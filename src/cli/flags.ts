@@ -185,3 +185,10 @@ function parseShare(text: string): number {
     hint: 'It is between 0 and 1, both excluded',
   });
 }
+
+export const keyspaceEventsFlag = string({
+  description:
+    'keyspace events that Redis clients can subscribe to, in the letters of Redis: Ex, KEA (default none)',
+  env: 'NOKV_REDIS_NOTIFY_KEYSPACE_EVENTS',
+  helpValue: 'LETTERS',
+});

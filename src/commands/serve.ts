@@ -1,7 +1,7 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/base-command.js';
-import { optionalWorkdirFlag, optionsFlag } from '../cli/flags.js';
+import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags.js';
 import { regionSizeFlag } from '../cli/cluster-flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
 import type { ServeOptions } from '../server/cluster/serve.js';
@@ -95,6 +95,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       helpValue: 'PASSWORD',
       noCacheDefault: true,
     }),
+    'notify-keyspace-events': keyspaceEventsFlag,
     pd: string({
       description: 'addresses of the control plane, where there are several regions (default none)',
       env: 'NOKV_PD',
@@ -180,6 +181,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { flags, config } = this;
     const address = flags['redis-addr'] ?? inFile;
     if (address === undefined) return undefined;
-    return { address, password: flags.requirepass, nokvVersion: config.version };
+    const keyspaceEvents = flags['notify-keyspace-events'];
+    return { address, password: flags.requirepass, keyspaceEvents, nokvVersion: config.version };
   }
 }

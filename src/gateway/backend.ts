@@ -8,6 +8,7 @@
  * milliseconds at which it is gone; an expired value is absent for everybody from that millisecond on.
  */
 import type { BoundedSpan } from './keyspace/row-keys.js';
+import type { Relay } from './relay.js';
 import type { BorrowedBytes } from './reply.js';
 
 export interface StoredValue {
@@ -206,6 +207,9 @@ export interface Backend {
 
   /** The stamp of a key now. The key of the map of `updateUnchanged` is `watchName(key)`. */
   stamp(key: Uint8Array): Stamp | Promise<Stamp>;
+
+  /** Where other gateways serve the same keys. */
+  readonly relay?: Relay;
 
   /** The last commit failed. */
   readonly hasFailed?: boolean;

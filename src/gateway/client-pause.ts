@@ -5,6 +5,7 @@
 import type { Clock, Timer } from '../base/env.js';
 import type { CommandSpec } from './command.js';
 import type { TableEntry } from './command-table.js';
+import { setLongTimer } from './long-timer.js';
 import type { Transaction } from './transaction.js';
 
 export type PauseMode = 'none' | 'write' | 'all';
@@ -33,7 +34,8 @@ export class ClientPause {
     if (this.mode !== 'all') this.mode = mode;
     if (this.#timer !== undefined && endMs <= this.#endMs) return;
     this.#endMs = endMs;
-    this.#wait();
+    this.#timer?.cancel();
+    this.#timer = setLongTimer(this.#clock, ms, () => this.end());
   }
 
   /** Ends it before its time; nothing happens when there is none. */
@@ -53,24 +55,12 @@ export class ClientPause {
   ): boolean {
     if (this.mode === 'none' || entry === undefined) return false;
     if (this.mode === 'all') return !isUnpause(entry, args);
-    return entry.isWrite || (entry.name === 'exec' && transaction.queued.some(isWriting));
-  }
-
-  #wait(): void {
-    this.#timer?.cancel();
-    const leftMs = Math.max(0, this.#endMs - this.#clock.monotonicMs());
-    this.#timer = this.#clock.setTimer(Math.min(leftMs, TIMER_MS_MAX), () => {
-      if (this.#clock.monotonicMs() < this.#endMs) this.#wait();
-      else this.end();
-    });
+    return entry.isPausedAsWrite || (entry.name === 'exec' && transaction.queued.some(isWriting));
   }
 }
 
-/** A longer timer would fire at once. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
-
 function isWriting({ entry }: { readonly entry: Entry }): boolean {
-  return entry.isWrite;
+  return entry.isPausedAsWrite;
 }
 
 function isUnpause(entry: Entry, args: readonly Buffer[]): boolean {

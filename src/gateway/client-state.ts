@@ -1,5 +1,6 @@
 /** What a client has said about itself and how it wants its replies; RESET takes it back. */
 import type { ReplyMode } from './client.js';
+import type { Subscriptions } from './push/channels.js';
 import type { Protocol } from './resp-writer.js';
 
 export class ClientState {
@@ -13,6 +14,7 @@ export class ClientState {
   isNoTouch: boolean;
   /** It has selected a database that is not there: it gets no data of another one. */
   isAstray: boolean;
+  subscriptions: Subscriptions | undefined;
 
   constructor() {
     this.db = 0;
@@ -24,6 +26,11 @@ export class ClientState {
     this.isNoEvict = false;
     this.isNoTouch = false;
     this.isAstray = false;
+    this.subscriptions = undefined;
+  }
+
+  get isOnlyListening(): boolean {
+    return this.subscriptions !== undefined && this.protocol === 2;
   }
 
   /** As RESET does: the library stays the one it was. */

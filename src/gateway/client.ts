@@ -4,11 +4,16 @@
  */
 import type { Clock, Random } from '../base/env.js';
 import type { Backend } from './backend.js';
+import type { BlockedClients } from './blocking/blocked-clients.js';
+import type { WaitingClient } from './blocking/waiter.js';
 import type { ClientPause } from './client-pause.js';
 import type { CommandSpec, DataCommand } from './command.js';
 import type { CommandTable, TableEntry } from './command-table.js';
 import type { GatewayConfig } from './config.js';
 import type { GatewayCounters } from './counters.js';
+import type { Broker } from './push/broker.js';
+import type { Subscriber } from './push/channels.js';
+import type { Monitors } from './push/monitors.js';
 import type { RedisError, Reply } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 import type { Slowlog } from './slowlog.js';
@@ -30,7 +35,7 @@ export type Entry = TableEntry<Command>;
 /** skip: not this reply; skip-next: nor the next one. */
 export type ReplyMode = 'on' | 'off' | 'skip' | 'skip-next';
 
-export interface Client {
+export interface Client extends Subscriber, WaitingClient {
   readonly id: number;
   readonly server: Server;
   readonly remoteAddress: string;
@@ -56,6 +61,10 @@ export interface Client {
   /** It has selected a database that is not there. */
   isAstray: boolean;
   readonly isAuthenticated: boolean;
+  /** It waits in a blocking command, or for the end of a pause. */
+  readonly isBlocked: boolean;
+  /** It is subscribed in RESP2, where messages look like replies: few commands are allowed. */
+  readonly isOnlyListening: boolean;
   /** True: the client is who it says. */
   authenticate(password: Uint8Array): boolean;
   /** As if it had just connected. */
@@ -64,8 +73,8 @@ export interface Client {
   closeAfterReplies(): void;
   /** At once, unless it is the client that asks: then as closeAfterReplies. */
   kill(): void;
-  /** Runs what was queued, at once and whole. */
-  execute(): Reply | Promise<Reply>;
+  /** Runs what was queued, at once and whole. `args`: of EXEC. */
+  execute(args: readonly Buffer[]): Reply | Promise<Reply>;
 }
 
 /** Sizes of the process, bytes; times, seconds. */
@@ -109,6 +118,9 @@ export interface Server {
   readonly lastSaveMs: number;
   readonly clients: ReadonlyMap<number, Client>;
   readonly pause: ClientPause;
+  readonly broker: Broker;
+  readonly monitors: Monitors;
+  readonly blocked: BlockedClients;
   /** Makes everything acknowledged so far durable. */
   save(): Promise<void>;
   /** As a signal to the process would. */

@@ -15,6 +15,11 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   /** Infinity for commands of any length. */
   readonly argsMax: number;
   readonly isWrite: boolean;
+  /** It writes or publishes, or is a script that may: CLIENT PAUSE WRITE holds it. */
+  readonly isPausedAsWrite: boolean;
+  /** A write may lie behind its reply. */
+  readonly mayWrite: boolean;
+  readonly mayBlock: boolean;
   /** Runs also before AUTH. */
   readonly isForStrangers: boolean;
   readonly isForbiddenInMulti: boolean;
@@ -36,6 +41,9 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.argsMin = Math.abs(command.arity);
     this.argsMax = command.arity < 0 ? Infinity : command.arity;
     this.isWrite = command.flags.includes('write');
+    this.isPausedAsWrite = this.isWrite || command.flags.includes('may_replicate');
+    this.mayWrite = (this.isPausedAsWrite && command.group !== 'pubsub') || command.name === 'exec';
+    this.mayBlock = command.flags.includes('blocking');
     this.isForStrangers = command.flags.includes('no_auth');
     this.isForbiddenInMulti = command.flags.includes('no_multi');
     this.isAboutTransaction = ABOUT_TRANSACTION.includes(command.name);

@@ -6,6 +6,8 @@ import { GIB, MIB } from '../base/limits.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { matchesGlob } from './glob-pattern.js';
 import { DATABASES } from './keyspace/row-keys.js';
+import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/event-flags.js';
+import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
 import { BULK_BYTES_MAX } from './resp-reader.js';
 
 /** always: every write waits for the disk. everysec: the disk has it within a second. no: when the system likes. */
@@ -31,6 +33,8 @@ export interface GatewayConfigInput {
   readonly slowlogMicroseconds?: number;
   /** For replies that clients do not read, all together, bytes. */
   readonly outputBytesMax?: number;
+  /** notify-keyspace-events, as `parseEventFlags` gives it. */
+  readonly eventFlags?: number;
   /** Settings that cannot change, by name. */
   readonly fixed?: Readonly<Record<string, string>>;
 }
@@ -51,6 +55,8 @@ export class GatewayConfig {
   slowlogLength: number;
   bulkBytesMax: number;
   readonly outputBytesMax: number;
+  pushLimit: PushLimit;
+  eventFlags: number;
   /** While there is no password, only clients of this machine are let in. */
   isProtected: boolean;
   /** DEBUG SET-ACTIVE-EXPIRE: expired keys are removed in the background. */
@@ -69,20 +75,54 @@ export class GatewayConfig {
     this.slowlogLength = 128;
     this.bulkBytesMax = BULK_BYTES_MAX;
     this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
+    this.pushLimit = PUSH_LIMIT_DEFAULT;
+    this.eventFlags = input.eventFlags ?? 0;
     this.isExpiryActive = true;
     this.isProtected = input.isProtected ?? true;
     this.onChange = () => undefined;
     this.#settings = new Map([
       ...this.#changing(),
       ...tuningSettings(),
-      ...fixedSettings({ 'client-output-buffer-limit': this.#outputLimit(), ...input.fixed }),
+      ...fixedSettings(input.fixed ?? {}),
     ]);
   }
 
   /** Hard limit, soft limit, seconds, as Redis has it. */
   #outputLimit(): string {
     const normal = `${UNREAD_BYTES_MAX} ${this.outputBytesMax} ${UNREAD_MS_MAX / 1000}`;
-    return `normal ${normal} slave 0 0 0 pubsub 0 0 0`;
+    const { hardBytes, softBytes, softSeconds } = this.pushLimit;
+    return `normal ${normal} slave 0 0 0 pubsub ${hardBytes} ${softBytes} ${softSeconds}`;
+  }
+
+  /** Only the class pubsub can change. Limits for replicas are accepted: there are none. */
+  #setOutputLimit(text: string): string | undefined {
+    const words = text.toLowerCase().split(' ');
+    if (words.length % 4 !== 0) return 'Wrong number of arguments in buffer limit configuration.';
+    let limit = this.pushLimit;
+    for (let i = 0; i < words.length; i += 4) {
+      const [name = '', ...numbers] = words.slice(i, i + 4);
+      if (!['normal', 'slave', 'replica', 'pubsub'].includes(name)) {
+        return 'Invalid client class specified in buffer limit configuration.';
+      }
+      const [hardBytes = -1, softBytes = -1, softSeconds = -1] = numbers.map(parseSize);
+      if (Math.min(hardBytes, softBytes, softSeconds) < 0) {
+        return 'Error in hard, soft or soft_seconds setting in buffer limit configuration.';
+      }
+      if (name === 'pubsub') limit = { hardBytes, softBytes, softSeconds };
+      const isSame = this.#outputLimit().startsWith(
+        `normal ${hardBytes} ${softBytes} ${softSeconds} `,
+      );
+      if (name === 'normal' && !isSame) return "can't set the limits of the class normal";
+    }
+    this.pushLimit = limit;
+    return undefined;
+  }
+
+  #setEventFlags(text: string): string | undefined {
+    const flags = parseEventFlags(text);
+    if (flags === undefined) return EVENT_FLAGS_PROBLEM;
+    this.eventFlags = flags;
+    return undefined;
   }
 
   /** Names and values, of which the name matches one of the patterns. */
@@ -182,6 +222,14 @@ export class GatewayConfig {
           },
         },
       ],
+      [
+        'client-output-buffer-limit',
+        { get: () => this.#outputLimit(), set: (text) => this.#setOutputLimit(text) },
+      ],
+      [
+        'notify-keyspace-events',
+        { get: () => eventFlagsText(this.eventFlags), set: (text) => this.#setEventFlags(text) },
+      ],
       ['maxclients', this.#clientsSetting()],
       number('timeout', 0, 2 ** 31 - 1, this, 'timeoutSeconds'),
       number('slowlog-log-slower-than', -1, 2 ** 53 - 1, this, 'slowlogMicroseconds'),
@@ -250,7 +298,6 @@ const FIXED: Readonly<Record<string, string>> = {
   'client-query-buffer-limit': GIB.toString(),
   'io-threads': '1',
   hz: '10',
-  'notify-keyspace-events': '',
   'rename-command': '',
   'lazyfree-lazy-user-flush': 'no',
 };

@@ -2,42 +2,66 @@
  * EXEC: everything that was queued, in one update of the store. Commands of the connection among it (PING, INFO) see
  * no keys; they run when the update has not met a change of a watched key, and their replies take their places.
  */
-import { ALL_KEYS, type Backend, CHANGED, type KeyspaceView, type View } from './backend.js';
+import { ALL_KEYS, type Backend, CHANGED } from './backend.js';
+import type { Bodies } from './bodies.js';
 import type { Client, Command, Entry } from './client.js';
 import { runData } from './command.js';
 import { selectedDatabase } from './commands/database-argument.js';
 import { keysOf } from './key-positions.js';
-import { Keyspace } from './keyspace/keyspace.js';
+import type { Keyspace } from './keyspace/keyspace.js';
+import { monitorLine } from './push/monitors.js';
 import { kept, NIL_ARRAY, RedisError, type Reply } from './reply.js';
-import type { Protocol } from './resp-writer.js';
 import type { QueuedCommand } from './transaction.js';
+
+const EXEC = { name: 'exec', flags: [] };
+/** Queued, and refused when their time comes, in the words of Redis. */
+const REFUSALS: Readonly<Record<string, RedisError>> = {
+  monitor: new RedisError("ERR MONITOR isn't allowed for DENY BLOCKING client"),
+  ssubscribe: new RedisError("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"),
+};
 
 export interface TransactionHost {
   readonly backend: Backend;
+  readonly bodies: Bodies;
   readonly randomFraction: () => number;
   errorReply(error: unknown): RedisError;
   onQueuedExecuted(entry: Entry, reply: Reply): void;
 }
 
-/** Requires: an open transaction. It is over when this returns. */
-export function runTransaction(client: Client, host: TransactionHost): Reply | Promise<Reply> {
+/** Requires: an open transaction. It is over when this returns. `args`: of EXEC. */
+export function runTransaction(
+  client: Client,
+  host: TransactionHost,
+  args: readonly Buffer[],
+): Reply | Promise<Reply> {
   const { queued, watched, isBroken } = client.transaction;
   const stamps = new Map(watched);
   client.transaction.end();
+  const discarded = (reply: Reply): Reply => {
+    client.server.monitors.show(monitorLine(EXEC, client.db, client.remoteAddress, args));
+    return reply;
+  };
   if (isBroken) {
-    return new RedisError('EXECABORT Transaction discarded because of previous errors.');
+    return discarded(new RedisError('EXECABORT Transaction discarded because of previous errors.'));
   }
   const run = new Run(client, host, queued);
-  const body = (view: KeyspaceView): Reply[] => run.data(view);
   const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
-    replies === CHANGED ? NIL_ARRAY : run.rest(replies);
+    replies === CHANGED ? discarded(NIL_ARRAY) : run.rest(replies);
   const { backend } = host;
   const keys = keysOfAll(queued, client.db);
   // What `update` does with all keys may be overtaken by later commands.
-  const outcome =
-    stamps.size > 0 || keys === ALL_KEYS
-      ? backend.updateUnchanged(stamps, body, keys, client)
-      : backend.update(keys, body as (view: View) => Reply[], client);
+  const outcome = host.bodies.run<Reply[], Reply[] | typeof CHANGED>(
+    client,
+    (keyspace) => {
+      const replies = run.data(keyspace);
+      keyspace.listener?.onCommand(EXEC, keyspace.db, client.remoteAddress, args);
+      return replies;
+    },
+    (body) =>
+      stamps.size > 0 || keys === ALL_KEYS
+        ? backend.updateUnchanged(stamps, body, keys, client)
+        : backend.update(keys, body, client),
+  );
   return outcome instanceof Promise ? outcome.then(finish) : finish(outcome);
 }
 
@@ -62,24 +86,20 @@ class Run {
   readonly #client: Client;
   readonly #host: TransactionHost;
   readonly #queued: readonly QueuedCommand<Command>[];
-  /** Of the client at EXEC: the body may run later. */
-  readonly #db: number;
-  readonly #protocol: Protocol;
 
   constructor(client: Client, host: TransactionHost, queued: readonly QueuedCommand<Command>[]) {
     this.#client = client;
     this.#host = host;
     this.#queued = queued;
-    this.#db = client.db;
-    this.#protocol = client.protocol;
   }
 
   /** One reply per command; null where a command of the connection stands. */
-  data(view: KeyspaceView): Reply[] {
-    const keyspace = new Keyspace(view, this.#db, this.#protocol);
+  data(keyspace: Keyspace): Reply[] {
+    const { remoteAddress } = this.#client;
     return this.#queued.map(({ entry, args }) => {
       const { command } = entry;
       if (entry.name === 'select') keyspace.db = selectedDatabase(args) ?? keyspace.db;
+      keyspace.listener?.onCommand(command, keyspace.db, remoteAddress, args);
       if (command.kind === 'session') return null;
       try {
         return kept(runData(command, keyspace, args));
@@ -110,6 +130,8 @@ class Run {
     args: readonly Buffer[],
   ): Reply | Promise<Reply> {
     try {
+      const refusal = REFUSALS[command.name];
+      if (refusal !== undefined) return refusal;
       const reply = command.run(this.#client, args);
       if (!(reply instanceof Promise)) return reply;
       return reply.catch((error: unknown) => this.#host.errorReply(error));

@@ -8,6 +8,9 @@ import { NokvError } from '../base/errors.js';
 import { runSoon } from '../base/microtask.js';
 import { DENIED, isOfThisMachine } from './admission.js';
 import type { Backend } from './backend.js';
+import { BlockedClients } from './blocking/blocked-clients.js';
+import { WaitLines } from './blocking/wait-lines.js';
+import { Bodies } from './bodies.js';
 import type { Client, Command, Entry, ServerFacts } from './client.js';
 import { OutputBudget } from './client-output.js';
 import { ClientPause } from './client-pause.js';
@@ -20,6 +23,8 @@ import { shown, storeError, unsupportedCommand } from './error-text.js';
 import { FailureLog } from './failure-log.js';
 import { Reaper } from './keyspace/reaper.js';
 import { NameCache } from './name-cache.js';
+import { Broker } from './push/broker.js';
+import { Monitors } from './push/monitors.js';
 import { QuickGet, type QuickGetHost } from './quick-get.js';
 import { AbortedError, RedisError, type Reply } from './reply.js';
 import { SlotPool } from './reply-queue.js';
@@ -64,6 +69,11 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly slowlog: Slowlog;
   readonly slots: SlotPool;
   readonly pause: ClientPause;
+  readonly broker: Broker;
+  readonly monitors: Monitors;
+  readonly waitLines: WaitLines;
+  readonly bodies: Bodies;
+  readonly blocked: BlockedClients;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
   readonly writer: RespWriter;
@@ -114,6 +124,12 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.slowlog = new Slowlog();
     this.slots = new SlotPool();
     this.pause = new ClientPause(options.clock, () => this.#resumeClients());
+    this.broker = new Broker(this.backend.relay, () => this.#dropSubscribers());
+    this.monitors = new Monitors(options.clock);
+    this.waitLines = new WaitLines(this.backend.relay, (line) => void this.blocked.serve([line]));
+    this.bodies = new Bodies(this, (lines) => this.blocked.serve(lines));
+    this.blocked = new BlockedClients(this);
+    this.backend.onExpired = (row) => this.#onExpired(row);
     this.names = new NameCache();
     this.outputBudget = new OutputBudget(options.config.outputBytesMax);
     this.writer = new RespWriter();
@@ -336,10 +352,25 @@ export class Gateway implements SessionHost, QuickGetHost {
 
   #resumeClients(): void {
     for (const session of [...this.#sessions.values()]) session.onPauseOver();
+    // Other gateways of a cluster were not paused.
+    if (!this.#isClosing) this.blocked.serveAll();
+  }
+
+  /** A lost connection is how subscribers of Redis learn that they may have missed messages. */
+  #dropSubscribers(): void {
+    for (const session of this.#sessions.values()) {
+      if (session.subscriptions !== undefined) session.destroy();
+    }
+  }
+
+  #onExpired(row: Uint8Array): void {
+    this.broker.onExpired(row);
+    this.blocked.onExpired(row);
   }
 
   #applyConfig(): void {
     this.backend.setDurability?.(this.config.appendFsync === 'always' ? 'disk' : 'os');
+    this.broker.setEventFlags(this.config.eventFlags);
     this.slowlog.trim(this.config.slowlogLength);
   }
 

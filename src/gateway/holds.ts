@@ -10,3 +10,5 @@ export const HOLD_OUTPUT = 4;
 export const HOLD_END = 8;
 /** Commands like the postponed one wait: CLIENT PAUSE. */
 export const HOLD_PAUSE = 16;
+/** A blocking command has no reply yet. */
+export const HOLD_BLOCKED = 32;

@@ -6,6 +6,7 @@ import { type Backend, UNSETTLED } from './backend.js';
 import type { Client, Entry } from './client.js';
 import type { ClientPause } from './client-pause.js';
 import type { GatewayCounters } from './counters.js';
+import type { Monitors } from './push/monitors.js';
 import type { RedisError } from './reply.js';
 import type { RespReader } from './resp-reader.js';
 import type { RespWriter } from './resp-writer.js';
@@ -17,6 +18,7 @@ export interface QuickGetHost {
   readonly backend: Backend;
   readonly writer: RespWriter;
   readonly pause: ClientPause;
+  readonly monitors: Monitors;
   readonly counters: GatewayCounters;
   /** Wall milliseconds, as of now. */
   readonly wallMs: number;
@@ -41,9 +43,10 @@ export class QuickGet {
    * no reply of the client waits.
    */
   answer(reader: RespReader, client: Client): boolean {
-    const { writer, pause } = this.#host;
+    const { writer, pause, monitors } = this.#host;
     if (client.replyMode !== 'on' || client.transaction.isOpen || client.isAstray) return false;
-    if (pause.mode !== 'none' || client.db !== 0) return false;
+    if (pause.mode !== 'none' || monitors.isUsed || client.isOnlyListening || client.db !== 0)
+      return false;
     writer.protocol = client.protocol;
     let isSome = false;
     while (writer.pendingBytes < TURN_BYTES_MAX && reader.findGet()) {

@@ -7,11 +7,13 @@
 import type { CommitSignal, CommitWaiter } from './backend.js';
 import type { TableEntry } from './command-table.js';
 import type { RedisError } from './reply.js';
-import { OK, type Reply, ReplyMap, ReplySet, VerbatimText } from './reply.js';
+import { OK, Pushes, type Reply, ReplyMap, ReplySet, VerbatimText } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 
 /** Slots kept for later. */
 const POOL_SLOTS_MAX = 8192;
+/** Of the pushes that share a slot. */
+const JOINED_BYTES_MAX = 64 * 1024;
 
 export interface ReplyOwner {
   /** The store has answered; the reply stands in the slot. */
@@ -58,15 +60,23 @@ export class ReplySlot implements CommitWaiter {
     this.onError = (error) => this.onCommitFailed(error);
   }
 
+  /** The reply is here; it may go out after that commit, if there is one. */
+  waitFor(signal: CommitSignal | undefined): void {
+    this.signal = signal;
+    if (signal === undefined) this.onCommitted();
+    else signal.notify(this);
+  }
+
   /** The reply, which is here already, may go out. */
   onCommitted(): void {
     this.isDone = true;
     this.owner?.onSettled(this);
   }
 
-  /** Whatever the reply was to be, this is it. */
+  /** Whatever the reply was to be, this is it. Messages of a failed commit are dropped. */
   onCommitFailed(error: unknown): void {
-    this.reply = this.owner?.errorReply(error) ?? null;
+    if (this.reply instanceof Pushes) this.isSilent = true;
+    else this.reply = this.owner?.errorReply(error) ?? null;
     this.isDone = true;
     this.owner?.onSettled(this);
   }
@@ -123,16 +133,32 @@ export class ReplyQueue {
 
   /** Another OK. True: it is like the newest reply, of the same command and commit, and shares its slot. */
   repeatOk(
-    signal: CommitSignal,
+    signal: CommitSignal | undefined,
     entry: TableEntry,
     protocol: Protocol,
     isSilent: boolean,
   ): boolean {
     const tail = this.#tail;
-    if (tail?.signal !== signal || tail.reply !== OK || tail.entry !== entry) return false;
+    if (tail?.reply !== OK || tail.signal !== signal || tail.entry !== entry) return false;
     if (tail.isDone || tail.isSilent !== isSilent || tail.protocol !== protocol) return false;
     tail.count++;
     this.length++;
+    return true;
+  }
+
+  /** True: the newest slot has pushes that wait for the same commit, and has taken this one. */
+  joinPush(
+    frame: Reply,
+    bytes: number,
+    signal: CommitSignal | undefined,
+    protocol: Protocol,
+  ): boolean {
+    const tail = this.#tail;
+    if (!(tail?.reply instanceof Pushes) || tail.signal !== signal) return false;
+    if (tail.protocol !== protocol || tail.bytes > JOINED_BYTES_MAX) return false;
+    tail.reply.frames.push(frame);
+    tail.bytes += bytes;
+    this.bytes += bytes;
     return true;
   }
 
@@ -153,6 +179,7 @@ export function heldBytesOf(reply: Reply): number {
   if (typeof reply === 'string') return 2 * reply.length;
   if (reply instanceof VerbatimText) return 2 * reply.text.length;
   if (reply instanceof ReplySet) return heldBytesOfAll(reply.members);
+  if (reply instanceof Pushes) return heldBytesOfAll(reply.frames);
   if (reply instanceof ReplyMap) {
     return reply.entries.reduce((sum, entry) => sum + heldBytesOfAll(entry), 0);
   }

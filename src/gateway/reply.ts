@@ -13,6 +13,7 @@
  *   ReplyMap                RESP3 map; RESP2 flat array of names and values
  *   ReplySet                RESP3 set; RESP2 array
  *   Double                  RESP3 double; RESP2 bulk string
+ *   Pushes                  several replies in a row; arrays among them are RESP3 pushes
  *   NIL_ARRAY               RESP2 "*-1"; RESP3 nil
  *
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
@@ -33,6 +34,7 @@ export type Reply =
   | RedisError
   | ReplyMap
   | ReplySet
+  | Pushes
   | Double
   | typeof NIL_ARRAY;
 
@@ -87,6 +89,11 @@ export class ReplyMap {
 
 export class ReplySet {
   constructor(readonly members: readonly Reply[]) {}
+}
+
+/** Never the reply of a data command. */
+export class Pushes {
+  constructor(readonly frames: Reply[]) {}
 }
 
 export class Double {

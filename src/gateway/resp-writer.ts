@@ -15,6 +15,7 @@ import {
   NIL_ARRAY,
   OK,
   PONG,
+  Pushes,
   QUEUED,
   RedisError,
   type Reply,
@@ -57,6 +58,7 @@ const COMMA = 0x2c;
 const HASH = 0x23;
 const UNDERSCORE = 0x5f;
 const EQUALS = 0x3d;
+const GREATER = 0x3e;
 
 const OK_BYTES = Buffer.from('+OK\r\n');
 const PONG_BYTES = Buffer.from('+PONG\r\n');
@@ -188,12 +190,20 @@ export class RespWriter {
     else if (reply instanceof ReplySet) this.#members(TILDE, reply.members);
     else if (reply instanceof Double) this.#double(reply.value);
     else if (reply instanceof VerbatimText) this.#verbatim(Buffer.from(reply.text));
+    else if (reply instanceof Pushes) this.#pushes(reply);
     else this.#members(STAR, reply);
   }
 
   #members(type: number, members: readonly Reply[]): void {
     this.#number(this.protocol === 3 ? type : STAR, members.length);
     for (const member of members) this.write(member);
+  }
+
+  #pushes({ frames }: Pushes): void {
+    for (const frame of frames) {
+      if (Array.isArray(frame)) this.#members(GREATER, frame);
+      else this.write(frame);
+    }
   }
 
   #map({ entries }: ReplyMap): void {

@@ -35,6 +35,7 @@ import { CommonMoments, isOtherMoment, NoCommonMoment } from './redis-cluster/co
 import { Caller, Job, SEVERAL_REGIONS, type Wish } from './redis-cluster/job.js';
 import { Lines, regionOf } from './redis-cluster/lines.js';
 import { type MomentReads, Wants } from './redis-cluster/moment-reads.js';
+import { ClusterRelay } from './redis-relay/cluster-relay.js';
 import type { ReadMoment } from '../rpc/calls.js';
 
 /** Between two attempts to read all keys as of one moment, and for how long these go on. */
@@ -43,6 +44,7 @@ const ANEW_MS_MAX = 10_000;
 
 export class ClusterBackend implements Backend {
   readonly lookups: Lookups;
+  readonly relay: ClusterRelay;
   hasFailed: boolean;
   clears: number;
   readonly #host: BatchHost;
@@ -52,7 +54,10 @@ export class ClusterBackend implements Backend {
   readonly #callers: WeakMap<object, Caller>;
 
   /** `cluster` stays the caller's to close. */
-  constructor({ clock, random }: Env, { calls }: ReachedCluster) {
+  constructor(env: Env, cluster: ReachedCluster) {
+    const { clock, random } = env;
+    const { calls } = cluster;
+    this.relay = new ClusterRelay(env, cluster);
     this.lookups = { hits: 0, misses: 0 };
     this.hasFailed = false;
     this.clears = 0;
@@ -219,7 +224,8 @@ export class ClusterBackend implements Backend {
     return false;
   }
 
-  close(): Promise<void> {
-    return this.#lines.close();
+  async close(): Promise<void> {
+    await this.#lines.close();
+    await this.relay.close();
   }
 }

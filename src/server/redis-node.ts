@@ -30,6 +30,7 @@ import {
 import { DATA_COMMANDS } from '../gateway/commands/data-commands.js';
 import { type AppendFsync, GatewayConfig } from '../gateway/config.js';
 import { Gateway } from '../gateway/gateway.js';
+import { parseEventFlags } from '../gateway/push/event-flags.js';
 import type { ClusterPlace } from './connect-to.js';
 import type { MetricsServer } from './metrics-server.js';
 import { mustHaveRoom } from './open-workdir.js';
@@ -60,6 +61,8 @@ export interface RedisNodeOptions {
   readonly isProtected: boolean;
   readonly timeoutSeconds: number;
   readonly slowlogMicroseconds: number;
+  /** The letters of notify-keyspace-events. */
+  readonly keyspaceEvents?: string | undefined;
   readonly nokvVersion: string;
   /** Begin a database also in a directory that holds other files. */
   readonly amongFiles: boolean;
@@ -80,6 +83,8 @@ const GRACE_MS = 3000;
 
 /** Opens and listens. @throws what opening throws; IoError for an address; NokvError NOKV_NOT_FOUND for a file of TLS */
 export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNode> {
+  // Before a workdir is made.
+  eventFlagsOf(options);
   const env = createNodeEnv({ logLevel: 'warn' });
   const tls = options.tls === undefined ? undefined : readTls(env.fs, options.tls);
   const store = await openStoreOf(env, options, tls);
@@ -91,6 +96,19 @@ export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNo
     throw error;
   }
   return node;
+}
+
+/** @throws NokvError NOKV_INVALID for an unknown letter */
+function eventFlagsOf({ keyspaceEvents = '' }: RedisNodeOptions): number {
+  const flags = parseEventFlags(keyspaceEvents);
+  if (flags !== undefined) return flags;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot serve: "${keyspaceEvents}" names no keyspace events`,
+    {
+      hint: 'Give --notify-keyspace-events letters of Ag$lshzxeKEtmdn, such as Ex or KEA',
+    },
+  );
 }
 
 async function openStoreOf(
@@ -218,6 +236,7 @@ export class RedisNode {
         isProtected: options.isProtected,
         timeoutSeconds: options.timeoutSeconds,
         slowlogMicroseconds: options.slowlogMicroseconds,
+        eventFlags: eventFlagsOf(options),
         outputBytesMax: Math.min(OUTPUT_BYTES_MAX, Math.floor(availableMemory() / 4)),
         fixed: {
           dir: options.workdir ?? '',

@@ -1,7 +1,7 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/base-command.js';
-import { amongFilesFlag, clusterFlags, optionsFlag } from '../../cli/flags.js';
+import { amongFilesFlag, clusterFlags, keyspaceEventsFlag, optionsFlag } from '../../cli/flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format.js';
 import type { HostPort, RedisNode, RedisNodeOptions } from '../../server/redis-node.js';
 
@@ -130,6 +130,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       default: 10_000,
       min: -1,
     }),
+    'notify-keyspace-events': keyspaceEventsFlag,
     options: optionsFlag,
   };
 
@@ -241,6 +242,7 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     isProtected: flags['protected-mode'],
     timeoutSeconds: flags.timeout,
     slowlogMicroseconds: flags['slowlog-log-slower-than'],
+    keyspaceEvents: flags['notify-keyspace-events'],
     nokvVersion,
   };
 }

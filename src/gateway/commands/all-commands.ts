@@ -8,6 +8,7 @@ import { CONFIG_COMMANDS } from './config.js';
 import { CONNECTION_COMMANDS } from './connection.js';
 import { INFO_COMMANDS } from './info.js';
 import { OBJECT_COMMANDS } from './object.js';
+import { PUBSUB_COMMANDS } from './pubsub.js';
 import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
 import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
@@ -23,6 +24,7 @@ export function commandTable(dataCommands: readonly DataCommand[]): CommandTable
     ...COMMAND_COMMANDS,
     ...CONFIG_COMMANDS,
     ...INFO_COMMANDS,
+    ...PUBSUB_COMMANDS,
     ...SERVER_COMMANDS,
   ]);
 }

@@ -25,7 +25,7 @@ function plainName(name: Buffer, error: string): string {
 
 /** A line of CLIENT LIST: all fields of Redis 7.0, those of its buffers as 0. */
 function describe(client: Client): string {
-  const { server, transaction } = client;
+  const { server, transaction, subscriptions } = client;
   const nowMs = server.clock.nowMs();
   const seconds = (ms: number): number => Math.max(0, Math.floor((nowMs - ms) / 1000));
   const fields: [string, string | number][] = [
@@ -36,11 +36,11 @@ function describe(client: Client): string {
     ['name', client.name],
     ['age', seconds(client.connectedMs)],
     ['idle', seconds(client.lastActiveMs)],
-    ['flags', transaction.isOpen ? 'x' : 'N'],
+    ['flags', flagsOf(client)],
     ['db', client.db],
-    ['sub', 0],
-    ['psub', 0],
-    ['ssub', 0],
+    ['sub', subscriptions?.channel.size ?? 0],
+    ['psub', subscriptions?.pattern.size ?? 0],
+    ['ssub', subscriptions?.shard.size ?? 0],
     ['multi', transaction.isOpen ? transaction.queued.length : -1],
     ['qbuf', client.inputBytes],
     ['qbuf-free', 0],
@@ -63,11 +63,20 @@ function describe(client: Client): string {
   return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }
 
+function flagsOf(client: Client): string {
+  let flags = '';
+  if (client.server.monitors.has(client)) flags += 'O';
+  if (client.subscriptions !== undefined) flags += 'P';
+  if (client.transaction.isOpen) flags += 'x';
+  if (client.isBlocked) flags += 'b';
+  return flags === '' ? 'N' : flags;
+}
+
 function list(client: Client, args: readonly Buffer[]): Reply {
   let listed = [...client.server.clients.values()];
   const filter = word(args[2]);
   if (args.length === 4 && filter === 'TYPE') {
-    if (!isNormal(args[3] as Buffer)) listed = [];
+    listed = listed.filter(typeFilter(args[3] as Buffer));
   } else if (args.length >= 4 && filter === 'ID') {
     const error = new RedisError('ERR Invalid client ID');
     const ids = new Set(args.slice(3).map((arg) => integer(arg, error)));
@@ -76,11 +85,12 @@ function list(client: Client, args: readonly Buffer[]): Reply {
   return new VerbatimText(listed.map((one) => `${describe(one)}\n`).join(''));
 }
 
-/** All clients are. @throws RedisError for what is no type of clients in Redis */
-function isNormal(type: Buffer): boolean {
+/** @throws RedisError for what is no type of clients in Redis */
+function typeFilter(type: Buffer): Filter {
   const name = word(type);
-  if (name === 'NORMAL') return true;
-  if (['MASTER', 'REPLICA', 'SLAVE', 'PUBSUB'].includes(name)) return false;
+  if (name === 'NORMAL') return (one) => one.subscriptions === undefined;
+  if (name === 'PUBSUB') return (one) => one.subscriptions !== undefined;
+  if (['MASTER', 'REPLICA', 'SLAVE'].includes(name)) return () => false;
   throw new RedisError(`ERR Unknown client type '${type.toString('latin1', 0, 64)}'`);
 }
 
@@ -126,10 +136,8 @@ function filterOf(name: string, value: Buffer): Filter {
       return (one) => one.remoteAddress === text;
     case 'LADDR':
       return (one) => one.localAddress === text;
-    case 'TYPE': {
-      const matches = isNormal(value);
-      return () => matches;
-    }
+    case 'TYPE':
+      return typeFilter(value);
     case 'USER':
       if (text !== 'default') throw new RedisError(`ERR No such user '${text}'`);
       return () => true;
@@ -163,6 +171,19 @@ function pause(client: Client, args: readonly Buffer[]): Reply {
   return OK;
 }
 
+const UNBLOCKED = new RedisError('UNBLOCKED client unblocked via CLIENT UNBLOCK');
+
+function unblock({ server }: Client, args: readonly Buffer[]): Reply {
+  if (args.length > 4) return SYNTAX_ERROR;
+  const reason = args.length === 3 ? 'TIMEOUT' : word(args[3]);
+  if (reason !== 'TIMEOUT' && reason !== 'ERROR') {
+    return new RedisError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
+  }
+  const target = server.clients.get(integer(args[2]));
+  if (target === undefined) return 0;
+  return server.blocked.unblock(target, reason === 'ERROR' ? UNBLOCKED : undefined) ? 1 : 0;
+}
+
 function onOrOff(arg: Buffer | undefined): boolean {
   const answer = word(arg);
   if (answer !== 'ON' && answer !== 'OFF') throw SYNTAX_ERROR;
@@ -189,9 +210,7 @@ const NOT_TRACKING = new RedisError(
 function tracking(args: readonly Buffer[]): Reply {
   const isOn = onOrOff(args[2]);
   if (!isOn && args.length === 3) return OK;
-  return new RedisError(
-    'ERR CLIENT TRACKING is not supported by nokv: nothing is pushed to clients',
-  );
+  return new RedisError('ERR CLIENT TRACKING is not supported by nokv: use keyspace events');
 }
 
 const SUBCOMMANDS: Subcommands<Run> = {
@@ -231,7 +250,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
       return OK;
     },
   ],
-  UNBLOCK: [-3, () => 0],
+  UNBLOCK: [-3, unblock],
   GETREDIR: [2, () => -1],
   CACHING: [3, () => NOT_TRACKING],
   TRACKING: [-3, (_client, args) => tracking(args)],
@@ -260,6 +279,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
         'REPLY (ON|OFF|SKIP) -- Control the replies sent to the current connection.',
         'SETINFO (LIB-NAME|LIB-VER) <value> -- Say which library the client uses.',
         'SETNAME <name> -- Assign the name <name> to the current connection.',
+        'UNBLOCK <clientid> [TIMEOUT|ERROR] -- End the wait of a client in a blocking command.',
         'UNPAUSE -- End a pause before its time.',
       ]),
   ],

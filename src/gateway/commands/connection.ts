@@ -137,10 +137,11 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     'Chooses the version of the protocol, and may say who the client is.',
     hello,
   ),
-  sessionCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', (_client, args) => {
+  sessionCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', (client, args) => {
     if (args.length > 2) {
       return new RedisError("ERR wrong number of arguments for 'ping' command");
     }
+    if (client.isOnlyListening) return ['pong', args[1] ?? ''];
     return args[1] ?? PONG;
   }),
   sessionCommand(

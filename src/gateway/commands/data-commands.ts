@@ -9,6 +9,7 @@ import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMANDS } from './lcs.js';
 import { LIST_COMMANDS } from './list/list-commands.js';
+import { PUBLISH_COMMANDS } from './publish.js';
 import { SET_COMMANDS } from './set.js';
 import { SET_ALGEBRA_COMMANDS } from './set/algebra-commands.js';
 import { SET_MEMBER_COMMANDS } from './set/member-commands.js';
@@ -23,6 +24,7 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...SET_MEMBER_COMMANDS,
   ...SET_ALGEBRA_COMMANDS,
   ...KEY_COMMANDS,
+  ...PUBLISH_COMMANDS,
   ...EXPIRE_COMMANDS,
   ...KEYSPACE_COMMANDS,
   ...BIT_COMMANDS,

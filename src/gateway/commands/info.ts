@@ -36,7 +36,9 @@ function server({ facts, runId, startedMs, clock }: Server): Fields {
 function clients({ clients: all, config }: Server): Fields {
   let input = 0;
   let output = 0;
-  for (const { inputBytes, outputBytes } of all.values()) {
+  let blocked = 0;
+  for (const { inputBytes, outputBytes, isBlocked } of all.values()) {
+    if (isBlocked) blocked++;
     input = Math.max(input, inputBytes);
     output = Math.max(output, outputBytes);
   }
@@ -46,7 +48,7 @@ function clients({ clients: all, config }: Server): Fields {
     ['maxclients', config.clientsMax],
     ['client_recent_max_input_buffer', input],
     ['client_recent_max_output_buffer', output],
-    ['blocked_clients', 0],
+    ['blocked_clients', blocked],
     ['tracking_clients', 0],
   ];
 }
@@ -91,7 +93,7 @@ function persistence({ backend, config, lastSaveMs, facts }: Server): Fields {
   ];
 }
 
-function stats({ backend, counters, slowlog }: Server): Fields {
+function stats({ backend, broker, counters, slowlog }: Server): Fields {
   return [
     ['total_connections_received', counters.connectionsAccepted],
     ['total_commands_processed', counters.commands],
@@ -103,6 +105,9 @@ function stats({ backend, counters, slowlog }: Server): Fields {
     ['evicted_keys', 0],
     ['keyspace_hits', backend.lookups?.hits ?? 0],
     ['keyspace_misses', backend.lookups?.misses ?? 0],
+    ['pubsub_channels', broker.channels.topics('channel').size],
+    ['pubsub_patterns', broker.channels.topics('pattern').size],
+    ['pubsubshard_channels', broker.channels.topics('shard').size],
     ['total_error_replies', counters.errors],
     ['acl_access_denied_auth', counters.authFailures],
     ['nokv_slow_commands', counters.slowCommands],

@@ -17,6 +17,7 @@ export interface KeySpec {
 
 const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember',
+  not_key: 'spublish ssubscribe sunsubscribe',
   'RO access':
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory',
   'OW update': 'mset setex psetex',

@@ -54,7 +54,6 @@ const GROUP_REASONS: Readonly<Record<string, string>> = {
   stream: `there are no streams: ${COLLECTIONS}`,
   geo: `there are no sorted sets: ${COLLECTIONS}`,
   hyperloglog: 'there are no HyperLogLogs',
-  pubsub: 'nothing is pushed to clients',
   scripting: 'there are no scripts and functions; use MULTI and WATCH',
   cluster: ALONE,
 };
@@ -66,7 +65,6 @@ const REASONS: Readonly<Record<string, string>> = {
   replicaof: `there are no replicas: ${ALONE}`,
   slaveof: `there are no replicas: ${ALONE}`,
   sync: `there are no replicas: ${ALONE}`,
-  monitor: 'nothing is pushed to clients; see SLOWLOG',
   sort: 'there are no lists and sets to sort',
   sort_ro: 'there are no lists and sets to sort',
   dump: 'values have no form of their own outside: use GET',
@@ -98,7 +96,7 @@ export function reasonOf({ name, group }: RedisCommand): string {
 export const PARTLY: Readonly<Record<string, string>> = {
   acl: 'WHOAMI and USERS only: there is one user, "default", with the password of requirepass',
   auth: 'the one user is "default"',
-  client: 'TRACKING cannot be switched on, so CACHING is refused; UNBLOCK finds nobody',
+  client: 'TRACKING cannot be switched on, so CACHING is refused',
   command: 'no arguments in DOCS',
   config: 'few settings can change; REWRITE is refused',
   debug: 'SLEEP, RELOAD, LOADAOF, SET-ACTIVE-EXPIRE only',

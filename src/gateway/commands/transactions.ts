@@ -11,9 +11,9 @@ function multi({ transaction }: Client): Reply {
   return OK;
 }
 
-function exec(client: Client): Reply | Promise<Reply> {
+function exec(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   if (!client.transaction.isOpen) return new RedisError('ERR EXEC without MULTI');
-  return client.execute();
+  return client.execute(args);
 }
 
 function discard({ transaction }: Client): Reply {
@@ -57,10 +57,10 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
       'Runs the queued commands, all at one moment and in one commit.',
       exec,
     ),
-    // The commands were queued and have run: those that follow may go on while the disk works. A queued SELECT
-    // holds from the answer on.
+    // The commands were queued and have run: those that follow may go on while the disk works. A queued command of
+    // the connection, such as SELECT or SUBSCRIBE, holds from the answer on.
     isPassable: ({ transaction }) =>
-      !transaction.queued.some(({ entry }) => entry.name === 'select'),
+      !transaction.queued.some(({ entry }) => entry.command.kind === 'session'),
   },
   sessionCommand(
     'discard',

@@ -13,6 +13,11 @@ export const EVENT_EXPIRED = 128;
 export const EVENT_KEY_MISS = 256;
 export const EVENT_NEW = 512;
 
+export interface NamedCommand {
+  readonly name: string;
+  readonly flags: readonly string[];
+}
+
 /**
  * Called while a body runs. The body may still fail or run again, so a listener only collects; it acts when the body is
  * committed. Keys are given as their rows (row-keys.ts).
@@ -23,6 +28,12 @@ export interface KeyspaceListener {
   onEvent(event: string, row: Uint8Array): void;
   /** A collection was written, or moved here; or a stream is gone. `isNew`: the key did not hold this collection before. */
   onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void;
+  /** A string was written, maybe over a collection. */
+  onStringSet(row: Uint8Array): void;
   /** All keys of a database are gone. */
   onCleared(db: number): void;
+  /** Copies a message. Returns how many subscribers of this gateway get it. @throws RedisError when it is too large */
+  publish(channel: Uint8Array, payload: Uint8Array, isShard: boolean): number;
+  /** For MONITOR: a command of a transaction or a script. `source`: the address of the client, or "lua". */
+  onCommand(command: NamedCommand, db: number, source: string, args: readonly Buffer[]): void;
 }

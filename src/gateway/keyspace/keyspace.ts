@@ -268,6 +268,7 @@ export class Keyspace implements CollectionHost {
   #rowToSet(key: Uint8Array): Uint8Array {
     const row = this.#rowOf(key);
     if (this.#isHeard(EVENT_NEW) && !this.view.has(row)) this.listener?.onEvent('new', row);
+    this.listener?.onStringSet(row);
     return row;
   }
 

@@ -42,6 +42,8 @@ export interface ServeOptions extends TlsFiles {
 export interface ServedRedis {
   readonly address: string;
   readonly password: string | undefined;
+  /** The letters of notify-keyspace-events. */
+  readonly keyspaceEvents?: string | undefined;
   readonly nokvVersion: string;
 }
 
@@ -108,6 +110,7 @@ async function startRedis(options: ServeOptions): Promise<RedisNode | undefined>
     cluster: { cluster, secret, 'secret-file': undefined, ...files },
     address,
     password: redis.password,
+    keyspaceEvents: redis.keyspaceEvents,
     appendFsync: 'always',
     clientsMax: 10_000,
     isProtected: true,

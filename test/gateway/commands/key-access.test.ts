@@ -45,7 +45,7 @@ describe('keySpecsOf', () => {
     for (const { command } of table.entries) {
       const specs = keySpecsOf(command);
       expect(specs.length > 0, command.name).toBe(command.keys[0] > 0);
-      const writes = specs.some(({ flags }) => flags[0] !== 'RO');
+      const writes = specs.some(({ flags }) => flags[0] !== 'RO' && flags[0] !== 'not_key');
       if (specs.length > 0) expect(writes, command.name).toBe(command.flags.includes('write'));
       const first = Math.min(...specs.map((spec) => spec.first));
       if (specs.length > 0) expect(first, command.name).toBe(command.keys[0]);

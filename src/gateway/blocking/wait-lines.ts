@@ -1,0 +1,114 @@
+/** Blocked clients by the keys that they wait for. Each key has a line, in the order of arrival. */
+import type { Timer } from '../../base/env.js';
+import { watchName } from '../backend.js';
+import type { ValueType } from '../keyspace/head.js';
+import { rowKeyOf } from '../keyspace/row-keys.js';
+import type { Relay, StopListening } from '../relay.js';
+import type { Waiter } from './waiter.js';
+
+const FILTER_SLOTS = 1 << 16;
+/** Of the end of a row. */
+const FILTER_BYTES = 16;
+
+export class WaitLine {
+  readonly waiters = new Set<Waiter>();
+  /** On a cluster: the watch of the row, and the timer for its expiry. */
+  stopWatch: StopListening | undefined;
+  expiry: Timer | undefined;
+  /** Waiters that get an answer when the key is gone. */
+  needingKey = 0;
+  readonly #countByType: Partial<Record<ValueType, number>> = {};
+
+  constructor(
+    readonly db: number,
+    readonly key: Buffer,
+  ) {}
+
+  /** Could anybody be answered while the key holds this type? undefined: no key. */
+  wants(type: ValueType | undefined): boolean {
+    return this.needingKey > 0 || (type !== undefined && (this.#countByType[type] ?? 0) > 0);
+  }
+
+  count({ blocked, needsKey }: Waiter, step: number): void {
+    this.#countByType[blocked.type] = (this.#countByType[blocked.type] ?? 0) + step;
+    if (needsKey) this.needingKey += step;
+  }
+}
+
+export class WaitLines {
+  /** As in a line, of all. */
+  needingKey: number;
+  readonly #byRow: Map<string, WaitLine>;
+  /** Lines by a hash of their row: a write to another key makes no string for the lookup. */
+  readonly #filter: Uint32Array;
+  readonly #relay: Relay | undefined;
+  readonly #onChange: (line: WaitLine) => void;
+
+  /** `onChange`: the relay says that a key may have changed. */
+  constructor(relay: Relay | undefined, onChange: (line: WaitLine) => void) {
+    this.needingKey = 0;
+    this.#byRow = new Map();
+    this.#filter = new Uint32Array(FILTER_SLOTS);
+    this.#relay = relay;
+    this.#onChange = onChange;
+  }
+
+  all(): Iterable<WaitLine> {
+    return this.#byRow.values();
+  }
+
+  find(row: Uint8Array): WaitLine | undefined {
+    if (this.#byRow.size === 0 || this.#filter[slotOf(row)] === 0) return undefined;
+    return this.#byRow.get(watchName(row));
+  }
+
+  /** Puts it at the end of the line of each of its keys, and returns these. */
+  add(waiter: Waiter): WaitLine[] {
+    const { db } = waiter.client;
+    const lines: WaitLine[] = [];
+    for (const key of waiter.blocked.keys) {
+      const line = this.find(rowKeyOf(db, key)) ?? this.#open(db, key);
+      if (line.waiters.has(waiter)) continue;
+      line.waiters.add(waiter);
+      line.count(waiter, 1);
+      lines.push(line);
+    }
+    if (waiter.needsKey) this.needingKey++;
+    return lines;
+  }
+
+  /** `lines`: what `add` returned. */
+  remove(waiter: Waiter, lines: readonly WaitLine[]): void {
+    for (const line of lines) {
+      line.waiters.delete(waiter);
+      line.count(waiter, -1);
+      if (line.waiters.size === 0) this.#close(line);
+    }
+    if (waiter.needsKey) this.needingKey--;
+  }
+
+  #open(db: number, key: Buffer): WaitLine {
+    const row = rowKeyOf(db, key);
+    const line = new WaitLine(db, key);
+    line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));
+    this.#byRow.set(watchName(row), line);
+    (this.#filter[slotOf(row)] as number)++;
+    return line;
+  }
+
+  #close({ db, key, stopWatch, expiry }: WaitLine): void {
+    const row = rowKeyOf(db, key);
+    stopWatch?.();
+    expiry?.cancel();
+    this.#byRow.delete(watchName(row));
+    (this.#filter[slotOf(row)] as number)--;
+  }
+}
+
+function slotOf(row: Uint8Array): number {
+  let hash = row.length;
+  for (let i = Math.max(0, row.length - FILTER_BYTES); i < row.length; i++) {
+    hash = (Math.imul(hash, 31) + (row[i] as number)) | 0;
+  }
+  return hash & (FILTER_SLOTS - 1);
+}

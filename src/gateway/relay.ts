@@ -1,0 +1,28 @@
+/** How the gateways of one cluster hear of each other. A store with a single gateway has none. Page: docs/redis-pubsub.md. */
+
+/** Nobody alters its bytes. */
+export interface Message {
+  readonly channel: Uint8Array;
+  readonly payload: Uint8Array;
+  /** Of SPUBLISH. */
+  readonly isShard: boolean;
+}
+
+/** Ends the calls of a listener. */
+export type StopListening = () => void;
+
+export interface Relay {
+  /** Of channel and payload together. */
+  readonly messageBytesMax: number;
+  /**
+   * Passes messages to all other gateways, in the order of the calls. Resolves when they no longer depend on this process.
+   * @throws NokvError (rejects) as a write does
+   */
+  send(messages: readonly Message[]): Promise<void>;
+  /** What other gateways send from now on, each message once. `onGap`: some messages may be lost. */
+  listen(onMessage: (message: Message) => void, onGap: () => void): StopListening;
+  /** Calls `onChange` after every write of a row from now on, and sometimes without one. One listener for each row. */
+  watch(row: Uint8Array, onChange: () => void): StopListening;
+  /** Tells the rows of keys that expire from now on. */
+  watchExpiry(onExpired: (row: Uint8Array) => void): StopListening;
+}

@@ -1,0 +1,76 @@
+/**
+ * The relay between the gateways of a cluster. It needs nothing of the nodes but writes and watches, and does nothing while
+ * nobody publishes, subscribes or blocks. Page: docs/redis-pubsub.md.
+ */
+import type { Env } from '../../base/env.js';
+import { MIB } from '../../base/limits.js';
+import type { ReachedCluster } from '../../client/reach-cluster.js';
+import { WatchCalls } from '../../client/watch-calls.js';
+import { watchName } from '../../gateway/backend.js';
+import { DATABASES, type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
+import type { Message, Relay, StopListening } from '../../gateway/relay.js';
+import type { ChangedRow } from '../../rpc/changes.js';
+import { ExpiryWatch } from './expiry-watch.js';
+import { Follower, type RelayHost } from './follower.js';
+import { decodeMessageRow, MESSAGE_ROWS } from './message-row.js';
+import { Outbox } from './outbox.js';
+import { RowWatches } from './row-watches.js';
+
+const ID_WORDS = 3;
+/** The keys of all databases. Those from 1 on lie side by side. */
+const KEY_SPANS: readonly RowSpan[] = [
+  ...spansOf(0),
+  { start: (spansOf(1)[0] as RowSpan).start, end: spansOf(DATABASES - 1)[0]?.end },
+];
+
+export class ClusterRelay implements Relay {
+  readonly messageBytesMax = 15 * MIB;
+  readonly #host: RelayHost;
+  /** Of the row of this gateway. */
+  readonly #key: Buffer;
+  readonly #outbox: Outbox;
+  readonly #watches: RowWatches;
+
+  constructor(env: Env, { calls, nodes }: ReachedCluster) {
+    const { clock, log, random } = env;
+    const id = Array.from({ length: ID_WORDS }, () => random.u32().toString(16)).join('-');
+    this.#host = { calls, clock, log, watchCalls: new WatchCalls(env, calls, nodes) };
+    this.#key = Buffer.concat([MESSAGE_ROWS.start, Buffer.from(id)]);
+    this.#outbox = new Outbox(this.#host, this.#key);
+    this.#watches = new RowWatches(this.#host);
+  }
+
+  send(messages: readonly Message[]): Promise<void> {
+    return this.#outbox.send(messages);
+  }
+
+  listen(onMessage: (message: Message) => void, onGap: () => void): StopListening {
+    const lastNumbers = new Map<string, number>();
+    const onRow = ({ key, value }: ChangedRow): void => {
+      if (value === undefined || this.#key.equals(key)) return;
+      const sender = watchName(key);
+      const { number, messages } = decodeMessageRow(value);
+      // A write that its gateway has given up may still arrive behind later ones.
+      if (number <= (lastNumbers.get(sender) ?? 0)) return;
+      lastNumbers.set(sender, number);
+      for (const message of messages) onMessage(message);
+    };
+    const follower = new Follower(this.#host, MESSAGE_ROWS, { onRow, onGap });
+    return () => follower.stop();
+  }
+
+  watch(row: Uint8Array, onChange: () => void): StopListening {
+    return this.#watches.add(row, onChange);
+  }
+
+  watchExpiry(onExpired: (row: Uint8Array) => void): StopListening {
+    const watches = KEY_SPANS.map((span) => new ExpiryWatch(this.#host, span, onExpired));
+    return () => watches.forEach((watch) => watch.stop());
+  }
+
+  /** Ends all watches, and waits for the messages that are on their way. */
+  close(): Promise<void> {
+    this.#host.watchCalls.close();
+    return this.#outbox.settled();
+  }
+}

@@ -1,0 +1,90 @@
+/** Messages, events and wake-ups between the gateways of a cluster. Leaders die in scripts/redis-relay.mjs. */
+import { describe, expect, it, vi } from 'vitest';
+import { SILENT_LOG } from '../../../src/base/env.js';
+import { NokvError } from '../../../src/base/errors.js';
+import { WatchCalls } from '../../../src/client/watch-calls.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
+import { Peers } from '../../gateway/push/peers.js';
+import { OneNodeCluster } from './cluster-fixture.js';
+
+const numbers = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
+
+describe.each([
+  ['one region', []],
+  ['three regions', ['f', 'p']],
+])('two gateways on %s', (_name, cuts) => {
+  const cluster = OneNodeCluster.forTests(undefined, cuts);
+
+  async function gateways(): Promise<[Peers, Peers]> {
+    const env = createNodeEnv({ log: SILENT_LOG });
+    const one = async (): Promise<Peers> =>
+      new Peers(env, await cluster.serve(), () => env.clock.sleep(1));
+    return [await one(), await one()];
+  }
+
+  it('deliver each message once and in order, also when its transaction runs again', async () => {
+    const both = await gateways();
+    const listeners = await Promise.all(both.map((peers) => peers.after('PSUBSCRIBE c?')));
+    const publish = (peers: Peers, from: number): Promise<unknown> =>
+      peers.after(
+        ...numbers(100).flatMap((i) => [
+          'MULTI',
+          `PUBLISH c${from} ${2 * i}`,
+          'INCR n',
+          'EXEC',
+          `PUBLISH c${from} ${2 * i + 1}`,
+        ]),
+      );
+    await Promise.all(both.map(publish));
+    for (const listener of listeners) {
+      const heard = (await listener.read(400)).split(', ');
+      for (const channel of ['c0', 'c1']) {
+        expect(heard.filter((one) => one.includes(channel))).toEqual(
+          numbers(200).map((i) => `[pmessage c? ${channel} ${i}]`),
+        );
+      }
+    }
+    expect(await both[0].connect().ask('KEYS *')).toBe('[n]');
+  });
+
+  it('pass on a long message, and refuse one that is too long', async () => {
+    const [here, there] = await gateways();
+    const listener = await there.after('SSUBSCRIBE c');
+    const publish = (mib: number): string => `SPUBLISH c ${'x'.repeat(mib * 2 ** 20)}`;
+    expect(await here.connect().ask(publish(15), publish(2))).toMatch(/^ERR too large .*, 0$/);
+    expect((await listener.read()).length).toBe('[smessage c ]'.length + 2 * 2 ** 20);
+  });
+
+  it('tell events of each other, and each key that expires once', async () => {
+    const [here, there] = await gateways();
+    const enable = 'CONFIG SET notify-keyspace-events E$x';
+    const listeners = [
+      await here.after(enable, 'PSUBSCRIBE __*'),
+      await there.after(enable, 'PSUBSCRIBE __*'),
+    ];
+    await here.after(
+      'MULTI',
+      'SET kept v PX 100',
+      'PERSIST kept',
+      'SELECT 2',
+      'SET k v PX 200',
+      'EXEC',
+    );
+    for (const listener of listeners) {
+      expect((await listener.read(3)).replaceAll('pmessage __* __keyevent', '')).toBe(
+        '[@0__:set kept], [@2__:set k], [@2__:expired k]',
+      );
+    }
+    await here.after('PUBLISH __ end');
+    for (const listener of listeners) expect(await listener.read()).toBe('[pmessage __* __ end]');
+  });
+
+  it('close the connection of a subscriber that may have missed messages', async () => {
+    const [here] = await gateways();
+    const gone = new NokvError('NOKV_HISTORY_GONE', 'Cannot go on');
+    const ask = vi.spyOn(WatchCalls.prototype, 'ask').mockRejectedValueOnce(gone);
+    const listener = await here.after('SUBSCRIBE c');
+    ask.mockRestore();
+    expect(await listener.read()).toBe('closed');
+  });
+});
