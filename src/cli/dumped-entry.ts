@@ -1,6 +1,6 @@
 /** One stored entry as a line: "put default key @seq = value". */
 import { formatTime } from './format.js';
-import { formatKey, formatPieces, type KeyFormat } from './key-format.js';
+import { formatKey, formatPieces, type KeyFormat, OPEN_END } from './key-format.js';
 
 /** See engine/inspect/stored-entry.ts. */
 export interface ShownEntry {
@@ -13,7 +13,7 @@ export interface ShownEntry {
   readonly value?: Uint8Array;
   readonly value_bytes?: number;
   readonly pointer?: { readonly fid: number; readonly offset: number; readonly bytes: number };
-  readonly end?: Uint8Array;
+  readonly end?: Uint8Array | null;
 }
 
 export interface EntryFormat {
@@ -33,7 +33,8 @@ export function* entryPieces(
   const { key: keyFormat, value: valueFormat, isTerminal } = format;
   const { value, pointer, value_bytes: bytes, expires_at_ms: expiryMs } = entry;
   const key = formatKey(entry.key, keyFormat, isTerminal);
-  const end = entry.end === undefined ? '' : ` .. ${formatKey(entry.end, keyFormat, isTerminal)}`;
+  const bound = entry.end ? formatKey(entry.end, keyFormat, isTerminal) : OPEN_END;
+  const end = entry.end === undefined ? '' : ` .. ${bound}`;
   const version = entry.version === entry.seq ? '' : ` v${entry.version}`;
   const expiry = expiryMs === null ? '' : ` expires ${formatTime(expiryMs)}`;
   yield `${entry.kind} ${entry.family} ${key}${end} @${entry.seq}${version}${expiry}`;

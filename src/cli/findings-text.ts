@@ -20,7 +20,9 @@ export function findingLines(
     const place = offset === 0 ? file : `${file} at ${offset}`;
     if (range === undefined) return `${kind.padEnd(7)} ${place}: ${what}`;
     const isOne =
-      range.lower_family === undefined && Buffer.compare(range.lower, range.upper) === 0;
+      range.lower_family === undefined &&
+      range.is_open_ended !== true &&
+      Buffer.compare(range.lower, range.upper) === 0;
     const keys = isOne
       ? `key ${formatKey(range.lower, keyFormat, isTerminal)}`
       : `keys ${formatRange(range, keyFormat, isTerminal)}`;

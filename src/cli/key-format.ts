@@ -70,14 +70,18 @@ export interface ShownRange {
   readonly upper: Uint8Array;
   readonly lower_family?: string;
   readonly upper_family?: string;
+  readonly is_open_ended?: true;
 }
+
+/** Stands for the end of a column family. */
+export const OPEN_END = '(end)';
 
 /** "a .. k"; "default:k .. system:a" when it reaches from one column family into another. */
 export function formatRange(range: ShownRange, format: KeyFormat, isTerminal: boolean): string {
   const family = (name: string | undefined): string => (name === undefined ? '' : `${name}:`);
   const lower = family(range.lower_family) + formatKey(range.lower, format, isTerminal);
-  const upper = family(range.upper_family) + formatKey(range.upper, format, isTerminal);
-  return `${lower} .. ${upper}`;
+  const upper = range.is_open_ended ? OPEN_END : formatKey(range.upper, format, isTerminal);
+  return `${lower} .. ${family(range.upper_family)}${upper}`;
 }
 
 /** A key a user means: parseText within the bounds of a key. @throws NokvError NOKV_INVALID. */

@@ -293,3 +293,8 @@ export function prefixSuccessor(prefix: Uint8Array): Uint8Array {
   next[end - 1] = (next[end - 1] as number) + 1;
   return next;
 }
+
+/** Is it the bound behind all keys of a family, which a range without an end has? */
+export function isFamilyEnd(bound: Uint8Array): boolean {
+  return bound.length === 1 && Object.hasOwn(FAMILY_NAMES, (bound[0] as number) - 1);
+}

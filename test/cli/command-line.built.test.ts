@@ -174,6 +174,7 @@ describe('nokv', () => {
       ['get', 'Missing argument KEY'],
       ['put -w x', 'Missing argument KEY'],
       ['get k', 'Missing required flag workdir'],
+      ['watch k', 'Missing required flag cluster'],
       ['get k extra -w x', 'Unexpected argument: extra'],
       ['stats extra more', 'Unexpected argument: extra'],
       ['redis compat extra', 'Unexpected argument: extra'],

@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { open } from '../../src/index.js';
 import { nokv, ROOT } from './spawn.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-find-'));
@@ -29,6 +30,15 @@ describe('nokv find', () => {
         '',
       ].join('\n'),
     );
+  });
+
+  it('shows a range delete without an end, as the dumps do', async () => {
+    const workdir = join(base, 'cleared');
+    const db = await open(workdir);
+    await db.clear({ gte: 'm' });
+    await db.close();
+    expect(nokv(['find', 'z', '--workdir', workdir]).stdout).toMatch(/keys\s+m\s+\.\.\s+\(end\)/);
+    expect(nokv(['wal', 'dump', '--workdir', workdir]).stdout).toContain('default m .. (end) @1');
   });
 
   it('takes keys of any bytes, and one column family', () => {

@@ -50,12 +50,12 @@ export interface ParsedWords {
 
 /** `--limit 5`, `--limit=5`, `--reverse`; behind `--` all are words. @throws NokvError NOKV_INVALID */
 export function parseWords(given: readonly Word[], names: OptionNames): ParsedWords {
+  checkQuotes(given);
   const words: string[] = [];
   const options = new Map<string, string>();
   const rest = [...given];
   for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
-    const { text, quote, isClosed } = word;
-    if (!isClosed) throw invalid(`a ${quote} is not closed`, 'Close it; two of them stand for one');
+    const { text, quote } = word;
     if (quote !== '' || !text.startsWith('--')) words.push(text);
     else if (text === '--') words.push(...rest.splice(0).map((one) => one.text));
     else {
@@ -80,6 +80,20 @@ export function parseWords(given: readonly Word[], names: OptionNames): ParsedWo
     }
   }
   return { words, options };
+}
+
+/** Other shells read 'a'b as one word. As two, `del` would delete keys that nobody meant. */
+function checkQuotes(words: readonly Word[]): void {
+  for (const [i, { text, start, quote, isClosed }] of words.entries()) {
+    if (quote === '') continue;
+    if (!isClosed) throw invalid(`a ${quote} is not closed`, 'Close it; two of them stand for one');
+    const end = start + text.replaceAll(quote, quote + quote).length + 2;
+    if (words[i + 1]?.start !== end) continue;
+    throw invalid(
+      `a word goes on behind its closing ${quote}`,
+      'Put the whole word in quotes; two of them stand for one',
+    );
+  }
 }
 
 function invalid(reason: string, hint: string): NokvError {

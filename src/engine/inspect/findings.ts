@@ -11,7 +11,7 @@
  */
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
-import { familyName, isEncodedKey, userKeyOf } from '../key.js';
+import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
 
 export type FindingKind = 'damage' | 'format' | 'missing' | 'tail' | 'orphan' | 'foreign';
 
@@ -22,6 +22,8 @@ export interface KeyRange {
   /** The column families of the two, where they differ: the keys by themselves may be the wrong way round then. */
   readonly lower_family?: string;
   readonly upper_family?: string;
+  /** It reaches to the end of a column family: `upper` is empty, and no key. */
+  readonly is_open_ended?: true;
 }
 
 export interface Finding {
@@ -113,8 +115,10 @@ export const FILE_MISSING = 'file is missing';
 
 /** The user keys of an encoded range [lower, upper). */
 export function keyRangeOf(lower: Uint8Array, upper: Uint8Array): KeyRange {
-  const keys = { lower: userKeyOfBound(lower), upper: userKeyOfBound(upper) };
-  const [lowerFamily = 0, upperFamily = 0] = [lower[0], upper[0]];
+  const isOpen = isFamilyEnd(upper);
+  const open = isOpen ? { is_open_ended: isOpen } : {};
+  const keys = { lower: userKeyOfBound(lower), upper: userKeyOfBound(upper), ...open };
+  const [lowerFamily, upperFamily] = [lower[0] ?? 0, (upper[0] ?? 0) - (isOpen ? 1 : 0)];
   if (lowerFamily === upperFamily) return keys;
   return {
     ...keys,

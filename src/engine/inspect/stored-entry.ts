@@ -6,7 +6,7 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from '../entry.js';
-import { familyName, isEncodedKey, userKeyOf } from '../key.js';
+import { familyName, isEncodedKey, isFamilyEnd, userKeyOf } from '../key.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 
 export type DumpedKind = 'put' | 'delete' | 'pointer' | 'range-delete' | 'unknown';
@@ -25,8 +25,8 @@ export interface DumpedEntry {
   /** Of a put whose value is not wanted. */
   readonly value_bytes?: number;
   readonly pointer?: { readonly fid: number; readonly offset: number; readonly bytes: number };
-  /** Of a range delete: the first key that is not deleted. */
-  readonly end?: Uint8Array;
+  /** Of a range delete: the first key that is not deleted; null: to the end of the column family. */
+  readonly end?: Uint8Array | null;
 }
 
 /** What the dump of one entry starts from; the bytes are borrowed. */
@@ -68,7 +68,7 @@ export function dumpEntry(raw: RawEntry, isKeyOnly: boolean): DumpedEntry {
         },
       };
     case KIND_RANGE_DELETE:
-      return { ...entry, end: userKeyOrRaw(value()) };
+      return { ...entry, end: isFamilyEnd(value()) ? null : userKeyOrRaw(value()) };
     default:
       return entry;
   }
