@@ -37,6 +37,7 @@ const UNITS = [
   ...['unit/type/hash', 'unit/type/set'],
   ...['unit/protocol', 'unit/quit', 'unit/other', 'unit/bitops', 'unit/bitfield', 'unit/multi'],
   ...['unit/type/list', 'unit/type/list-2', 'unit/type/list-3'],
+  ...['unit/type/stream', 'unit/type/stream-cgroups'],
 ];
 
 const HOW_TO_GET = `The suite is in the sources of Redis 7.0.15, and needs tclsh (Debian: apt-get install tcl). Either of:

@@ -8,6 +8,7 @@
 import { type Backend, CHANGED, type CommitSignal, type View } from './backend.js';
 import type { WaitLine } from './blocking/wait-lines.js';
 import { Keyspace } from './keyspace/keyspace.js';
+import type { KeyspaceSettings } from './keyspace/settings.js';
 import { Effects, type EffectsHost } from './push/effects.js';
 import { BorrowedBytes, kept, type RedisError } from './reply.js';
 import type { Protocol } from './resp-writer.js';
@@ -22,6 +23,7 @@ type ServeLines = (lines: Iterable<WaitLine>) => Promise<void> | undefined;
 
 export interface BodiesHost extends EffectsHost {
   readonly backend: Backend;
+  readonly config: KeyspaceSettings;
   readonly wallMs: number;
   /** Also writes a failure of the store to the log. */
   errorReply(error: unknown): RedisError;
@@ -47,7 +49,8 @@ export class Bodies {
     this.#db = 0;
     this.#protocol = 2;
     this.#work = () => undefined;
-    this.#body = (view) => this.#work(new Keyspace(view, this.#db, this.#protocol, this.#effects));
+    this.#body = (view) =>
+      this.#work(new Keyspace(view, this.#db, this.#protocol, this.#effects, host.config));
   }
 
   /** Without closures and promises. Requires a store with `updateAtOnce`. @throws what `work` throws */
@@ -92,7 +95,7 @@ export class Bodies {
     let hasWritten = false;
     const outcome = update((view) => {
       const effects = new Effects(this.#host);
-      const keyspace = new Keyspace(view, db, protocol, effects);
+      const keyspace = new Keyspace(view, db, protocol, effects, this.#host.config);
       const result = work(keyspace);
       last = effects;
       hasWritten = keyspace.writes > 0;

@@ -6,6 +6,7 @@ import { GIB, MIB } from '../base/limits.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { matchesGlob } from './glob-pattern.js';
 import { DATABASES } from './keyspace/row-keys.js';
+import { DEFAULT_SETTINGS } from './keyspace/settings.js';
 import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/event-flags.js';
 import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
 import { BULK_BYTES_MAX } from './resp-reader.js';
@@ -54,6 +55,7 @@ export class GatewayConfig {
   slowlogMicroseconds: number;
   slowlogLength: number;
   bulkBytesMax: number;
+  streamNodeEntries: number;
   readonly outputBytesMax: number;
   pushLimit: PushLimit;
   eventFlags: number;
@@ -74,6 +76,7 @@ export class GatewayConfig {
     this.slowlogMicroseconds = input.slowlogMicroseconds ?? 10_000;
     this.slowlogLength = 128;
     this.bulkBytesMax = BULK_BYTES_MAX;
+    this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
     this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
     this.pushLimit = PUSH_LIMIT_DEFAULT;
     this.eventFlags = input.eventFlags ?? 0;
@@ -82,6 +85,7 @@ export class GatewayConfig {
     this.onChange = () => undefined;
     this.#settings = new Map([
       ...this.#changing(),
+      number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),
       ...tuningSettings(),
       ...fixedSettings(input.fixed ?? {}),
     ]);
@@ -317,7 +321,6 @@ const TUNING: Readonly<Record<string, number>> = {
   'list-max-listpack-size': -2,
   'set-max-intset-entries': 512,
   'stream-node-max-bytes': 4096,
-  'stream-node-max-entries': 100,
   'zset-max-listpack-entries': 128,
   'zset-max-listpack-value': 64,
 };

@@ -13,6 +13,7 @@ import { PUBLISH_COMMANDS } from './publish.js';
 import { SET_COMMANDS } from './set.js';
 import { SET_ALGEBRA_COMMANDS } from './set/algebra-commands.js';
 import { SET_MEMBER_COMMANDS } from './set/member-commands.js';
+import { STREAM_COMMANDS } from './stream/stream-commands.js';
 import { STRING_COMMANDS } from './strings.js';
 
 export const DATA_COMMANDS: readonly DataCommand[] = [
@@ -30,4 +31,5 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...BIT_COMMANDS,
   ...BITFIELD_COMMANDS,
   ...LIST_COMMANDS,
+  ...STREAM_COMMANDS,
 ];

@@ -16,18 +16,19 @@ export interface KeySpec {
 }
 
 const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
-  RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember',
+  RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember xlen',
   not_key: 'spublish ssubscribe sunsubscribe',
   'RO access':
-    'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory',
+    'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory xreadgroup',
   'OW update': 'mset setex psetex',
   'OW insert': 'msetnx setnx',
   'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop spop',
   'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd',
-  'RW update': 'setrange expire pexpire expireat pexpireat persist lset hset hmset',
+  'RW update':
+    'setrange expire pexpire expireat pexpireat persist lset hset hmset xadd xack xclaim xsetid xgroup',
   'RW access update': 'getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield',
-  'RW delete': 'lrem ltrim hdel srem',
+  'RW delete': 'lrem ltrim hdel srem xdel xtrim xautoclaim',
   'RM delete': 'del unlink',
 };
 

@@ -51,7 +51,6 @@ const ALONE = 'it is one server of its own';
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
   'sorted-set': `there are no sorted sets: ${COLLECTIONS}`,
-  stream: `there are no streams: ${COLLECTIONS}`,
   geo: `there are no sorted sets: ${COLLECTIONS}`,
   hyperloglog: 'there are no HyperLogLogs',
   scripting: 'there are no scripts and functions; use MULTI and WATCH',

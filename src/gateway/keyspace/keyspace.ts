@@ -28,6 +28,7 @@ import {
 } from './head.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
 import { rowKeyOf } from './row-keys.js';
+import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
 
 export const WRONG_TYPE = new RedisError(
   'WRONGTYPE Operation against a key holding the wrong kind of value',
@@ -55,12 +56,19 @@ export class Keyspace implements CollectionHost {
   /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
   readyKey: Buffer | undefined;
   readonly listener: KeyspaceListener | undefined;
+  readonly settings: KeyspaceSettings;
   /** The row that was asked for last. A store knows the same array again without a lookup. */
   #lastKey: Uint8Array | undefined;
   #lastDb: number;
   #lastRow: Uint8Array | undefined;
 
-  constructor(view: View, db: number, protocol: Protocol, listener?: KeyspaceListener) {
+  constructor(
+    view: View,
+    db: number,
+    protocol: Protocol,
+    listener?: KeyspaceListener,
+    settings = DEFAULT_SETTINGS,
+  ) {
     this.view = view as KeyspaceView;
     this.db = db;
     this.protocol = protocol;
@@ -68,6 +76,7 @@ export class Keyspace implements CollectionHost {
     this.blocked = undefined;
     this.readyKey = undefined;
     this.listener = listener;
+    this.settings = settings;
     this.#lastKey = undefined;
     this.#lastDb = db;
     this.#lastRow = undefined;

@@ -3,8 +3,10 @@ import type { CollectionType } from '../keyspace/head.js';
 import type { CollectionKind } from './collection-kind.js';
 import { LIST_KIND } from './list/list-kind.js';
 import { TABLE_KIND } from './table/member-table.js';
+import { STREAM_KIND } from './stream/stream-kind.js';
 
 const KINDS: Partial<Record<CollectionType, CollectionKind>> = {
+  stream: STREAM_KIND,
   hash: TABLE_KIND,
   set: TABLE_KIND,
   list: LIST_KIND,

@@ -4,6 +4,7 @@
  */
 import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
+import { STREAM_DRAWS } from './random-stream-command.js';
 import { LIST_DRAWS } from './random-list-command.js';
 import { TABLE_DRAWS } from './random-table-command.js';
 
@@ -116,6 +117,7 @@ const COMMANDS: readonly Draw[] = [
   (r) => ['BITFIELD', key(r), ...several(r, 4, field)],
   (r) => ['BITFIELD_RO', key(r), ...several(r, 2, field)],
   ...LIST_DRAWS,
+  ...STREAM_DRAWS,
   (r) => (r.chance(1, 10) ? ['FLUSHALL'] : ['DBSIZE']),
 ];
 

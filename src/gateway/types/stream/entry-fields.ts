@@ -1,0 +1,25 @@
+/** The row of an entry: its names and values in turn, each as length varint | bytes. */
+import { copyBytes } from '../../../base/bytes.js';
+import { putVarint, varintLength } from '../../../base/codec.js';
+import { RecordReader } from './record.js';
+
+export function fieldsBytes(fields: readonly Uint8Array[]): number {
+  return fields.reduce((sum, { length }) => sum + varintLength(length) + length, 0);
+}
+
+export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
+  const row = Buffer.allocUnsafe(fieldsBytes(fields));
+  let at = 0;
+  for (const field of fields) {
+    at = putVarint(row, at, field.length);
+    copyBytes(field, 0, row, at, field.length);
+    at += field.length;
+  }
+  return row;
+}
+
+export function decodeFields(row: Uint8Array): Uint8Array[] {
+  const fields: Uint8Array[] = [];
+  for (const reader = new RecordReader(row); reader.at < reader.end;) fields.push(reader.sized());
+  return fields;
+}

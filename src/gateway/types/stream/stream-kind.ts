@@ -1,0 +1,27 @@
+/** Streams for the commands on keys of any type. */
+import type { CollectionKind } from '../collection-kind.js';
+import { fieldsBytes } from './entry-fields.js';
+import { Stream } from './stream.js';
+
+const SAMPLE_COUNT = 5;
+/** The key of its row and its place in a tree, about. */
+const ROW_OVERHEAD_BYTES = 40;
+
+export const STREAM_KIND: CollectionKind = {
+  encoding: () => 'stream',
+  bytes(collection) {
+    const stream = new Stream(collection);
+    const sample = stream.slice(0, SAMPLE_COUNT);
+    const average =
+      fieldsBytes(sample.flatMap(({ fields }) => fields)) / Math.max(sample.length, 1);
+    const overhead = ROW_OVERHEAD_BYTES * (stream.length + stream.groups.size);
+    return collection.body.length + overhead + Math.ceil(average * stream.length);
+  },
+  copy(from, to) {
+    const source = new Stream(from);
+    const copy = new Stream(to);
+    copy.copyEntries(source);
+    for (const group of source.groups.all()) copy.groups.restore(group.toData());
+    copy.save();
+  },
+};
