@@ -20,6 +20,7 @@ import { fileURLToPath } from 'node:url';
 import { buildCommandLine, writeManifest } from './build/command-line.mjs';
 import { filesBelow } from './build/files.mjs';
 import { buildLibrary, libraryEntries } from './build/library.mjs';
+import { embedLua } from './build/lua.mjs';
 import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildTypes } from './build/types.mjs';
@@ -61,7 +62,7 @@ async function buildAll() {
   writeFileSync(join(dist, 'env', 'worker-entry.js'), worker.code);
   const page = await buildPage(root);
   writeFileSync(join(dist, 'page.json'), JSON.stringify(page.files));
-  const plugins = [embedWorker(worker.code), embedPage(page.files)];
+  const plugins = [embedWorker(worker.code), embedPage(page.files), embedLua];
   const options = { external: EXTERNAL, plugins };
   const library = await buildLibrary(root, pjson, options);
   const commandLine = await buildCommandLine(root, options);
@@ -72,7 +73,7 @@ async function buildForDevelopment() {
   rmSync(join(dist, 'bundle'), { recursive: true, force: true });
   const { code } = await buildWorker(root, EXTERNAL);
   const { files } = await buildPage(root);
-  const options = { external: EXTERNAL, plugins: [embedWorker(code), embedPage(files)] };
+  const options = { external: EXTERNAL, plugins: [embedWorker(code), embedPage(files), embedLua] };
   await buildCommandLine(root, { ...options, sourcemap: true, sourcesContent: false });
 }
 

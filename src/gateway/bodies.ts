@@ -9,6 +9,7 @@ import { type Backend, CHANGED, type CommitSignal, type View } from './backend.j
 import type { WaitLine } from './blocking/wait-lines.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { KeyspaceSettings } from './keyspace/settings.js';
+import { Postponed } from './postponed.js';
 import { Effects, type EffectsHost } from './push/effects.js';
 import { BorrowedBytes, kept, type RedisError } from './reply.js';
 import type { Protocol } from './resp-writer.js';
@@ -112,6 +113,40 @@ export class Bodies {
       return this.#release(last, undefined, serve, mayFail)?.then(() => result) ?? result;
     };
     return outcome instanceof Promise ? outcome.then(finish) : finish(outcome);
+  }
+
+  /**
+   * As `run`, for a body that may hold scripts, and so may throw Postponed. A cluster runs it again by itself. Embedded that
+   * is done here, and the client must hold back its later commands. `resumed`: what an earlier run has thrown.
+   */
+  runResumable<T, R = T>(
+    client: BodyScope,
+    work: (keyspace: Keyspace) => T,
+    update: (body: (view: View) => T) => R | Promise<R>,
+    resumed?: Postponed,
+  ): R | Promise<R> {
+    let postponed: Postponed | undefined;
+    const resumable = (keyspace: Keyspace): T => {
+      keyspace.resumed = postponed ?? resumed;
+      try {
+        return work(keyspace);
+      } catch (error) {
+        if (error instanceof Postponed) {
+          error.caller = client;
+          postponed = error;
+        }
+        throw error;
+      }
+    };
+    try {
+      const outcome = this.run(client, resumable, update);
+      if (postponed === undefined || this.#host.backend.updateAtOnce === undefined) return outcome;
+      // The store holds the exception back until a commit is over.
+      if (outcome instanceof Promise) outcome.catch(() => undefined);
+    } catch (error) {
+      if (postponed === undefined) throw error;
+    }
+    return postponed.wait().then(() => this.runResumable(client, work, update, postponed));
   }
 
   /** `mayFail`: it rejects when the messages have not reached the other gateways. */

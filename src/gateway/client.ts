@@ -23,11 +23,16 @@ export interface SessionCommand extends CommandSpec {
   readonly kind: 'session';
   /** Later commands of the same client need not wait for its promise. Asked before it runs. */
   isPassable?(client: Client): boolean;
+  /** As `run`, for a script: at once, and without the store. Absent: scripts cannot call it. */
+  readonly runInScript?: (caller: Asker, args: readonly Buffer[]) => Reply;
   /** Why it is not even queued in a transaction: those behind it would do harm. */
   refuse?(client: Client, args: readonly Buffer[]): RedisError | undefined;
   /** Later commands of the same client wait for a promise, unless it is passable. Throws RedisError. */
   run(client: Client, args: readonly Buffer[]): Reply | Promise<Reply>;
 }
+
+/** What a client and a script have in common. */
+export type Asker = Pick<Client, 'server' | 'isOnlyListening'>;
 
 export type Command = DataCommand | SessionCommand;
 export type Entry = TableEntry<Command>;
@@ -101,7 +106,15 @@ export interface ServerFacts {
   store(): ReadonlyMap<string, string | number>;
 }
 
+/** The cached scripts, and the memory of their interpreter. */
+export interface ScriptFigures {
+  readonly count: number;
+  readonly sourceBytes: number;
+  readonly luaBytes: number;
+}
+
 export interface Server {
+  readonly scripts: ScriptFigures | undefined;
   readonly backend: Backend;
   readonly clock: Clock;
   readonly random: Random;

@@ -15,6 +15,7 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   /** Infinity for commands of any length. */
   readonly argsMax: number;
   readonly isWrite: boolean;
+  readonly isForScripts: boolean;
   /** It writes or publishes, or is a script that may: CLIENT PAUSE WRITE holds it. */
   readonly isPausedAsWrite: boolean;
   /** A write may lie behind its reply. */
@@ -44,6 +45,7 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.isPausedAsWrite = this.isWrite || command.flags.includes('may_replicate');
     this.mayWrite = (this.isPausedAsWrite && command.group !== 'pubsub') || command.name === 'exec';
     this.mayBlock = command.flags.includes('blocking');
+    this.isForScripts = !command.flags.includes('noscript');
     this.isForStrangers = command.flags.includes('no_auth');
     this.isForbiddenInMulti = command.flags.includes('no_multi');
     this.isAboutTransaction = ABOUT_TRANSACTION.includes(command.name);

@@ -36,6 +36,8 @@ export interface GatewayConfigInput {
   readonly outputBytesMax?: number;
   /** notify-keyspace-events, as `parseEventFlags` gives it. */
   readonly eventFlags?: number;
+  /** Longest run of a script, milliseconds. */
+  readonly scriptMsMax?: number | undefined;
   /** Settings that cannot change, by name. */
   readonly fixed?: Readonly<Record<string, string>>;
 }
@@ -56,6 +58,9 @@ export class GatewayConfig {
   slowlogLength: number;
   bulkBytesMax: number;
   streamNodeEntries: number;
+  /** After a script has run for so long, other clients are told BUSY; 0: never. */
+  busyMs: number;
+  scriptMsMax: number;
   readonly outputBytesMax: number;
   pushLimit: PushLimit;
   eventFlags: number;
@@ -75,6 +80,8 @@ export class GatewayConfig {
     this.timeoutSeconds = input.timeoutSeconds ?? 0;
     this.slowlogMicroseconds = input.slowlogMicroseconds ?? 10_000;
     this.slowlogLength = 128;
+    this.busyMs = 5000;
+    this.scriptMsMax = input.scriptMsMax ?? 20_000;
     this.bulkBytesMax = BULK_BYTES_MAX;
     this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
     this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
@@ -239,6 +246,9 @@ export class GatewayConfig {
       number('slowlog-log-slower-than', -1, 2 ** 53 - 1, this, 'slowlogMicroseconds'),
       number('slowlog-max-len', 0, SLOWLOG_LENGTH_LIMIT, this, 'slowlogLength'),
       number('proto-max-bulk-len', MIB, BULK_BYTES_MAX, this, 'bulkBytesMax'),
+      number('busy-reply-threshold', 0, 2 ** 53 - 1, this, 'busyMs'),
+      number('lua-time-limit', 0, 2 ** 53 - 1, this, 'busyMs'),
+      number('nokv-script-time-limit', 1, 2 ** 31 - 1, this, 'scriptMsMax'),
     ];
   }
 }

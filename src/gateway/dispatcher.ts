@@ -13,11 +13,13 @@ import { keysOf } from './key-positions.js';
 import type { Blocked } from './keyspace/blocked.js';
 import type { Keyspace } from './keyspace/keyspace.js';
 import { ownArguments } from './own-arguments.js';
+import { Postponed } from './postponed.js';
 import { monitorLine } from './push/monitors.js';
 import { refusalOf } from './refusal.js';
 import type { Replies } from './replies.js';
 import { kept, QUEUED, RedisError, type Reply } from './reply.js';
 import { heldBytesOf } from './reply-queue.js';
+import { busyReply } from './scripting/busy-reply.js';
 import type { SessionHost } from './session-host.js';
 
 const NO_ARGUMENTS: readonly Buffer[] = [];
@@ -76,6 +78,12 @@ export class Dispatcher {
       this.#refuse(refusal);
       return;
     }
+    const slow = this.#server.scripts?.engine.slow;
+    const busy = slow?.isPaused === true ? busyReply(slow, this.#client, entry, args) : undefined;
+    if (busy !== undefined) {
+      this.#replies.answer(busy, undefined);
+      return;
+    }
     this.entry = entry;
     const { command } = entry;
     if (this.#client.transaction.isOpen && !entry.isAboutTransaction) this.#enqueue(entry, args);
@@ -121,8 +129,9 @@ export class Dispatcher {
     }
     server.onExecuted(client, entry, args);
     if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
-    else if (isPassable) this.#replies.promise(reply, entry);
-    else this.#waitFor(reply, entry);
+    else if (isPassable && server.scripts?.engine.slow.isPausedFor(client) !== true) {
+      this.#replies.promise(reply, entry);
+    } else this.#waitFor(reply, entry);
     // A transaction shows its EXEC itself, behind its commands.
     if (server.monitors.isUsed && entry.name !== 'exec') this.#show(entry, args);
   }
@@ -175,6 +184,10 @@ export class Dispatcher {
       this.#args = args;
       reply = bodies.runAtOnce(this.#client, this.#work);
     } catch (error) {
+      if (error instanceof Postponed) {
+        this.#resume(entry, command, ownArguments(args), error);
+        return;
+      }
       reply = this.#server.errorReply(error);
     }
     const blocked = this.#blocked;
@@ -187,6 +200,15 @@ export class Dispatcher {
       this.#wait(new Waiter(this.#client, command, args, blocked), signal);
     } else if (signal === undefined) this.#replies.answer(reply, entry);
     else this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
+  }
+
+  /** A script has used up its time, and runs again after a pause. */
+  #resume(entry: Entry, command: DataCommand, args: readonly Buffer[], postponed: Postponed): void {
+    const work = (keyspace: Keyspace): Reply => runData(command, keyspace, args);
+    this.#args = NO_ARGUMENTS;
+    postponed.caller = this.#client;
+    const reply = postponed.wait().then(() => this.#update(command, args, work, postponed));
+    this.#waitFor(reply, entry);
   }
 
   #runLater(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
@@ -204,11 +226,17 @@ export class Dispatcher {
     command: DataCommand,
     args: readonly Buffer[],
     work: (keyspace: Keyspace) => T,
+    resumed?: Postponed,
   ): T | Promise<T> {
     const client = this.#client;
     const { backend, bodies } = this.#server;
     const keys = keysOf(command, args, client.db);
-    return bodies.run<T>(client, work, (body) => backend.update(keys as never, body, client));
+    return bodies.runResumable<T>(
+      client,
+      work,
+      (body) => backend.update(keys as never, body, client),
+      resumed,
+    );
   }
 
   // Blocking commands.

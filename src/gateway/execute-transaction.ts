@@ -50,7 +50,7 @@ export function runTransaction(
   const { backend } = host;
   const keys = keysOfAll(queued, client.db);
   // What `update` does with all keys may be overtaken by later commands.
-  const outcome = host.bodies.run<Reply[], Reply[] | typeof CHANGED>(
+  const outcome = host.bodies.runResumable<Reply[], Reply[] | typeof CHANGED>(
     client,
     (keyspace) => {
       const replies = run.data(keyspace);

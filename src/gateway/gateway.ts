@@ -29,6 +29,8 @@ import { QuickGet, type QuickGetHost } from './quick-get.js';
 import { AbortedError, RedisError, type Reply } from './reply.js';
 import { SlotPool } from './reply-queue.js';
 import { RespWriter } from './resp-writer.js';
+import type { ScriptTools } from './scripting/script-engine.js';
+import { Scripts } from './scripting/scripts.js';
 import { LINGER_MS, Session } from './session.js';
 import type { Drained, SessionHost } from './session-host.js';
 import { Slowlog } from './slowlog.js';
@@ -54,6 +56,8 @@ export interface GatewayOptions {
   readonly log: Log;
   readonly config: GatewayConfig;
   readonly facts: ServerFacts;
+  /** Without them, scripts are refused. */
+  readonly scriptTools?: ScriptTools;
   /** SHUTDOWN was called. */
   readonly onShutdown: () => void;
 }
@@ -67,6 +71,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly table: CommandTable<Command>;
   readonly counters: GatewayCounters;
   readonly slowlog: Slowlog;
+  readonly scripts: Scripts | undefined;
   readonly slots: SlotPool;
   readonly pause: ClientPause;
   readonly broker: Broker;
@@ -118,7 +123,8 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.random = options.random;
     this.config = options.config;
     this.facts = options.facts;
-    this.table = commandTable(options.commands);
+    this.scripts = options.scriptTools && new Scripts(this, options.log, options.scriptTools);
+    this.table = commandTable(options.commands, this.scripts);
     this.#missing = missingCommands(this.table);
     this.counters = new GatewayCounters();
     this.slowlog = new Slowlog();
@@ -264,7 +270,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     entry.calls++;
     entry.totalMs += ms;
     entry.latency.record(ms);
-    if (entry.isWrite) this.#isDirty = true;
+    if (entry.mayWrite) this.#isDirty = true;
     const slowMs = this.config.slowlogMicroseconds / 1000;
     return ms >= slowMs && slowMs >= 0 && entry.isInSlowlog ? ms : -1;
   }
@@ -303,7 +309,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   onQueuedExecuted(entry: Entry, reply: Reply): void {
     this.counters.commands++;
     entry.calls++;
-    if (entry.isWrite) this.#isDirty = true;
+    if (entry.mayWrite) this.#isDirty = true;
     if (reply instanceof RedisError) {
       entry.failed++;
       this.counters.countError(reply.text);
@@ -440,6 +446,7 @@ export class Gateway implements SessionHost, QuickGetHost {
    */
   async close(graceMs: number): Promise<void> {
     this.#isClosing = true;
+    this.scripts?.engine.slow.close();
     this.#timer?.cancel();
     this.#reaper.stop();
     // What clients have sent is answered before they go.

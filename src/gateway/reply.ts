@@ -14,6 +14,7 @@
  *   ReplySet                RESP3 set; RESP2 array
  *   Double                  RESP3 double; RESP2 bulk string
  *   Pushes                  several replies in a row; arrays among them are RESP3 pushes
+ *   BigNumber               RESP3 big number; RESP2 bulk string
  *   NIL_ARRAY               RESP2 "*-1"; RESP3 nil
  *
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
@@ -36,6 +37,7 @@ export type Reply =
   | ReplySet
   | Pushes
   | Double
+  | BigNumber
   | typeof NIL_ARRAY;
 
 /**
@@ -65,7 +67,11 @@ export class SimpleString {
 }
 
 export class VerbatimText {
-  constructor(readonly text: string) {}
+  /** `format`: three letters. */
+  constructor(
+    readonly text: string,
+    readonly format = 'txt',
+  ) {}
 }
 
 /**
@@ -98,6 +104,10 @@ export class Pushes {
 
 export class Double {
   constructor(readonly value: number) {}
+}
+
+export class BigNumber {
+  constructor(readonly digits: string) {}
 }
 
 export const NIL_ARRAY = Symbol('nil array');

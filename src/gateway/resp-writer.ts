@@ -10,6 +10,7 @@ import { viewOf } from '../base/codec.js';
 import { formatG } from '../base/float-text.js';
 import { KIB, MIB } from '../base/limits.js';
 import {
+  BigNumber,
   BorrowedBytes,
   Double,
   NIL_ARRAY,
@@ -54,6 +55,7 @@ const DOLLAR = 0x24;
 const STAR = 0x2a;
 const PERCENT = 0x25;
 const TILDE = 0x7e;
+const PARENTHESIS = 0x28;
 const COMMA = 0x2c;
 const HASH = 0x23;
 const UNDERSCORE = 0x5f;
@@ -63,7 +65,6 @@ const GREATER = 0x3e;
 const OK_BYTES = Buffer.from('+OK\r\n');
 const PONG_BYTES = Buffer.from('+PONG\r\n');
 const QUEUED_BYTES = Buffer.from('+QUEUED\r\n');
-const TEXT_FORMAT_BYTES = Buffer.from('txt:');
 const NULL_BULK_BYTES = Buffer.from('$-1\r\n');
 const NULL_ARRAY_BYTES = Buffer.from('*-1\r\n');
 
@@ -189,7 +190,8 @@ export class RespWriter {
     else if (reply instanceof ReplyMap) this.#map(reply);
     else if (reply instanceof ReplySet) this.#members(TILDE, reply.members);
     else if (reply instanceof Double) this.#double(reply.value);
-    else if (reply instanceof VerbatimText) this.#verbatim(Buffer.from(reply.text));
+    else if (reply instanceof VerbatimText) this.#verbatim(Buffer.from(reply.text), reply.format);
+    else if (reply instanceof BigNumber) this.#bigNumber(reply.digits);
     else if (reply instanceof Pushes) this.#pushes(reply);
     else this.#members(STAR, reply);
   }
@@ -226,13 +228,19 @@ export class RespWriter {
     else this.#bulk(Buffer.from(text));
   }
 
-  #verbatim(text: Uint8Array): void {
+  #bigNumber(digits: string): void {
+    if (this.protocol === 3) this.#line(PARENTHESIS, digits);
+    else this.#bulk(Buffer.from(digits));
+  }
+
+  #verbatim(text: Uint8Array, format: string): void {
     if (this.protocol === 2) {
       this.#bulk(text);
       return;
     }
-    this.#number(EQUALS, TEXT_FORMAT_BYTES.length + text.length);
-    this.#constant(TEXT_FORMAT_BYTES);
+    const prefix = Buffer.from(`${format}:`, 'latin1');
+    this.#number(EQUALS, prefix.length + text.length);
+    this.#constant(prefix);
     this.#reserve(text.length + 2);
     this.#buffer.set(text, this.#end);
     this.#end += text.length;

@@ -7,6 +7,7 @@ import type { QuickGet } from './quick-get.js';
 import type { RedisError } from './reply.js';
 import type { SlotPool } from './reply-queue.js';
 import type { RespWriter } from './resp-writer.js';
+import type { Scripts } from './scripting/scripts.js';
 
 /** Has replies to send. */
 export interface Drained {
@@ -17,6 +18,7 @@ export interface Drained {
 export interface SessionHost extends Server, TransactionHost {
   /** Empty between turns. */
   readonly writer: RespWriter;
+  readonly scripts: Scripts | undefined;
   readonly slots: SlotPool;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;

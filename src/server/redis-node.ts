@@ -21,6 +21,7 @@ import {
   processorFigures,
 } from '../env/process-facts.js';
 import type { ServerFacts } from '../gateway/client.js';
+import { SCRIPT_TOOLS } from '../env/script-tools.js';
 import { OUTPUT_BYTES_MAX } from '../gateway/client-output.js';
 import {
   type Compatibility,
@@ -63,6 +64,8 @@ export interface RedisNodeOptions {
   readonly slowlogMicroseconds: number;
   /** The letters of notify-keyspace-events. */
   readonly keyspaceEvents?: string | undefined;
+  /** Longest run of a script, milliseconds. */
+  readonly scriptMsMax?: number;
   readonly nokvVersion: string;
   /** Begin a database also in a directory that holds other files. */
   readonly amongFiles: boolean;
@@ -225,6 +228,7 @@ export class RedisNode {
     return new Gateway({
       backend: this.#store.backend,
       commands: DATA_COMMANDS,
+      scriptTools: SCRIPT_TOOLS,
       clock: this.#env.clock,
       random: this.#env.random,
       log: this.#env.log,
@@ -234,6 +238,7 @@ export class RedisNode {
         clientsMax: options.clientsMax,
         clientsRoom: clientsRoom(descriptorLimit()),
         isProtected: options.isProtected,
+        scriptMsMax: options.scriptMsMax,
         timeoutSeconds: options.timeoutSeconds,
         slowlogMicroseconds: options.slowlogMicroseconds,
         eventFlags: eventFlagsOf(options),

@@ -1,5 +1,6 @@
 /** A gateway over memory: a simulated clock and network, and a backend whose commits the test holds back. */
 import { MemNet, type MemClient } from '../../src/env/mem-net.js';
+import { SCRIPT_TOOLS } from '../../src/env/script-tools.js';
 import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
 import type { ServerFacts } from '../../src/gateway/client.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../src/gateway/config.js';
@@ -66,6 +67,7 @@ export class GatewayFixture {
     this.gateway = new Gateway({
       backend: this.backend,
       commands: TOY_COMMANDS,
+      scriptTools: SCRIPT_TOOLS,
       clock: this.env.clock,
       random: this.env.random,
       log: this.env.log,

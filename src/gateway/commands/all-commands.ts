@@ -2,6 +2,8 @@
 import type { DataCommand } from '../command.js';
 import type { Command } from '../client.js';
 import { CommandTable } from '../command-table.js';
+import { scriptCommands } from '../scripting/script-commands.js';
+import type { Scripts } from '../scripting/scripts.js';
 import { CLIENT_COMMANDS } from './client.js';
 import { COMMAND_COMMANDS } from './command-info.js';
 import { CONFIG_COMMANDS } from './config.js';
@@ -14,9 +16,13 @@ import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
 
 /** With the commands on keys that the host brings. */
-export function commandTable(dataCommands: readonly DataCommand[]): CommandTable<Command> {
+export function commandTable(
+  dataCommands: readonly DataCommand[],
+  scripts?: Scripts,
+): CommandTable<Command> {
   return new CommandTable<Command>([
     ...dataCommands,
+    ...scriptCommands(scripts),
     ...OBJECT_COMMANDS,
     ...CONNECTION_COMMANDS,
     ...TRANSACTION_COMMANDS,

@@ -1,5 +1,5 @@
 /** COMMAND: the table of commands, as clients read it. */
-import type { Client, SessionCommand } from '../client.js';
+import type { Asker, SessionCommand } from '../client.js';
 import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { SYNTAX_ERROR } from '../error-text.js';
@@ -7,9 +7,9 @@ import { matchesGlob } from '../glob-pattern.js';
 import { RedisError, type Reply, ReplyMap, ReplySet, SimpleString } from '../reply.js';
 import { helpReply, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
-import { sessionCommand } from './session-command.js';
+import { scriptableCommand } from './session-command.js';
 
-type Run = (client: Client, args: readonly Buffer[]) => Reply;
+type Run = (client: Asker, args: readonly Buffer[]) => Reply;
 
 /** The ten fields of Redis 7. */
 function infoOf({ command }: TableEntry): Reply {
@@ -17,7 +17,8 @@ function infoOf({ command }: TableEntry): Reply {
   return [
     name,
     arity,
-    new ReplySet(flags.map((flag) => new SimpleString(flag))),
+    // Redis hides this flag, too.
+    new ReplySet(flags.filter((flag) => flag !== 'may_replicate').map(simple)),
     ...keys,
     new ReplySet(categoriesOf(command).map((category) => new SimpleString(category))),
     new ReplySet([]),
@@ -72,17 +73,17 @@ function simple(text: string): SimpleString {
   return new SimpleString(text);
 }
 
-function named(client: Client, args: readonly Buffer[]): (TableEntry | undefined)[] {
+function named(client: Asker, args: readonly Buffer[]): (TableEntry | undefined)[] {
   return args.length === 2
     ? [...client.server.table.entries]
     : args.slice(2).map((name) => client.server.table.find(name));
 }
 
-function info(client: Client, args: readonly Buffer[]): Reply {
+function info(client: Asker, args: readonly Buffer[]): Reply {
   return named(client, args).map((entry) => (entry === undefined ? null : infoOf(entry)));
 }
 
-function docs(client: Client, args: readonly Buffer[]): Reply {
+function docs(client: Asker, args: readonly Buffer[]): Reply {
   const known = named(client, args).filter((entry) => entry !== undefined);
   return new ReplyMap(
     known.map(({ command: { name, summary, since, group } }) => [
@@ -96,7 +97,7 @@ function docs(client: Client, args: readonly Buffer[]): Reply {
   );
 }
 
-function list(client: Client, args: readonly Buffer[]): Reply {
+function list(client: Asker, args: readonly Buffer[]): Reply {
   let { entries } = client.server.table;
   if (args.length > 2) {
     if (args.length !== 5 || word(args[2]) !== 'FILTERBY') return SYNTAX_ERROR;
@@ -120,7 +121,7 @@ function list(client: Client, args: readonly Buffer[]): Reply {
 }
 
 /** @throws RedisError unless the arguments are a call of a command with keys */
-function keysOfCall(client: Client, args: readonly Buffer[]): ReturnType<typeof keysWithFlags> {
+function keysOfCall(client: Asker, args: readonly Buffer[]): ReturnType<typeof keysWithFlags> {
   const call = args.slice(2);
   const entry = client.server.table.find(call[0] as Buffer);
   if (entry === undefined) throw new RedisError('ERR Invalid command specified');
@@ -133,11 +134,11 @@ function keysOfCall(client: Client, args: readonly Buffer[]): ReturnType<typeof 
   return keysWithFlags(entry.command, call);
 }
 
-function getKeys(client: Client, args: readonly Buffer[]): Reply {
+function getKeys(client: Asker, args: readonly Buffer[]): Reply {
   return keysOfCall(client, args).map(([key]) => key);
 }
 
-function getKeysAndFlags(client: Client, args: readonly Buffer[]): Reply {
+function getKeysAndFlags(client: Asker, args: readonly Buffer[]): Reply {
   return keysOfCall(client, args).map(([key, flags]) => [key, new ReplySet(flags.map(simple))]);
 }
 
@@ -164,7 +165,7 @@ const SUBCOMMANDS: Subcommands<Run> = {
 };
 
 export const COMMAND_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
+  scriptableCommand(
     'command',
     -1,
     ['loading', 'stale'],

@@ -5,7 +5,7 @@ import { DATABASES } from '../keyspace/row-keys.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../reply.js';
 import { integer, word } from './arguments.js';
 import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
-import { sessionCommand } from './session-command.js';
+import { scriptableCommand, sessionCommand } from './session-command.js';
 import { setClientName } from './client.js';
 
 /** What clients are told that they talk to: they decide by it what they may use. */
@@ -137,14 +137,14 @@ export const CONNECTION_COMMANDS: readonly SessionCommand[] = [
     'Chooses the version of the protocol, and may say who the client is.',
     hello,
   ),
-  sessionCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', (client, args) => {
+  scriptableCommand('ping', -1, ['fast'], 'connection', '1.0.0', 'Answers.', (client, args) => {
     if (args.length > 2) {
       return new RedisError("ERR wrong number of arguments for 'ping' command");
     }
     if (client.isOnlyListening) return ['pong', args[1] ?? ''];
     return args[1] ?? PONG;
   }),
-  sessionCommand(
+  scriptableCommand(
     'echo',
     2,
     ['loading', 'stale', 'fast'],

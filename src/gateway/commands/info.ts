@@ -1,6 +1,6 @@
 /** INFO: figures in sections, in the words of Redis where there is one, with nokv_ before those that are ours. */
 import type { KeyCounts } from '../backend.js';
-import type { Client, Server, SessionCommand } from '../client.js';
+import type { Asker, Client, Server, SessionCommand } from '../client.js';
 import { keyCountsOf } from '../keyspace/key-counts.js';
 import { type Reply, VerbatimText } from '../reply.js';
 import { REDIS_VERSION } from './connection.js';
@@ -53,7 +53,7 @@ function clients({ clients: all, config }: Server): Fields {
   ];
 }
 
-function memory({ facts }: Server): Fields {
+function memory({ facts, scripts }: Server): Fields {
   const { rss, heapUsed, heapTotal } = facts.process();
   return [
     ['used_memory', rss],
@@ -61,6 +61,9 @@ function memory({ facts }: Server): Fields {
     ['used_memory_rss', rss],
     ['used_memory_rss_human', human(rss)],
     ['used_memory_peak', rss],
+    ['used_memory_lua', scripts?.luaBytes ?? 0],
+    ['used_memory_scripts', scripts?.sourceBytes ?? 0],
+    ['number_of_cached_scripts', scripts?.count ?? 0],
     ['nokv_heap_used', heapUsed],
     ['nokv_heap_total', heapTotal],
     ['maxmemory', 0],
@@ -169,7 +172,8 @@ const SECTIONS: Readonly<Record<string, (server: Server) => Fields>> = {
 const ONLY_WHEN_ASKED = ['Commandstats'];
 const KEYSPACE = 'Keyspace';
 
-function info(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+/** The sections that need no store, and whether the keyspace is asked for, too. */
+function sectionsOf(client: Asker, args: readonly Buffer[]): [text: string, hasKeyspace: boolean] {
   const asked = new Set(args.slice(1).map((arg) => arg.toString('latin1', 0, 32).toLowerCase()));
   const isAll = asked.has('all') || asked.has('everything');
   const isDefault = asked.size === 0 || asked.has('default');
@@ -179,7 +183,12 @@ function info(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   for (const [name, fieldsOf] of Object.entries(SECTIONS)) {
     if (has(name)) text += sectionText(name, fieldsOf(client.server), text);
   }
-  if (!has(KEYSPACE)) return new VerbatimText(text);
+  return [text, has(KEYSPACE)];
+}
+
+function info(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  const [text, hasKeyspace] = sectionsOf(client, args);
+  if (!hasKeyspace) return new VerbatimText(text);
   const whole = (counts: readonly KeyCounts[]): Reply =>
     new VerbatimText(text + sectionText(KEYSPACE, keyspaceFields(counts), text));
   const counts = keyCountsOf(client.server.backend);
@@ -199,13 +208,16 @@ function sectionText(name: string, fields: Fields, before: string): string {
 }
 
 export const INFO_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
-    'info',
-    -1,
-    ['loading', 'stale'],
-    'server',
-    '1.0.0',
-    'Figures of the server, in sections.',
-    info,
-  ),
+  {
+    ...sessionCommand(
+      'info',
+      -1,
+      ['loading', 'stale'],
+      'server',
+      '1.0.0',
+      'Figures of the server, in sections.',
+      info,
+    ),
+    runInScript: (asker, args) => new VerbatimText(sectionsOf(asker, args)[0]),
+  },
 ];

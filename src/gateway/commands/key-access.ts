@@ -26,7 +26,7 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd',
   'RW update':
     'setrange expire pexpire expireat pexpireat persist lset hset hmset xadd xack xclaim xsetid xgroup',
-  'RW access update': 'getset getex incr decr incrby decrby incrbyfloat setbit move',
+  'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield',
   'RW delete': 'lrem ltrim hdel srem xdel xtrim xautoclaim',
   'RM delete': 'del unlink',

@@ -1,13 +1,14 @@
 /** SUBSCRIBE and its kin, PUBSUB and MONITOR. PUBLISH is a data command: publish.ts. */
-import type { Client, SessionCommand } from '../client.js';
+import type { Asker, Client, SessionCommand } from '../client.js';
 import { shown } from '../error-text.js';
 import { matchesGlob } from '../glob-pattern.js';
 import type { TopicKind } from '../push/channels.js';
 import { OK, Pushes, RedisError, type Reply } from '../reply.js';
 import { helpReply, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
-import { sessionCommand } from './session-command.js';
+import { scriptableCommand, sessionCommand } from './session-command.js';
 
+type Question = (asker: Asker, args: readonly Buffer[]) => Reply;
 type Run = (client: Client, args: readonly Buffer[]) => Reply;
 
 /** Shard channels are counted apart. */
@@ -55,7 +56,7 @@ function pairOf(prefix: string, kind: TopicKind, since: string, what: string): S
   ].map((command) => ({ ...command, keys: kind === 'shard' ? ALL_ARGUMENTS : NO_KEYS }));
 }
 
-function listChannels(kind: TopicKind): Run {
+function listChannels(kind: TopicKind): Question {
   return ({ server }, args) => {
     if (args.length > 3) {
       return new RedisError(
@@ -68,7 +69,7 @@ function listChannels(kind: TopicKind): Run {
   };
 }
 
-function countSubscribers(isShard: boolean): Run {
+function countSubscribers(isShard: boolean): Question {
   return ({ server }, args) => {
     const { channels } = server.broker;
     return args
@@ -77,7 +78,7 @@ function countSubscribers(isShard: boolean): Run {
   };
 }
 
-const SUBCOMMANDS: Subcommands<Run> = {
+const SUBCOMMANDS: Subcommands<Question> = {
   CHANNELS: [-2, listChannels('channel')],
   NUMPAT: [2, ({ server }) => server.broker.channels.topics('pattern').size],
   NUMSUB: [-2, countSubscribers(false)],
@@ -108,7 +109,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
   ...pairOf('', 'channel', '2.0.0', 'channels'),
   ...pairOf('p', 'pattern', '2.0.0', 'channels that match patterns'),
   ...pairOf('s', 'shard', '7.0.0', 'shard channels'),
-  sessionCommand(
+  scriptableCommand(
     'pubsub',
     -2,
     [],

@@ -53,7 +53,7 @@ const GROUP_REASONS: Readonly<Record<string, string>> = {
   'sorted-set': `there are no sorted sets: ${COLLECTIONS}`,
   geo: `there are no sorted sets: ${COLLECTIONS}`,
   hyperloglog: 'there are no HyperLogLogs',
-  scripting: 'there are no scripts and functions; use MULTI and WATCH',
+  scripting: 'there are no functions; use EVAL',
   cluster: ALONE,
 };
 
@@ -104,7 +104,7 @@ export const PARTLY: Readonly<Record<string, string>> = {
   memory: 'USAGE, DOCTOR, PURGE only; sizes are estimates',
   module: 'LIST only: there are no modules',
   object: 'ENCODING goes by the value alone: APPEND makes none raw; FREQ is refused, IDLETIME is 0',
-  script: 'FLUSH and EXISTS only',
+  script: 'no DEBUG; KILL also ends a script that has written, and undoes its writes',
   shutdown: 'data is always kept; no ABORT',
   wait: 'there are no replicas: answers 0 at once',
 };

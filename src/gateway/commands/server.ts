@@ -4,7 +4,7 @@ import type { CommandFlag } from '../command.js';
 import { SYNTAX_ERROR } from '../error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, SimpleString, VerbatimText } from '../reply.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
-import { sessionCommand } from './session-command.js';
+import { scriptableCommand, sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
 
@@ -166,18 +166,11 @@ const LATENCY: Subcommands<Run> = {
   ],
 };
 
-/** No scripts are kept: flushing them is easy. */
-const NO_SCRIPTS =
-  'is not supported by nokv: there are no scripts and functions; use MULTI and WATCH';
-
-function scriptCommand(name: string): Run {
-  return (_client, args) => {
-    const sub = word(args[1]);
-    if (sub === 'FLUSH') return OK;
-    if (sub === 'LIST' && name === 'FUNCTION') return [];
-    if (sub === 'EXISTS' && name === 'SCRIPT') return args.slice(2).map(() => 0);
-    return new RedisError(`ERR ${name} ${NO_SCRIPTS}`);
-  };
+function functionCommand(_client: Client, args: readonly Buffer[]): Reply {
+  const sub = word(args[1]);
+  if (sub === 'FLUSH') return OK;
+  if (sub === 'LIST') return [];
+  return new RedisError('ERR FUNCTION is not supported by nokv: there are no functions; use EVAL');
 }
 
 const ONE_USER = 'there is one user, "default", with the password of requirepass';
@@ -195,10 +188,11 @@ function server(
 }
 
 export const SERVER_COMMANDS: readonly SessionCommand[] = [
-  server(
+  scriptableCommand(
     'lolwut',
     -1,
     ['readonly', 'fast'],
+    'server',
     '5.0.0',
     'The version.',
     ({ server: { facts } }) => new VerbatimText(`NoKV ver. ${facts.nokvVersion}\n`),
@@ -221,10 +215,11 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     'Makes everything durable; compaction goes on by itself.',
     backgroundSave('Background append only file rewriting started'),
   ),
-  server(
+  scriptableCommand(
     'lastsave',
     1,
     ['loading', 'stale', 'fast'],
+    'server',
     '1.0.0',
     'When everything was durable last, in seconds.',
     (client) => Math.floor(client.server.lastSaveMs / 1000),
@@ -279,15 +274,7 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     ['noscript'],
     '7.0.0',
     'FLUSH and LIST only: there are no functions.',
-    scriptCommand('FUNCTION'),
-  ),
-  server(
-    'script',
-    -2,
-    ['noscript'],
-    '2.6.0',
-    'FLUSH and EXISTS only: there are no scripts.',
-    scriptCommand('SCRIPT'),
+    functionCommand,
   ),
   server(
     'acl',

@@ -14,3 +14,16 @@ export function sessionCommand(
 ): SessionCommand {
   return { kind: 'session', name, arity, flags, keys: [0, 0, 0], group, since, summary, run };
 }
+
+/** As `sessionCommand`, for one that scripts may call, too. */
+export function scriptableCommand(
+  name: string,
+  arity: number,
+  flags: readonly CommandFlag[],
+  group: CommandGroup,
+  since: string,
+  summary: string,
+  run: NonNullable<SessionCommand['runInScript']>,
+): SessionCommand {
+  return { ...sessionCommand(name, arity, flags, group, since, summary, run), runInScript: run };
+}

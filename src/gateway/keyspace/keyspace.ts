@@ -12,6 +12,7 @@ import {
   type StoredValue,
   type View,
 } from '../backend.js';
+import type { Postponed } from '../postponed.js';
 import { BorrowedBytes, kept, RedisError } from '../reply.js';
 import type { Protocol } from '../resp-writer.js';
 import type { Blocked } from './blocked.js';
@@ -55,6 +56,12 @@ export class Keyspace implements CollectionHost {
   blocked: Blocked | undefined;
   /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
   readyKey: Buffer | undefined;
+  /** The command that runs was called by a script. */
+  isInScript: boolean;
+  /** Monotonic milliseconds at which the scripts of this body are stopped. The first script sets it. */
+  scriptDeadlineMs: number | undefined;
+  /** What an earlier run of this body has thrown to get more time. */
+  resumed: Postponed | undefined;
   readonly listener: KeyspaceListener | undefined;
   readonly settings: KeyspaceSettings;
   /** The row that was asked for last. A store knows the same array again without a lookup. */
@@ -75,6 +82,9 @@ export class Keyspace implements CollectionHost {
     this.writes = 0;
     this.blocked = undefined;
     this.readyKey = undefined;
+    this.isInScript = false;
+    this.scriptDeadlineMs = undefined;
+    this.resumed = undefined;
     this.listener = listener;
     this.settings = settings;
     this.#lastKey = undefined;

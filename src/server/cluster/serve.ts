@@ -116,6 +116,8 @@ async function startRedis(options: ServeOptions): Promise<RedisNode | undefined>
     isProtected: true,
     timeoutSeconds: 0,
     slowlogMicroseconds: 10_000,
+    // A script holds the thread of raft: it must end before the other nodes call an election.
+    scriptMsMax: 400,
     nokvVersion: redis.nokvVersion,
     amongFiles: false,
   });

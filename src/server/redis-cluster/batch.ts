@@ -120,11 +120,21 @@ export class Batch {
       for (const [name, key] of wants.keys) this.#known.set(name, key);
       if (!isWide && calls.isSplit && !areTogether(this.#jobs)) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
+      if (this.#jobs[0]?.postponed !== undefined) return this.#decideAfterPause(this.#jobs[0]);
       const needed = (this.#jobs[0] as Job).keys.length;
       // The time was an estimate so far: all bodies are to see the same one.
       if (reads.at === undefined) decision = new Decision(this.#host, this.#jobs, reads);
       await fetch(wants, Math.max(1, needed));
     }
+  }
+
+  async #decideAfterPause(job: Job): Promise<Decision> {
+    await job.postponed?.wait();
+    job.postponed = undefined;
+    const decision = await this.#decide();
+    // That took as long as the script runs, and was no conflict.
+    this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
+    return decision;
   }
 
   async #commit(decision: Decision): Promise<void> {

@@ -6,6 +6,7 @@ import type { Random } from '../../base/env.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { CHANGED, type CursorStore, type Stamp } from '../../gateway/backend.js';
 import { databaseOf, hasDatabase } from '../../gateway/keyspace/row-keys.js';
+import { Postponed } from '../../gateway/postponed.js';
 import { RedisError } from '../../gateway/reply.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/calls.js';
 import { Changes } from './changes.js';
@@ -61,7 +62,7 @@ export class Decision {
     this.#misses = 0;
   }
 
-  /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing. */
+  /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing, or the first job is postponed. */
   advance(wants: Wants): boolean {
     const { outcomes } = this;
     for (
@@ -76,6 +77,7 @@ export class Decision {
         wants,
         isGuessing ? Math.min(GUESSES_MAX, 4 ** this.#misses) : 0,
       );
+      if (job.postponed !== undefined) return outcomes.length > 0;
       if (outcome === undefined) {
         this.#misses++;
         this.#lookAhead(wants);
@@ -114,13 +116,16 @@ export class Decision {
     let idle = 0;
     for (let i = this.outcomes.length + 1; i < this.#jobs.length && idle < idleMax; i++) {
       const wanted = wants.keys.size;
-      this.#run(this.#jobs[i] as Job, wants, 0);
+      const job = this.#jobs[i] as Job;
+      this.#run(job, wants, 0);
+      if (job.postponed !== undefined) return;
       idle = wants.keys.size > wanted ? 0 : idle + 1;
     }
   }
 
-  /** undefined: it misses something. */
+  /** undefined: it misses something, or is postponed. */
   #run(job: Job, wants: Wants, guesses: number): Outcome | undefined {
+    if (job.postponed !== undefined) return undefined;
     const { reads, changes: before } = this;
     if (job.watched !== undefined && hasTouched(before, job.watched)) {
       return { job, view: undefined, result: CHANGED, error: undefined };
@@ -136,7 +141,8 @@ export class Decision {
     } catch (error) {
       // It changes nothing; what it says may come from what it has read.
       view.changes.discard();
-      if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
+      if (error instanceof Postponed) job.postponed = error;
+      else if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
     } finally {
       if (this.#leavesRegion(job, view)) job.widen();
     }

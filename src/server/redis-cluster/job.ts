@@ -1,5 +1,6 @@
 /** A command, or a transaction, that waits for its answer; and whose it is. */
 import type { KeyspaceView, Stamp } from '../../gateway/backend.js';
+import type { Postponed } from '../../gateway/postponed.js';
 
 /** In the place of a region: there are several, or none is known. */
 export const SEVERAL_REGIONS = 0;
@@ -71,6 +72,8 @@ export class Job implements Wish {
   regionId: number;
   /** The random numbers of its body, which gets them again in each run. */
   readonly drawn: number[];
+  /** Its body has used up its time. It runs again as the first of a batch, after a pause. */
+  postponed: Postponed | undefined;
   readonly #resolve: (result: unknown) => void;
   readonly #reject: (error: unknown) => void;
 
@@ -88,6 +91,7 @@ export class Job implements Wish {
     this.caller = caller;
     this.regionId = regionId;
     this.drawn = [];
+    this.postponed = undefined;
     this.#resolve = resolve;
     this.#reject = reject;
     caller.onJob(regionId);

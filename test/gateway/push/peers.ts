@@ -2,6 +2,7 @@
 import { onTestFinished } from 'vitest';
 import type { Env } from '../../../src/base/env.js';
 import { MemClient } from '../../../src/env/mem-net.js';
+import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
 import type { Backend } from '../../../src/gateway/backend.js';
 import { DATA_COMMANDS } from '../../../src/gateway/commands/data-commands.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../../src/gateway/config.js';
@@ -83,6 +84,7 @@ export class Peers {
     const parts = { backend, clock, random, log, commands: DATA_COMMANDS, facts: FACTS };
     this.gateway = new Gateway({
       ...parts,
+      scriptTools: SCRIPT_TOOLS,
       config: new GatewayConfig(config),
       onShutdown: () => undefined,
     });

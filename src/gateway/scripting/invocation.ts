@@ -1,0 +1,14 @@
+/** One call of a script by a client. On a cluster it takes many runs: each ends at a row that is not fetched yet. */
+import type { Script } from './script.js';
+
+export class Invocation {
+  /** The runs so far, and their time. */
+  runs = 0;
+  spentMs = 0;
+  /** How many commands and log lines earlier runs have reported. They are not reported twice. */
+  reported = 0;
+  /** Of TIME, within the millisecond. */
+  microseconds: number | undefined;
+
+  constructor(readonly script: Script) {}
+}

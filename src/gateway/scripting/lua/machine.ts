@@ -1,0 +1,167 @@
+/**
+ * One instance of the interpreter's WebAssembly: its memory, and all that it can reach outside. That is a longjmp, a copy
+ * of memory, more memory up to a limit, and the check of time. Its imports for files and processes
+ * throw. The JavaScript of the package is not used.
+ *
+ * Only a longjmp is caught by Lua. Any other exception passes through all of Lua's frames, pcall too.
+ */
+import { GIB, KIB } from '../../../base/limits.js';
+import type { CApi, CFunction } from './c-api.js';
+import { FUEL_ADDRESS, withLoopChecks } from './loop-checks.js';
+
+/** Node has it; its types come only with those of browsers. */
+declare const WebAssembly: {
+  readonly Module: {
+    new (binary: Uint8Array): object;
+    imports(module: object): { readonly module: string; readonly name: string }[];
+  };
+  readonly Instance: new (module: object, imports: object) => { readonly exports: unknown };
+  readonly RuntimeError: new () => Error;
+};
+
+export const MEMORY_BYTES_MAX = GIB;
+const PAGE_BYTES = 64 * KIB;
+/** Turns of loops between two checks of time: about a millisecond. */
+const FUEL = 100_000;
+/** The import that loop checks call. Only the os library would use it, and that is never opened. */
+const CHECK_IMPORT = 'emscripten_date_now';
+const LONGJMP = Symbol('longjmp');
+
+/** (module (func (export "f") (import "m" "f") (param i32) (result i32))): a table takes only such exports. */
+const ADAPTER = '0061736d01000000' + '01060160017f017f' + '020701016d01660000' + '07050101660000';
+
+/** A script wants more than MEMORY_BYTES_MAX. */
+export class OutOfMemory extends Error {}
+
+/** Has the interpreter run out of native stack, or hit a trap? */
+export function isCrash(error: unknown): error is Error {
+  return error instanceof RangeError || error instanceof WebAssembly.RuntimeError;
+}
+
+/** Compiled once, for any number of machines. */
+export interface LuaCode {
+  readonly interpreter: object;
+  readonly adapter: object;
+}
+
+export function compileLua(binary: Uint8Array): LuaCode {
+  const { Module } = WebAssembly;
+  const callee = Module.imports(new Module(binary)).findIndex(({ name }) => name === CHECK_IMPORT);
+  return {
+    interpreter: new Module(withLoopChecks(binary, callee)),
+    adapter: new Module(Buffer.from(ADAPTER, 'hex')),
+  };
+}
+
+export class Machine {
+  readonly c: CApi;
+  /** The Lua thread that calls of the API work on. In a host function it is the caller. */
+  state: number;
+  /** Views of all memory. Any call that allocates may replace them. */
+  heap: Buffer;
+  words: Int32Array;
+  readonly #emptyStack: number;
+  readonly #adapter: object;
+  readonly #checkTime: () => void;
+  readonly #functions: (CFunction | undefined)[] = [];
+
+  /** `checkTime` is called at any point of the interpreter. After it has thrown, the machine must not be used. */
+  constructor({ interpreter, adapter }: LuaCode, checkTime: () => void) {
+    this.#adapter = adapter;
+    this.#checkTime = checkTime;
+    this.c = new WebAssembly.Instance(interpreter, this.#imports(interpreter)).exports as CApi;
+    this.heap = Buffer.from(this.c.memory.buffer);
+    this.words = new Int32Array(this.c.memory.buffer);
+    this.#refuel();
+    this.c.__wasm_call_ctors();
+    this.#emptyStack = this.c.stackSave();
+    this.state = this.c.luaL_newstate();
+  }
+
+  /** Makes a C function of `run`, which returns the number of its results. Returns the pointer; it is never freed. */
+  register(run: () => number): number {
+    const f = (state: number): number => {
+      const before = this.state;
+      this.state = state;
+      const results = run();
+      this.state = before;
+      return results;
+    };
+    const { exports } = new WebAssembly.Instance(this.#adapter, { m: { f } });
+    const table = this.c.__indirect_function_table;
+    const pointer = table.grow(1);
+    table.set(pointer, (exports as { f: CFunction }).f);
+    return pointer;
+  }
+
+  functionAt(pointer: number): CFunction {
+    return (this.#functions[pointer] ??= this.c.__indirect_function_table.get(pointer));
+  }
+
+  /** Counts work of the host, in turns of a loop, towards the next check of time. */
+  spend(turns: number): void {
+    const left = (this.words[FUEL_ADDRESS >> 2] as number) - turns;
+    this.words[FUEL_ADDRESS >> 2] = left;
+    if (left >= 0) return;
+    this.#refuel();
+    this.#checkTime();
+  }
+
+  /** For a new piece of work. An exception may have left frames on the C stack. */
+  restart(): void {
+    this.c.stackRestore(this.#emptyStack);
+    this.#refuel();
+  }
+
+  #refuel(): void {
+    this.words[FUEL_ADDRESS >> 2] = FUEL;
+  }
+
+  #imports(interpreter: object): object {
+    const given: Readonly<Record<string, (...args: number[]) => unknown>> = {
+      [CHECK_IMPORT]: () => this.spend(1),
+      invoke_vii: (pointer, first, second) => this.#catchLongjmp(pointer, first, second),
+      _emscripten_throw_longjmp: () => {
+        throw LONGJMP;
+      },
+      emscripten_memcpy_js: (to, from, length) => {
+        this.heap.copyWithin(to, from, from + length);
+        this.spend(length >>> 4);
+      },
+      emscripten_resize_heap: (bytes) => this.#grow(bytes >>> 0),
+      // An error: the C library starts without an environment.
+      environ_sizes_get: () => 1,
+    };
+    const imports: Record<string, Record<string, unknown>> = {};
+    for (const { module, name } of WebAssembly.Module.imports(interpreter)) {
+      const refuse = (): never => {
+        throw new Error(`lua: the interpreter has called ${name}`);
+      };
+      (imports[module] ??= {})[name] = given[name] ?? refuse;
+    }
+    return imports;
+  }
+
+  #catchLongjmp(pointer: number, first: number, second: number): void {
+    const { c, state } = this;
+    const stack = c.stackSave();
+    try {
+      this.functionAt(pointer)(first, second);
+    } catch (error) {
+      c.stackRestore(stack);
+      this.state = state;
+      if (error !== LONGJMP) throw error;
+      c.setThrew(1, 0);
+      this.spend(FUEL / 100);
+    }
+  }
+
+  #grow(bytes: number): boolean {
+    if (bytes > MEMORY_BYTES_MAX) throw new OutOfMemory();
+    const wanted = Math.min(Math.max(bytes, 2 * this.heap.length), MEMORY_BYTES_MAX);
+    this.c.memory.grow(Math.ceil((wanted - this.heap.length) / PAGE_BYTES));
+    this.heap = Buffer.from(this.c.memory.buffer);
+    this.words = new Int32Array(this.c.memory.buffer);
+    return true;
+  }
+}
