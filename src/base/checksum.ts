@@ -5,8 +5,8 @@
  *
  * The seed ties bytes to their place: chained log records, a block at its offset.
  */
-import { CHECKSUM_CRC32, crc32 } from './crc32.js';
-import { hasFastXxh64, xxh64 } from './xxh64.js';
+import { CHECKSUM_CRC32, crc32, crc32Of } from './crc32.js';
+import { hasFastXxh64, xxh64, xxh64OfParts } from './xxh64.js';
 
 /** Checksum-type byte in file headers: the low 32 bits of XXH64, seeded with 32 bits. */
 export const CHECKSUM_XXH64 = 2;
@@ -39,4 +39,16 @@ export function checksum(
   return type === CHECKSUM_XXH64
     ? xxh64(bytes, start, length, seed)
     : crc32(bytes, start, length, seed);
+}
+
+/** `checksum` of `head` followed by `tail`. */
+export function checksumOfParts(
+  type: number,
+  head: Uint8Array,
+  tail: Uint8Array,
+  seed: number,
+): number {
+  return type === CHECKSUM_XXH64
+    ? xxh64OfParts(head, tail, seed)
+    : crc32Of(tail, crc32Of(head, seed));
 }

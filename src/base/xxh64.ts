@@ -13,6 +13,9 @@ import {
   xxh64Module,
 } from './xxh64-module.js';
 
+/** XXH64 takes its input in stripes of this size. */
+const STRIPE_BYTES = 32;
+
 interface Machine {
   /** The module's memory: [0, INPUT_BYTES). */
   readonly input: Uint8Array;
@@ -62,14 +65,40 @@ export function xxh64(bytes: Uint8Array, start: number, length: number, seed: nu
     copyBytes(bytes, start, input, 0, length);
     return MACHINE.digest(length, seed) >>> 0;
   }
-  MACHINE.begin(seed);
-  let done = 0;
-  for (; length - done > INPUT_BYTES; done += INPUT_BYTES) {
-    copyBytes(bytes, start + done, input, 0, INPUT_BYTES);
-    MACHINE.stripes(INPUT_BYTES);
+  return hashInPieces(MACHINE, 0, bytes, start, length, seed);
+}
+
+/** `xxh64` of `head` followed by `tail`. It is fast for a short head and a long tail. */
+export function xxh64OfParts(head: Uint8Array, tail: Uint8Array, seed: number): number {
+  if (MACHINE === null || head.length > INPUT_BYTES || tail.length < STRIPE_BYTES) {
+    const whole = new Uint8Array(head.length + tail.length);
+    whole.set(head);
+    whole.set(tail, head.length);
+    return xxh64(whole, 0, whole.length, seed);
   }
-  copyBytes(bytes, start + done, input, 0, length - done);
-  return MACHINE.finish(length - done, length) >>> 0;
+  MACHINE.input.set(head);
+  return hashInPieces(MACHINE, head.length, tail, 0, tail.length, seed);
+}
+
+/** Hashes the first `filled` bytes of the machine's input, followed by a byte range. Requires STRIPE_BYTES in all. */
+function hashInPieces(
+  machine: Machine,
+  filled: number,
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+  seed: number,
+): number {
+  const total = filled + length;
+  const end = start + length;
+  machine.begin(seed);
+  for (; filled + end - start > INPUT_BYTES; filled = 0) {
+    copyBytes(bytes, start, machine.input, filled, INPUT_BYTES - filled);
+    machine.stripes(INPUT_BYTES);
+    start += INPUT_BYTES - filled;
+  }
+  copyBytes(bytes, start, machine.input, filled, end - start);
+  return machine.finish(filled + end - start, total) >>> 0;
 }
 
 const u64 = (value: bigint): bigint => BigInt.asUintN(64, value);

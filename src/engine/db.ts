@@ -201,8 +201,19 @@ export class Db {
   }
 
   /** The values of several keys as of one moment, in their order. */
-  getMany(keys: readonly Key[], options?: ReadOptions): (Uint8Array | undefined)[] {
-    return this.#reader.atOnce(() => checkKeys(keys).map((key) => this.get(key, options)));
+  getMany(keys: readonly Key[], options: ReadOptions = {}): (Uint8Array | undefined)[] {
+    const checked = checkKeys(keys);
+    if (checked.length === 0) return [];
+    const state = this.#state;
+    if (state === undefined) throw new ClosedError('get');
+    const family = familyOf(options, NAMES.read);
+    const { snapshot } = options;
+    this.#snapshots.check(snapshot);
+    if (snapshot?.state !== undefined) return checked.map((key) => this.get(key, options));
+    const versionMax = checkVersion(options.version) ?? SEQ_MAX;
+    const { seq, createdMs } = snapshot ?? { seq: this.#visibleSeq(), createdMs: 0 };
+    const isNewest = snapshot === undefined && versionMax === SEQ_MAX;
+    return this.#reader.getMany(state, family, checked, seq, versionMax, createdMs, isNewest);
   }
 
   /** Is there a value? Reads no value-log file. */

@@ -19,19 +19,21 @@ import {
   KIND_VALUE_POINTER,
   NO_EXPIRY,
 } from './entry.js';
-import type { RowCache } from './cache/row-cache.js';
+import type { RowCache, RowKey, RowStamp } from './cache/row-cache.js';
 import type { HotRing } from './hot/hot-ring.js';
 import type { EntryCursor } from './iterators/entry-cursor.js';
-import type { KeyBuffer } from './key.js';
+import { KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import { LookupResult } from './sst/lookup-result.js';
 import type { TombstoneSet } from './range-tombstones.js';
+import type { Key } from './requests.js';
 import type { TombstoneRun } from './tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from './tree-version.js';
 import { ValueMemory } from './value-memory.js';
 import { VALUE_RECORD_HEADER_BYTES } from './vlog/format.js';
+import type { RecordPlace } from './vlog/joined-reads.js';
 import type { ValueLogReader } from './vlog/reader.js';
-import { pointerLength } from './vlog/value-pointer.js';
+import { pointerFileNumber, pointerLength, pointerStart } from './vlog/value-pointer.js';
 
 /** The sources of reads, newest first. Replaced, never changed, when one of them changes. */
 export class ReadState {
@@ -153,15 +155,23 @@ export function begun<T>(
   return generator as Generator<T, void, void>;
 }
 
+/** A value that `getMany` has yet to read from the value log. */
+interface PendingValue extends RecordPlace, RowStamp {
+  /** Its position in the result. */
+  readonly index: number;
+  /** undefined: the value does not enter the cache. */
+  readonly key: RowKey | undefined;
+}
+
 export class PointReader {
   readonly #valueLog: ValueLogReader;
   readonly #rows: RowCache;
   /** undefined: nobody wants to know what is read. */
   readonly #hot: HotRing | undefined;
   readonly #nowMs: () => number;
-  /** The present, while the clock stands still; else 0. */
-  #stillMs: number;
   readonly #memory: ValueMemory;
+  /** For `getMany`; made at its first call. */
+  #key: KeyBuffer | undefined;
   /** The newest entry found so far. */
   #best: LookupResult;
   #candidate: LookupResult;
@@ -180,22 +190,12 @@ export class PointReader {
     this.#rows = rows;
     this.#hot = hot;
     this.#nowMs = nowMs;
-    this.#stillMs = 0;
     this.#memory = new ValueMemory();
+    this.#key = undefined;
     this.#best = new LookupResult();
     this.#candidate = new LookupResult();
     this.#isBorrowed = false;
     this.#isOwned = false;
-  }
-
-  /** For reads of one moment: what expires meanwhile is there for all of them, or for none. */
-  atOnce<T>(read: () => T): T {
-    this.#stillMs = this.#nowMs();
-    try {
-      return read();
-    } finally {
-      this.#stillMs = 0;
-    }
   }
 
   /**
@@ -212,13 +212,45 @@ export class PointReader {
     isNewest: boolean,
   ): Uint8Array | undefined {
     const found = this.borrow(state, key, seqMax, versionMax, atMs, isNewest);
-    if (found === undefined) return undefined;
-    return this.#isOwned
-      ? found.bytes
-      : this.#memory.copyOf(found.bytes, found.start, found.length);
+    return found === undefined ? undefined : this.#valueOf(found);
   }
 
-  /** As `get`, of a value that may stay where it is: *borrowed* until the next call of the database. */
+  /**
+   * As `get` for each key, with expiry judged at one moment. All keys are looked up first, so that values near each other
+   * in the value log take one read. @throws CorruptionError, TypeError or RangeError for a bad key
+   */
+  getMany(
+    state: ReadState,
+    family: number,
+    keys: readonly Key[],
+    seqMax: number,
+    versionMax: number,
+    atMs: number,
+    isNewest: boolean,
+  ): (Uint8Array | undefined)[] {
+    const key = (this.#key ??= new KeyBuffer());
+    const momentMs = atMs || this.#nowMs();
+    const pending: PendingValue[] = [];
+    const values = keys.map((given, index) => {
+      key.encode(family, given);
+      const found = this.borrow(state, key, seqMax, versionMax, momentMs, isNewest, true);
+      if (found === undefined) return undefined;
+      if (found.kind !== KIND_VALUE_POINTER) return this.#valueOf(found);
+      pending.push(pendingValue(index, found, isNewest ? key : undefined));
+      return undefined;
+    });
+    if (pending.length === 0) return values;
+    this.#valueLog.readMany(pending, (entry, value) => {
+      values[entry.index] = value;
+      if (entry.key !== undefined) this.#rows.put(entry.key, entry, value, 0, value.length);
+    });
+    return values;
+  }
+
+  /**
+   * As `get`, of a value that may stay where it is: *borrowed* until the next call of the database.
+   * With `keepsPointer`, a value pointer is returned instead of being followed.
+   */
   borrow(
     state: ReadState,
     key: KeyBuffer,
@@ -226,6 +258,7 @@ export class PointReader {
     versionMax: number,
     atMs: number,
     isNewest: boolean,
+    keepsPointer = false,
   ): LookupResult | undefined {
     if (this.#hot !== undefined) this.#hot.touch(key);
     const rows = this.#rows;
@@ -239,6 +272,7 @@ export class PointReader {
     }
     const entry = this.#search(state, key, seqMax, versionMax, atMs);
     if (entry === undefined) return undefined;
+    if (keepsPointer && entry.kind === KIND_VALUE_POINTER) return entry;
     // A row takes memory from blocks: what lies in one is copied before.
     if (entry.kind === KIND_VALUE_POINTER || this.#isBorrowed) this.#own(entry);
     if (isNewest) rows.put(key, entry, entry.bytes, entry.start, entry.length);
@@ -259,6 +293,11 @@ export class PointReader {
     const entry = this.#search(state as ReadState, key, seq, versionMax, createdMs);
     if (entry === undefined) return undefined;
     if (entry.kind === KIND_VALUE_POINTER) this.#own(entry);
+    return this.#valueOf(entry);
+  }
+
+  /** The value of the entry that was just found, owned by the caller. */
+  #valueOf(entry: LookupResult): Uint8Array {
     return this.#isOwned
       ? entry.bytes
       : this.#memory.copyOf(entry.bytes, entry.start, entry.length);
@@ -335,7 +374,7 @@ export class PointReader {
 
   #isExpired(entry: LookupResult, atMs: number): boolean {
     const { expiresAt } = entry;
-    return expiresAt !== NO_EXPIRY && expiresAt <= (atMs || this.#stillMs || this.#nowMs());
+    return expiresAt !== NO_EXPIRY && expiresAt <= (atMs || this.#nowMs());
   }
 
   /** Sets #best to the newest entry of the key; false when there is none. */
@@ -422,6 +461,25 @@ export class PointReader {
     this.#isBorrowed = isBorrowed;
     return true;
   }
+}
+
+/** Copies what the next lookup overwrites. */
+function pendingValue(
+  index: number,
+  entry: LookupResult,
+  key: KeyBuffer | undefined,
+): PendingValue {
+  const { bytes, start, seq, version, expiresAt } = entry;
+  return {
+    index,
+    key: key && { bytes: key.copy(), length: key.length, hash: key.hash },
+    fileNumber: pointerFileNumber(bytes, start),
+    start: pointerStart(bytes, start),
+    length: pointerLength(bytes, start),
+    seq,
+    version,
+    expiresAt,
+  };
 }
 
 /** Does a range tombstone that the read sees delete this entry? */

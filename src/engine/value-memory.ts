@@ -71,6 +71,12 @@ export class ValueMemory {
     return new Uint8Array(length);
   }
 
+  /** Memory with arbitrary content. The caller must overwrite all of it before anybody else sees it. */
+  uninitialized(length: number): Uint8Array {
+    this.#pace(length);
+    return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
+  }
+
   #pace(length: number): void {
     this.#bytes += length;
     if (this.#bytes < PACE_BYTES) return;

@@ -37,6 +37,11 @@ export interface ChunkLender {
   bytesOfChunk(chunk: number): Uint8Array;
 }
 
+/** An encoded key with its hash. */
+export type RowKey = Pick<KeyBuffer, 'bytes' | 'length' | 'hash'>;
+/** What a row keeps of its entry, beside the value. */
+export type RowStamp = Pick<LookupResult, 'seq' | 'version' | 'expiresAt'>;
+
 export interface RowCacheStats {
   /** Rows that can be found. */
   readonly rows: number;
@@ -196,9 +201,9 @@ export class RowCache {
 
   /**
    * Keeps the newest entry of a key (copied): its seq, version and expiry are those of `entry`, its value lies at
-   * `bytes[start, start + length)`, which must not be this cache's own. Requires that `get` has just missed it.
+   * `bytes[start, start + length)`, which must not be this cache's own. Replaces the key's row, if it has one.
    */
-  put(key: KeyBuffer, entry: LookupResult, bytes: Uint8Array, start: number, length: number): void {
+  put(key: RowKey, entry: RowStamp, bytes: Uint8Array, start: number, length: number): void {
     const size = rowBytes(key.length, length);
     if (key.length > KEY_BYTES_MAX || size > this.#rowBytesMax || !this.#makeRoom(size)) return;
     const chunk = this.#order[this.#order.length - 1] as number;

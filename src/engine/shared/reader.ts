@@ -172,11 +172,15 @@ export class Reader {
   }
 
   /** The values of several keys as of one moment, in their order. */
-  getMany(keys: readonly Key[], options?: ReadOptions): (Uint8Array | undefined)[] {
+  getMany(keys: readonly Key[], options: ReadOptions = {}): (Uint8Array | undefined)[] {
     const state = this.#begin('getMany');
     try {
-      const read = () => checkKeys(keys).map((key) => this.#get(state, key, options));
-      return this.#points.atOnce(read);
+      const checked = checkKeys(keys);
+      if (checked.length === 0) return [];
+      const family = familyOf(options, NAMES.read);
+      const { seq, atMs, versionMax } = this.#momentOf(options);
+      const isNewest = options.snapshot === undefined && versionMax === SEQ_MAX;
+      return this.#points.getMany(state, family, checked, seq, versionMax, atMs, isNewest);
     } catch (error) {
       throw reasonOf(this.#control, 'getMany', error);
     } finally {

@@ -3,10 +3,10 @@
  * is verified whole, so that a wrong value is never returned: it is right, or it is an error that
  * names file and offset.
  */
-import { checksum } from '../../base/checksum.js';
+import { checksum, checksumOfParts } from '../../base/checksum.js';
 import { getU64, readU32, viewOf } from '../../base/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
-import { CorruptionError } from '../../base/errors.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { ValueMemory } from '../value-memory.js';
 import {
@@ -16,6 +16,7 @@ import {
   VALUE_RECORD_HEADER_BYTES,
   type ValueLogHeader,
 } from './format.js';
+import { type JoinedRead, joinReads, type RecordPlace } from './joined-reads.js';
 import { pointerFileNumber, pointerLength, pointerStart } from './value-pointer.js';
 
 /** One open segment. */
@@ -61,6 +62,10 @@ export class ValueLogFile {
 /** Records up to this size are read into memory that is used again. */
 const SCRATCH_BYTES_MAX = MIB;
 const SCRATCH_BYTES_MIN = 16 * KIB;
+/** From this record size on, a second read call costs less than a copy of the value. */
+const DIRECT_BYTES_MIN = 256 * KIB;
+/** The first of these two calls reads the header and the key, if they fit into this size. */
+const HEAD_BYTES = KIB;
 
 /** All segments a database may be asked for, by file number; opened at the first read. */
 export class ValueLogReader {
@@ -88,16 +93,88 @@ export class ValueLogReader {
    */
   read(pointer: Uint8Array, at: number): Uint8Array {
     const fileNumber = pointerFileNumber(pointer, at);
-    const start = pointerStart(pointer, at);
-    this.reads++;
-    const length = pointerLength(pointer, at);
     const segment = this.#segment(fileNumber);
+    return this.#readOne(segment, pointerStart(pointer, at), pointerLength(pointer, at));
+  }
+
+  /**
+   * As `read` for each record, in the order of the files, with one read call for records that lie near each other.
+   * Sorts `records`. `take` must not use this reader.
+   */
+  readMany<T extends RecordPlace>(
+    records: T[],
+    take: (record: T, value: Uint8Array) => void,
+  ): void {
+    for (const read of joinReads(records)) {
+      const segment = this.#segment(read.fileNumber);
+      const bytes = read.records.length > 1 ? this.#readJoined(segment, read) : undefined;
+      for (const record of read.records) {
+        const { start, length } = record;
+        const value =
+          bytes === undefined
+            ? this.#readOne(segment, start, length)
+            : this.#valueOf(segment, bytes, start - read.start, start, length);
+        take(record, value);
+      }
+    }
+  }
+
+  /** Returns undefined when the range cannot be read whole. The fault may lie between the records, so each gets its own try. */
+  #readJoined(segment: ValueLogFile, read: JoinedRead<RecordPlace>): Uint8Array | undefined {
+    const { start, length, records } = read;
+    const bytes = this.#scratchFor(length);
+    try {
+      if (segment.file.read(bytes, 0, length, start) < length) return undefined;
+    } catch (error) {
+      if (error instanceof IoError) return undefined;
+      throw error;
+    }
+    this.reads += records.length;
+    for (const record of records) this.readBytes += record.length;
+    return bytes;
+  }
+
+  #readOne(segment: ValueLogFile, start: number, length: number): Uint8Array {
+    this.reads++;
+    this.readBytes += length;
+    if (length >= DIRECT_BYTES_MIN) {
+      const value = this.#readDirect(segment, start, length);
+      if (value !== undefined) return value;
+    }
     const bytes = this.#scratchFor(length);
     const count = segment.file.read(bytes, 0, length, start);
-    this.readBytes += length;
     if (count < length) throw pastEnd(segment, start, length, count);
-    const valueLength = checkRecord(segment, bytes, 0, start, length);
-    return this.#memory.copyOf(bytes, length - valueLength, valueLength);
+    return this.#valueOf(segment, bytes, 0, start, length);
+  }
+
+  /** Verifies a record as `checkRecord` does, and copies its value. */
+  #valueOf(
+    segment: ValueLogFile,
+    bytes: Uint8Array,
+    base: number,
+    start: number,
+    length: number,
+  ): Uint8Array {
+    const valueLength = checkRecord(segment, bytes, base, start, length);
+    return this.#memory.copyOf(bytes, base + length - valueLength, valueLength);
+  }
+
+  /**
+   * Reads a value straight into the memory that the caller gets, and verifies the record. Returns undefined when the key is
+   * long or the record is damaged. The caller then reads the whole record, and reports what is wrong with it.
+   */
+  #readDirect(segment: ValueLogFile, start: number, length: number): Uint8Array | undefined {
+    const { file, header, seed } = segment;
+    const head = this.#scratchFor(HEAD_BYTES);
+    if (file.read(head, 0, HEAD_BYTES, start) < HEAD_BYTES) return undefined;
+    const valueStart = valueStartOf(head, 0);
+    const valueLength = readU32(head, 4);
+    if (valueStart > HEAD_BYTES || valueStart + valueLength !== length) return undefined;
+    const value = this.#memory.uninitialized(valueLength);
+    if (file.read(value, 0, valueLength, start + valueStart) < valueLength) return undefined;
+    const covered = head.subarray(4, valueStart);
+    const actual = checksumOfParts(header.checksumType, covered, value, (seed ^ start) >>> 0);
+    return actual === readU32(head, 0) ? value : undefined;
   }
 
   /** Room for a record, until the next one is read. */
@@ -165,11 +242,15 @@ export function checkRecord(
     });
   }
   const valueLength = readU32(bytes, base + 4);
-  const keyLength = readU32(bytes, base + 8) & 0xff_ffff;
-  if (VALUE_RECORD_HEADER_BYTES + keyLength + valueLength !== length) {
+  if (valueStartOf(bytes, base) + valueLength !== length) {
     throw new CorruptionError('value pointer does not fit its record', { file, offset: start });
   }
   return valueLength;
+}
+
+/** Bytes of header and key of the record at `base`. */
+function valueStartOf(bytes: Uint8Array, base: number): number {
+  return VALUE_RECORD_HEADER_BYTES + (readU32(bytes, base + 8) & 0xff_ffff);
 }
 
 function pastEnd(
