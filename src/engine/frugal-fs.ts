@@ -22,6 +22,13 @@ export interface FrugalFsOptions {
   readonly openFilesMax?: number | undefined;
   /** Every file that is opened for reading is lent. Default false. */
   readonly lendsAll?: boolean;
+  /** Asks for `wanted` open lent files, and returns how many are granted: at least 1, if any is wanted. Default: all. */
+  readonly claim?: (wanted: number) => number;
+}
+
+/** How many lent files may stay open in a process with this limit. */
+export function lentFilesMax(openFilesMax: number): number {
+  return Math.max(LENT_MIN, Math.floor((openFilesMax - RESERVE) * 0.75));
 }
 
 export class FrugalFs implements Fs {
@@ -31,12 +38,17 @@ export class FrugalFs implements Fs {
   readonly #held: Set<LentFile>;
   /** How many there may be. */
   #heldMax: number;
+  /** So many of them are left to other threads. */
+  #setAside: number;
+  readonly #claim: FrugalFsOptions['claim'];
 
-  constructor(fs: Fs, { openFilesMax = Infinity, lendsAll = false }: FrugalFsOptions = {}) {
+  constructor(fs: Fs, { openFilesMax = Infinity, lendsAll = false, claim }: FrugalFsOptions = {}) {
     this.#fs = fs;
     this.#lendsAll = lendsAll;
     this.#held = new Set();
-    this.#heldMax = Math.max(LENT_MIN, Math.floor((openFilesMax - RESERVE) * 0.75));
+    this.#heldMax = lentFilesMax(openFilesMax);
+    this.#setAside = 0;
+    this.#claim = claim;
   }
 
   /** Opens a file for reads that nobody removes or changes before it is closed. */
@@ -46,11 +58,25 @@ export class FrugalFs implements Fs {
 
   /** For a lent file. @throws IoError */
   openToLend(path: string): FsFile {
+    this.trim(1);
+    return this.#retried(() => this.#fs.open(path, 'read'));
+  }
+
+  /** Leaves `count` descriptors to other threads, until the next call. */
+  setAside(count: number): void {
+    this.#setAside = count;
+    this.trim();
+  }
+
+  /** Closes the oldest lent files until the others, and `coming` new ones, are within the limits. */
+  trim(coming = 0): void {
+    const ownMax = Math.max(LENT_MIN, this.#heldMax - this.#setAside);
+    const wanted = Math.min(this.#held.size + coming, ownMax);
+    const granted = this.#claim?.(wanted) ?? wanted;
     for (const file of this.#held) {
-      if (this.#held.size < this.#heldMax) break;
+      if (this.#held.size + coming <= granted) break;
       file.release();
     }
-    return this.#retried(() => this.#fs.open(path, 'read'));
   }
 
   /** Gives the descriptors of all lent files back; false when there was none. From now on half as many are kept. */

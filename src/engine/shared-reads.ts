@@ -11,6 +11,7 @@ import type { LoggedMemtable } from './logged-memtable.js';
 import type { ReadState } from './read-view.js';
 import { newIdentity } from './unique-identity.js';
 import type { WriteQueue } from './write-queue.js';
+import { DESCRIPTORS_PER_READER } from './shared/file-budget.js';
 import {
   type DbHandle,
   GREETING,
@@ -80,6 +81,7 @@ export class SharedReads {
   #hear(message: unknown): void {
     const state = this.#state();
     if (message !== GREETING || state === undefined) return;
+    this.#makeRoomFor(this.#control.threads().length);
     if (this.#posted.length === 0) {
       this.#begin();
       this.#post(state, true);
@@ -88,6 +90,10 @@ export class SharedReads {
       this.#channel.post(this.#describe(this.#epoch, state, true));
     }
     this.#control.answer();
+  }
+
+  #makeRoomFor(readers: number): void {
+    this.#core.tree.setDescriptorsAside(readers * DESCRIPTORS_PER_READER);
   }
 
   #begin(): void {
@@ -146,6 +152,7 @@ export class SharedReads {
         if (this.#core.env.threads?.isAlive(thread) === false) this.#control.forget(thread);
       }
       this.#releaseUnread();
+      this.#makeRoomFor(threads.length);
       if (threads.length === 0) this.#end();
       else this.#lookLater();
     });

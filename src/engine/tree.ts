@@ -165,6 +165,11 @@ export class Tree {
     }
   }
 
+  /** Keeps `count` fewer files open than it might, until the next call: other threads need descriptors. */
+  setDescriptorsAside(count: number): void {
+    this.#parts.frugal?.setAside(count);
+  }
+
   /** Runs a job in another thread, which may need the descriptors of files that are open here. */
   runJob<T>(run: () => Promise<T>): Promise<T> {
     const { frugal } = this.#parts;

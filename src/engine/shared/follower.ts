@@ -6,20 +6,19 @@ import { FrugalFs } from '../frugal-fs.js';
 import { LoggedMemtable } from '../logged-memtable.js';
 import { FixedManifest } from '../manifest/fixed-manifest.js';
 import { EMPTY_VERSION, type Version } from '../manifest/version.js';
-import type { IndexGuard } from '../memtable/index-guard.js';
 import { Memtable, type MemtableDescriptor } from '../memtable/memtable.js';
 import { prefixRulesFor } from '../prefix-filters.js';
 import { ReadState } from '../read-view.js';
 import { ScanPruning } from '../scan-pruning.js';
 import type { TableMeta } from '../table-meta.js';
 import { Tree } from '../tree.js';
+import { readerFilesMax } from './file-budget.js';
 import type { DbHandle, SharedMemtable, StateMessage } from './messages.js';
+import type { ReadControl } from './read-control.js';
 
 /** Arenas are the writer's. */
 const NO_POOL = { release: (): void => undefined };
 const NO_MANIFEST = { fileNumber: 0, path: '', tail: { bytes: 0, chain: 0, tornBytes: 0 } };
-/** The process may have several readers, and the database itself has most of the files. */
-const OPEN_FILES_PART = 8;
 
 export interface FollowerOptions {
   readonly cacheBytes: number;
@@ -35,7 +34,8 @@ export class StateFollower {
   readonly #env: Env;
   readonly #handle: DbHandle;
   readonly #options: FollowerOptions;
-  readonly #guard: IndexGuard;
+  readonly #control: ReadControl;
+  readonly #frugal: FrugalFs;
   readonly #manifest: FixedManifest;
   /** Made with the first state. */
   #tree: Tree | undefined;
@@ -46,14 +46,15 @@ export class StateFollower {
   /** Heard, and not taken over yet. */
   #next: StateMessage | undefined;
 
-  constructor(env: Env, handle: DbHandle, options: FollowerOptions, guard: IndexGuard) {
+  constructor(env: Env, handle: DbHandle, options: FollowerOptions, control: ReadControl) {
     this.blockCache = new BlockCache(options.cacheBytes, env.memory);
     this.epoch = 0;
     this.onHeard = () => undefined;
     this.#env = env;
     this.#handle = handle;
     this.#options = options;
-    this.#guard = guard;
+    this.#control = control;
+    this.#frugal = new FrugalFs(env.fs, { claim: (wanted) => this.#claimFiles(wanted) });
     this.#manifest = new FixedManifest(NO_MANIFEST, EMPTY_VERSION);
     this.#tree = undefined;
     this.#state = undefined;
@@ -106,6 +107,7 @@ export class StateFollower {
     this.#state = new ReadState(active as LoggedMemtable, sealed, this.#tree.current);
     this.epoch = next.epoch;
     this.#next = undefined;
+    this.trimFiles();
   }
 
   /** Range deletes that came since: to be looked for before each read. */
@@ -117,16 +119,29 @@ export class StateFollower {
     }
   }
 
+  /** Closes the files beyond this reader's share, which shrinks when other readers come. */
+  trimFiles(): void {
+    this.#frugal.trim();
+  }
+
   close(): void {
     this.#tree?.close();
   }
 
+  #claimFiles(wanted: number): number {
+    const { openFilesMax = Infinity } = this.#env.host;
+    const databaseFiles = this.#metas.size + this.#manifest.version.valueLog.size;
+    const share = readerFilesMax(openFilesMax, databaseFiles, this.#control.otherReaders());
+    const granted = Math.min(wanted, share);
+    this.#control.noteOpenFiles(granted);
+    return granted;
+  }
+
   #openTree(): Tree {
     const { prefixFilters, workdir } = this.#handle;
-    const openFilesMax = (this.#env.host.openFilesMax ?? Infinity) / OPEN_FILES_PART;
     return new Tree({
       env: this.#env,
-      frugal: new FrugalFs(this.#env.fs, { openFilesMax }),
+      frugal: this.#frugal,
       workdir,
       manifest: this.#manifest,
       blockCache: this.blockCache,
@@ -156,7 +171,7 @@ export class StateFollower {
   }
 
   #attach({ descriptor, logNumber, minValueLog }: SharedMemtable): LoggedMemtable {
-    const memtable = Memtable.attach(descriptor as MemtableDescriptor, this.#guard);
+    const memtable = Memtable.attach(descriptor as MemtableDescriptor, this.#control);
     return new LoggedMemtable(memtable, logNumber, undefined, NO_POOL, minValueLog, 0);
   }
 

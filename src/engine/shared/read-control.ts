@@ -1,12 +1,14 @@
 /** A reader's side of the words that it shares with the thread that writes (words.ts). */
 import { ClosedError } from '../../base/errors.js';
 import type { IndexGuard } from '../memtable/index-guard.js';
+import type { OtherReaders } from './file-budget.js';
 import {
   ANSWERS,
   CLEARS,
   CLOSED,
   CREATED,
   EPOCH,
+  FILES,
   freeReader,
   HASHES,
   HELD,
@@ -85,6 +87,23 @@ export class ReadControl implements IndexGuard {
   leave(): void {
     if (this.#own !== NOBODY) freeReader(this.#words, this.#own);
     this.#own = NOBODY;
+  }
+
+  /** Tells the other readers how many files this one keeps open. */
+  noteOpenFiles(count: number): void {
+    Atomics.store(this.#words, this.#own + FILES, count);
+  }
+
+  /** An estimate, from plain reads: the others go on meanwhile. */
+  otherReaders(): OtherReaders {
+    const words = this.#words;
+    const others = { count: 0, files: 0 };
+    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+      if (at === this.#own || words[at + THREAD] === 0) continue;
+      others.count++;
+      others.files += words[at + FILES] as number;
+    }
+    return others;
   }
 
   /** Greetings answered so far. */

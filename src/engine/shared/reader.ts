@@ -265,7 +265,7 @@ export class Reader {
   #begin(call: string): ReadState {
     const control = this.#control;
     const follower = this.#follower;
-    if (++this.#calls % ALIVE_CALLS === 0) this.#lookForWriter();
+    if (++this.#calls % ALIVE_CALLS === 0) this.#checkOtherThreads();
     if (this.#isClosed) throw readerClosed(call);
     if (control.isClosed) throw new ClosedError(call);
     const next = this.#nextMoment;
@@ -288,11 +288,12 @@ export class Reader {
     return follower.state;
   }
 
-  #lookForWriter(): void {
+  #checkOtherThreads(): void {
     const nowMs = this.#env.clock.monotonicMs();
     if (nowMs - this.#aliveMs < ALIVE_MS) return;
     this.#aliveMs = nowMs;
     this.#control.lookIfClosed();
+    this.#follower.trimFiles();
   }
 
   #end(): void {

@@ -9,7 +9,7 @@
  *        5  visible    sequence number that reads see, low and high half
  *        7  writes     hashes noted so far, modulo 2^32
  *        8  clears     times that all cached rows became stale
- *   from 16 readers    16 words each: thread (0 is free), epoch held (0 is none), scratch
+ *   from 16 readers    16 words each: thread (0 is free), epoch held (0 is none), scratch, open files
  *           snapshots  8 words each: reader (0 is free), sequence number and wall time, low and high halves
  *           hashes     a ring: the keys of the last writes
  *
@@ -38,6 +38,7 @@ export const READER_WORDS = 16;
 export const THREAD = 0;
 export const HELD = 1;
 export const SCRATCH = 2;
+export const FILES = 3;
 
 /** Words for readers that have left, or not come yet: nobody looks at them. */
 export const NOBODY = READERS + READERS_MAX * READER_WORDS;
@@ -70,5 +71,6 @@ export function freeReader(words: Int32Array, at: number): void {
     Atomics.compareExchange(words, pin + OWNER, at, 0);
   }
   Atomics.store(words, at + HELD, 0);
+  Atomics.store(words, at + FILES, 0);
   Atomics.store(words, at + THREAD, 0);
 }

@@ -18,8 +18,9 @@ interface Opened {
   readonly hub: ThreadHub;
 }
 
-async function openShared(options: OpenOptions = TINY): Promise<Opened> {
-  const env = createSimEnv(1, undefined, { startJob });
+async function openShared(options: OpenOptions = TINY, openFilesMax?: number): Promise<Opened> {
+  const sim = createSimEnv(1, undefined, { startJob });
+  const env = { ...sim, host: { ...sim.host, openFilesMax } };
   const hub = new ThreadHub();
   const db = await openDb({ ...env, threads: hub.thread(WRITER) }, WORKDIR, options);
   return { db, env, hub };
@@ -283,5 +284,52 @@ describe('a reader in another thread', () => {
     const readOnly = await openDb(env, WORKDIR, { readOnly: true });
     expect(() => readOnly.handle).toThrow(ReadOnlyError);
     await readOnly.close();
+  });
+});
+
+describe('readers in a process with few file descriptors', () => {
+  /** Each key is in a table of its own. */
+  async function openWithTables(count: number, openFilesMax: number) {
+    const opened = await openShared({ ...TINY, autoCompaction: false }, openFilesMax);
+    const keys = Array.from({ length: count }, (_, i) => `key${i}`);
+    for (const key of keys) {
+      await opened.db.put(key, key);
+      await opened.db.flush();
+    }
+    const readAll = (source: Reader | Db): void => {
+      expect(source.getMany(keys).map(text)).toEqual(keys);
+      expect(rowsOf(source.scan())).toHaveLength(count);
+    };
+    return { ...opened, readAll };
+  }
+
+  it.each([26, 100])('all read %i tables, and the database compacts them', async (count) => {
+    const opened = await openWithTables(count, 160);
+    const { db, env, readAll } = opened;
+    // Node takes 30 for itself, and 4 for each thread.
+    env.fs.setOpenFilesMax(160 - 30 - 12 * 4);
+    const readers = Array.from({ length: 12 }, (_, i) => attachTo(opened, 2 + i, 0));
+    [db, ...readers].forEach(readAll);
+    await db.compact();
+    readers.forEach(readAll);
+  });
+
+  it('share what is free, and take over the share of those that leave', async () => {
+    const opened = await openWithTables(30, 200);
+    const { env, readAll } = opened;
+    const ofDatabase = env.fs.openFiles;
+    const readForLong = (reader: Reader): void => {
+      env.clock.advance(1000);
+      for (let i = 0; i < 4; i++) readAll(reader);
+    };
+    const first = attachTo(opened, 2, 0);
+    expect(env.fs.openFiles - ofDatabase).toBe(30);
+    const second = attachTo(opened, 3, 0);
+    [first, second].forEach(readForLong);
+    expect(env.fs.openFiles - ofDatabase).toBe(30);
+    first.close();
+    expect(env.fs.openFiles - ofDatabase).toBe(15);
+    readForLong(second);
+    expect(env.fs.openFiles - ofDatabase).toBe(30);
   });
 });

@@ -1,0 +1,33 @@
+/**
+ * How a database and its readers divide the file descriptors of the process. Pure.
+ *
+ * A thread cannot make another one close a file. So the database sets descriptors aside for each reader, and a reader keeps
+ * more than one file open only while there is room. Two readers may count the same room at once; the reserve of
+ * frugal-fs.ts covers that.
+ */
+import { lentFilesMax } from '../frugal-fs.js';
+
+/** Four for the event loop of the reader's thread, and one for the file that it reads. */
+export const DESCRIPTORS_PER_READER = 5;
+/** Readers together may always have this part of the limit, also when the database uses all of its own part. */
+const POOL_PART_MIN = 1 / 16;
+
+/** The other readers of a database. */
+export interface OtherReaders {
+  readonly count: number;
+  /** Files that they keep open, together. */
+  readonly files: number;
+}
+
+/** How many files one reader may keep open; at least 1. `databaseFiles`: tables and value-log segments. */
+export function readerFilesMax(
+  openFilesMax: number,
+  databaseFiles: number,
+  others: OtherReaders,
+): number {
+  const readers = others.count + 1;
+  const free = lentFilesMax(openFilesMax) - databaseFiles - readers * DESCRIPTORS_PER_READER;
+  // Half stays free, because the database may grow while idle readers keep their files.
+  const pool = Math.max(free / 2, openFilesMax * POOL_PART_MIN);
+  return Math.max(1, Math.floor(Math.min(pool / readers, pool - others.files)));
+}
