@@ -96,7 +96,8 @@ const SHARD = `
     const { attach, open } = await import(workerData.library);
     const db = await open(workerData.directory);
     await db.put('name', workerData.directory);
-    parentPort.once('message', (handle) => {
+    // The listener keeps this thread alive while the other one reads.
+    parentPort.on('message', (handle) => {
       const [name] = [...attach(handle).scan()].map(({ value }) => new TextDecoder().decode(value));
       parentPort.postMessage(name);
     });
