@@ -39,6 +39,7 @@ import type { LoggedMemtable } from './logged-memtable.js';
 import { openVisible } from './open-visible.js';
 import { type Durability, type OpenOptions, type Options, resolveOptions } from './options.js';
 import type { DbParts } from './parts.js';
+import { limitsOf } from './read-limits.js';
 import { Hold, PointReader, ReadState } from './read-view.js';
 import {
   asBatch,
@@ -190,14 +191,9 @@ export class Db {
       return this.#reader.get(state, buffer, this.#visibleSeq(), SEQ_MAX, 0, true);
     }
     buffer.encode(familyOf(options, NAMES.read), key);
-    const snapshot = options.snapshot;
-    this.#snapshots.check(snapshot);
-    const seqMax = snapshot?.seq ?? this.#visibleSeq();
-    const versionMax = checkVersion(options.version) ?? SEQ_MAX;
-    const atMs = snapshot?.createdMs ?? 0;
-    const isNewest = snapshot === undefined && versionMax === SEQ_MAX;
-    if (snapshot?.state !== undefined) return this.#reader.getPinned(snapshot, buffer, versionMax);
-    return this.#reader.get(state, buffer, seqMax, versionMax, atMs, isNewest);
+    const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
+    if (at.pinned !== undefined) return this.#reader.getPinned(at.pinned, buffer, at.versionMax);
+    return this.#reader.get(state, buffer, at.seq, at.versionMax, at.atMs, at.isNewest);
   }
 
   /** The values of several keys as of one moment, in their order. */
@@ -207,13 +203,8 @@ export class Db {
     const state = this.#state;
     if (state === undefined) throw new ClosedError('get');
     const family = familyOf(options, NAMES.read);
-    const { snapshot } = options;
-    this.#snapshots.check(snapshot);
-    if (snapshot?.state !== undefined) return checked.map((key) => this.get(key, options));
-    const versionMax = checkVersion(options.version) ?? SEQ_MAX;
-    const { seq, createdMs } = snapshot ?? { seq: this.#visibleSeq(), createdMs: 0 };
-    const isNewest = snapshot === undefined && versionMax === SEQ_MAX;
-    return this.#reader.getMany(state, family, checked, seq, versionMax, createdMs, isNewest);
+    const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
+    return this.#reader.getMany(state, family, checked, at);
   }
 
   /** Is there a value? Reads no value-log file. */
@@ -221,11 +212,8 @@ export class Db {
     const state = this.#state;
     if (state === undefined) throw new ClosedError('has');
     this.#readKey.encode(familyOf(options, NAMES.read), key);
-    const { snapshot } = options;
-    this.#snapshots.check(snapshot);
-    const versionMax = checkVersion(options.version) ?? SEQ_MAX;
-    const { seq, createdMs } = snapshot ?? { seq: this.#visibleSeq(), createdMs: 0 };
-    return this.#reader.has(state, this.#readKey, seq, versionMax, createdMs, snapshot?.state);
+    const at = limitsOf(options, this.#snapshots, this.#visibleSeq());
+    return this.#reader.has(state, this.#readKey, at.seq, at.versionMax, at.atMs, at.pinned?.state);
   }
 
   /** For layers of ours above: point reads with what is stored beside a value. Valid until `close`. */

@@ -26,7 +26,6 @@ import { KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import { LookupResult } from './sst/lookup-result.js';
 import type { TombstoneSet } from './range-tombstones.js';
-import type { Key } from './requests.js';
 import type { TombstoneRun } from './tombstone-run.js';
 import type { Level, OpenTable, TreeVersion } from './tree-version.js';
 import { ValueMemory } from './value-memory.js';
@@ -94,6 +93,16 @@ export interface Pinned {
   readonly seq: number;
   readonly createdMs: number;
   readonly state: ReadState | undefined;
+}
+
+/** What a point read may see; `PointReader.get` explains the fields. */
+export interface ReadLimits {
+  readonly seq: number;
+  readonly versionMax: number;
+  readonly atMs: number;
+  readonly isNewest: boolean;
+  /** The snapshot, if it has a state of its own. */
+  readonly pinned: Pinned | undefined;
 }
 
 /** What an open cursor holds on to; let go by its owner, or before by the database or transaction it reads from. */
@@ -222,18 +231,16 @@ export class PointReader {
   getMany(
     state: ReadState,
     family: number,
-    keys: readonly Key[],
-    seqMax: number,
-    versionMax: number,
-    atMs: number,
-    isNewest: boolean,
+    keys: readonly (string | Uint8Array)[],
+    { seq, versionMax, atMs, isNewest, pinned }: ReadLimits,
   ): (Uint8Array | undefined)[] {
     const key = (this.#key ??= new KeyBuffer());
     const momentMs = atMs || this.#nowMs();
     const pending: PendingValue[] = [];
     const values = keys.map((given, index) => {
       key.encode(family, given);
-      const found = this.borrow(state, key, seqMax, versionMax, momentMs, isNewest, true);
+      if (pinned !== undefined) return this.getPinned(pinned, key, versionMax);
+      const found = this.borrow(state, key, seq, versionMax, momentMs, isNewest, true);
       if (found === undefined) return undefined;
       if (found.kind !== KIND_VALUE_POINTER) return this.#valueOf(found);
       pending.push(pendingValue(index, found, isNewest ? key : undefined));

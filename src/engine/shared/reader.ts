@@ -13,11 +13,11 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
 import { resolveOptions } from '../options.js';
 import { openVisible } from '../open-visible.js';
-import { Hold, PointReader, type ReadState } from '../read-view.js';
+import { limitsOf } from '../read-limits.js';
+import { Hold, PointReader, type ReadLimits, type ReadState } from '../read-view.js';
 import {
   checkKeys,
   checkNames,
-  checkVersion,
   familyOf,
   type Key,
   NAMES,
@@ -178,9 +178,7 @@ export class Reader {
       const checked = checkKeys(keys);
       if (checked.length === 0) return [];
       const family = familyOf(options, NAMES.read);
-      const { seq, atMs, versionMax } = this.#momentOf(options);
-      const isNewest = options.snapshot === undefined && versionMax === SEQ_MAX;
-      return this.#points.getMany(state, family, checked, seq, versionMax, atMs, isNewest);
+      return this.#points.getMany(state, family, checked, this.#momentOf(options));
     } catch (error) {
       throw reasonOf(this.#control, 'getMany', error);
     } finally {
@@ -313,22 +311,12 @@ export class Reader {
       return this.#points.get(state, this.#key, this.#moment.seq, SEQ_MAX, 0, true);
     }
     this.#key.encode(familyOf(options, NAMES.read), key);
-    const { seq, atMs, versionMax } = this.#momentOf(options);
-    const isNewest = options.snapshot === undefined && versionMax === SEQ_MAX;
+    const { seq, atMs, versionMax, isNewest } = this.#momentOf(options);
     return this.#points.get(state, this.#key, seq, versionMax, atMs, isNewest);
   }
 
-  #momentOf({ snapshot, version }: ReadOptions): {
-    readonly seq: number;
-    readonly atMs: number;
-    readonly versionMax: number;
-  } {
-    this.#snapshots.check(snapshot);
-    return {
-      seq: snapshot?.seq ?? this.#moment.seq,
-      atMs: snapshot?.createdMs ?? 0,
-      versionMax: checkVersion(version) ?? SEQ_MAX,
-    };
+  #momentOf(options: ReadOptions): ReadLimits {
+    return limitsOf(options, this.#snapshots, this.#moment.seq);
   }
 }
 
