@@ -15,6 +15,7 @@ import { SET_ALGEBRA_COMMANDS } from './set/algebra-commands.js';
 import { SET_MEMBER_COMMANDS } from './set/member-commands.js';
 import { STREAM_COMMANDS } from './stream/stream-commands.js';
 import { STRING_COMMANDS } from './strings.js';
+import { ZSET_COMMANDS } from './zset/zset-commands.js';
 
 export const DATA_COMMANDS: readonly DataCommand[] = [
   ...STRING_COMMANDS,
@@ -24,6 +25,7 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...HASH_COMMANDS,
   ...SET_MEMBER_COMMANDS,
   ...SET_ALGEBRA_COMMANDS,
+  ...ZSET_COMMANDS,
   ...KEY_COMMANDS,
   ...PUBLISH_COMMANDS,
   ...EXPIRE_COMMANDS,

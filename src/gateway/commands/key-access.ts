@@ -16,19 +16,21 @@ export interface KeySpec {
 }
 
 const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
-  RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember xlen',
+  RO: 'strlen exists touch type watch llen hexists hlen hstrlen scard sismember zcard xlen',
   not_key: 'spublish ssubscribe sunsubscribe',
   'RO access':
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory xreadgroup',
-  'OW update': 'mset setex psetex',
+  'OW update': 'mset setex psetex zunionstore zinterstore zdiffstore',
   'OW insert': 'msetnx setnx',
-  'RW access delete': 'getdel lpop rpop lmpop blpop brpop blmpop spop',
+  'RW access delete':
+    'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
   'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd',
   'RW update':
-    'setrange expire pexpire expireat pexpireat persist lset hset hmset xadd xack xclaim xsetid xgroup',
+    'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd xadd xack xclaim xsetid xgroup',
   'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
   'RW access update variable_flags': 'set bitfield',
-  'RW delete': 'lrem ltrim hdel srem xdel xtrim xautoclaim',
+  'RW delete':
+    'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',
   'RM delete': 'del unlink',
 };
 
@@ -60,6 +62,10 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
   copy: [
     ['RO access', 1, 1],
     ['OW update', 2, 2],
+  ],
+  zrangestore: [
+    ['OW update', 1, 1],
+    ['RO access', 2, 2],
   ],
   smove: [
     ['RW access delete', 1, 1],

@@ -45,13 +45,11 @@ const NAMES: Readonly<Record<string, string>> = {
   cluster: 'asking cluster readonly readwrite',
 };
 
-const COLLECTIONS = 'values are strings; keep a collection in keys of its own';
 const ALONE = 'it is one server of its own';
 
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
-  'sorted-set': `there are no sorted sets: ${COLLECTIONS}`,
-  geo: `there are no sorted sets: ${COLLECTIONS}`,
+  geo: 'there are no geospatial indexes',
   hyperloglog: 'there are no HyperLogLogs',
   scripting: 'there are no functions; use EVAL',
   cluster: ALONE,

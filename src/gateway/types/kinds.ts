@@ -4,11 +4,13 @@ import type { CollectionKind } from './collection-kind.js';
 import { LIST_KIND } from './list/list-kind.js';
 import { TABLE_KIND } from './table/member-table.js';
 import { STREAM_KIND } from './stream/stream-kind.js';
+import { SORTED_SET_KIND } from './zset/sorted-set.js';
 
 const KINDS: Partial<Record<CollectionType, CollectionKind>> = {
   stream: STREAM_KIND,
   hash: TABLE_KIND,
   set: TABLE_KIND,
+  zset: SORTED_SET_KIND,
   list: LIST_KIND,
 };
 

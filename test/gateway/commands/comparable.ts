@@ -3,7 +3,7 @@ import { type Answer, answerLines } from './command-runner.js';
 import { withoutStreamTimes } from './random-stream-command.js';
 import { UNORDERED_OF_TABLES } from './random-table-command.js';
 
-const UNORDERED = new Set(['keys', 'scan', ...UNORDERED_OF_TABLES]);
+const UNORDERED = new Set(['keys', 'scan', 'zscan', ...UNORDERED_OF_TABLES]);
 
 export function comparable(args: readonly Buffer[], answer: Answer): string {
   const hasTimes = /^x(info|pending)$/i.test(String(args[0]));

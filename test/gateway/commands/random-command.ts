@@ -7,6 +7,7 @@ import { type Draw, integer, key, keys, pick, several, small, value } from './dr
 import { STREAM_DRAWS } from './random-stream-command.js';
 import { LIST_DRAWS } from './random-list-command.js';
 import { TABLE_DRAWS } from './random-table-command.js';
+import { ZSET_DRAWS } from './random-zset-command.js';
 
 const BITS = ['0', '1', '2', '7', '8', '15', '31', '65', '#0', '#3', '-1', 'x', '4294967296'];
 /** None within a century of now but these. */
@@ -95,6 +96,7 @@ const COMMANDS: readonly Draw[] = [
   ...TABLE_DRAWS,
   (r) => ['DEL', ...keys(r)],
   (r) => ['EXISTS', ...keys(r)],
+  ...ZSET_DRAWS,
   (r) => ['TYPE', key(r)],
   (r) => ['RENAME', key(r), key(r)],
   (r) => ['RENAMENX', key(r), key(r)],

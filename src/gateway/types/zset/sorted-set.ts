@@ -1,0 +1,312 @@
+/**
+ * A sorted set, for the time of one command. A counted tree holds the members in their order. While that is one page of
+ * short members, the set is packed: it has no rows, and a member is found by a walk through the page. A larger set also
+ * has member rows with the scores. It is never packed again. Page: docs/formats/redis-zset.md.
+ *
+ *   packed body      flags u8 | root
+ *   body with rows   flags u8 | size varint | bytes of member rows varint | next tree row varint | root
+ *
+ * Call `save` after changes. No score is NaN.
+ */
+import { compareArrays, copyBytes, equalBytes } from '../../../base/bytes.js';
+import { putVarint } from '../../../base/codec.js';
+import { KIB } from '../../../base/limits.js';
+import type { Collection } from '../../keyspace/collection.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { CollectionKind } from '../collection-kind.js';
+import { MemberRows } from '../table/member-rows.js';
+import { slotRange } from '../table/members.js';
+import { varintAt, varintEnd } from '../table/varint-at.js';
+import { cellCount, cellStart, type Page, partOf, valueAt } from '../tree/page.js';
+import { Tree } from '../tree/tree.js';
+import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
+import {
+  decodeScore,
+  encodeScore,
+  keyAboveScore,
+  SCORE_BYTES,
+  type ScoredMember,
+  scoredMemberOf,
+  scoreKey,
+  scoreValue,
+} from './score-key.js';
+
+// Flags; on disk, frozen.
+const HAS_ROWS = 1;
+const COMPACT = 2;
+
+/** The defaults of Redis for zset-max-listpack-entries and zset-max-listpack-value. */
+const COMPACT_MEMBERS_MAX = 128;
+const COMPACT_BYTES_MAX = 64;
+
+/** Collection.save copies it. */
+const BODY_SCRATCH = new Uint8Array(KIB);
+
+export class SortedSet {
+  /** Redis would hold it as a listpack. Such a set is scanned in one step, and stores -0 as 0. */
+  isCompact: boolean;
+  readonly #collection: Collection;
+  #pages: TreeRows;
+  #tree: Tree;
+  /** undefined: the set is packed. */
+  #members: MemberRows | undefined;
+
+  constructor(collection: Collection) {
+    const { body } = collection;
+    const flags = body.length === 0 ? COMPACT : (body[0] as number);
+    this.isCompact = (flags & COMPACT) !== 0;
+    this.#collection = collection;
+    this.#pages = new TreeRows(collection);
+    let rootAt = Math.min(1, body.length);
+    if (flags & HAS_ROWS) {
+      const bytesAt = varintEnd(body, 1);
+      const nextAt = varintEnd(body, bytesAt);
+      this.#members = new MemberRows(collection, varintAt(body, 1), varintAt(body, bytesAt));
+      this.#pages.next = varintAt(body, nextAt);
+      rootAt = varintEnd(body, nextAt);
+    }
+    this.#tree = new Tree(this.#pages, partOf(body, rootAt, body.length));
+  }
+
+  /** A key that is not there gives an empty set. @throws WRONG_TYPE */
+  static open(keyspace: Keyspace, key: Uint8Array): SortedSet {
+    return new SortedSet(keyspace.openOrCreate(key, 'zset'));
+  }
+
+  get size(): number {
+    return this.#members?.size ?? this.#tree.size;
+  }
+
+  /** Stored bytes, about. Member rows hold each member twice, the tree once. */
+  get bytes(): number {
+    return this.#tree.root.length + Math.ceil(1.5 * (this.#members?.bytes ?? 0));
+  }
+
+  /** The members have slots, for a scan in steps. */
+  get hasSlots(): boolean {
+    return this.#members !== undefined;
+  }
+
+  score(member: Uint8Array): number | undefined {
+    if (this.#members === undefined) return scoreInPage(this.#tree.root, member);
+    const value = this.#members.get(member);
+    return value === undefined ? undefined : decodeScore(value);
+  }
+
+  rank(member: Uint8Array): number | undefined {
+    const score = this.score(member);
+    return score === undefined ? undefined : this.#tree.rank(scoreKey(score, member));
+  }
+
+  /** The number of members with a lower score, or an equal one too. */
+  countBelowScore(score: number, orEqual: boolean): number {
+    if (score === -Infinity && !orEqual) return 0;
+    if (score === Infinity && orEqual) return this.size;
+    return this.#tree.rank(orEqual ? keyAboveScore(score) : scoreKey(score));
+  }
+
+  /** The number of members below these bytes, or equal too. As in Redis, the members must ascend with their ranks. */
+  countBelowMember(member: Uint8Array, orEqual: boolean): number {
+    if (this.size === 0) return 0;
+    const score = decodeScore(this.#tree.keyPrefixAt(0, SCORE_BYTES));
+    if (this.countBelowScore(score, true) === this.size) {
+      const key = scoreKey(score, member);
+      return orEqual ? this.#tree.rankAfter(key) : this.#tree.rank(key);
+    }
+    // The scores differ, so no key stands for the bound.
+    let low = 0;
+    for (let high = this.size; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const key = this.#tree.keyPrefixAt(middle, SCORE_BYTES + member.length + 1);
+      const order = compareArrays(key.subarray(SCORE_BYTES), member);
+      if (order < 0 || (order === 0 && orEqual)) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** The ranks [from, to), ascending. A long range is read as it is used: the set must not change meanwhile. */
+  entries(from = 0, to = this.size): Iterable<ScoredMember> {
+    const isAtOnce = to - from <= COMPACT_MEMBERS_MAX || this.#collection.isRemote;
+    return isAtOnce ? this.slice(from, to) : scoredMembers(this.#tree.entries(from, to));
+  }
+
+  slice(from: number, to: number): ScoredMember[] {
+    return this.#tree.slice(from, to).map(scoredMemberOf);
+  }
+
+  atRanks(ranks: readonly number[]): ScoredMember[] {
+    this.#tree.prefetchRanks(ranks);
+    return ranks.flatMap((rank) => this.slice(rank, rank + 1));
+  }
+
+  /** The members in the slots [start, end) that are wanted. A new score does not change a slot. Requires `hasSlots`. */
+  inSlots(start: number, end: number, isWanted: (member: Uint8Array) => boolean): ScoredMember[] {
+    const rows = this.#members as MemberRows;
+    rows.prefetchSlots(() => slotRange(start, end));
+    const members = Array.from(slotRange(start, end), (slot) => rows.nameAt(slot)).filter(isWanted);
+    rows.prefetch(() => members);
+    return members.map((member) => ({ member, score: decodeScore(rows.require(member)) }));
+  }
+
+  /** Before `score` of many members: see Collection.prefetch. */
+  prefetchScores(members: () => Iterable<Uint8Array>): void {
+    this.#members?.prefetch(members);
+  }
+
+  /** Before `set` of many members. */
+  prefetchUpdates(updates: readonly ScoredMember[]): void {
+    this.#tree.prefetchKeys(() => this.#keysOf(updates.map(({ member }) => member)), true);
+    this.#tree.prefetchKeys(() => updates.map(({ member, score }) => scoreKey(score, member)));
+  }
+
+  /** Is the member new? */
+  set(member: Uint8Array, score: number): boolean {
+    const before = this.score(member);
+    if (before !== score) this.change(member, before, score);
+    return before === undefined;
+  }
+
+  /** As `set`, for a caller that has read the score: `before` is undefined for a new member. */
+  change(member: Uint8Array, before: number | undefined, score: number): void {
+    if (this.#members !== undefined) this.#pages.hold();
+    if (before !== undefined) this.#tree.delete(scoreKey(before, member));
+    else this.isCompact &&= this.size < COMPACT_MEMBERS_MAX && member.length <= COMPACT_BYTES_MAX;
+    const stored = this.isCompact && score === 0 ? 0 : score;
+    this.#tree.put(scoreKey(stored, member), scoreValue(stored));
+    if (this.#members !== undefined) this.#members.set(member, encodeScore(stored));
+    else if (this.#pages.next > 0) this.#unpack();
+  }
+
+  /** Fills an empty set with `count` different members, given in its order. */
+  fill(entries: Iterable<ScoredMember>, count: number): void {
+    if (count > COMPACT_MEMBERS_MAX) {
+      this.isCompact = false;
+      this.#members = new MemberRows(this.#collection);
+      this.#tree.build(addedTo(this.#members, entries));
+      return;
+    }
+    const few = [...entries];
+    this.isCompact &&= few.every(({ member }) => member.length <= COMPACT_BYTES_MAX);
+    for (const { member, score } of few) this.change(member, undefined, score);
+  }
+
+  /** Returns how many of them were there. */
+  delete(members: readonly Uint8Array[]): number {
+    const before = this.size;
+    const keys = this.#keysOf(members);
+    if (keys.length === 0) return 0;
+    this.#tree.prefetchKeys(() => keys, true);
+    this.#deleteRows(members);
+    if (keys.length > 1) this.#pages.hold();
+    for (const key of keys) this.#tree.delete(key);
+    return before - this.size;
+  }
+
+  /** Deletes the ranks [from, to) of the set. `entries`: what they hold, if the caller has read it. */
+  deleteRanks(from: number, to: number, entries?: Iterable<ScoredMember>): void {
+    if (to - from === this.size) {
+      this.#collection.dropRows();
+      this.#members = undefined;
+      this.#pages = new TreeRows(this.#collection);
+      this.#tree = new Tree(this.#pages);
+      return;
+    }
+    if (this.#members !== undefined) {
+      const members: Uint8Array[] = [];
+      for (const { member } of entries ?? this.entries(from, to)) members.push(member);
+      this.#deleteRows(members);
+    }
+    this.#tree.deleteRanks(from, to);
+  }
+
+  /** Writes the key, or deletes it when the set is empty. */
+  save(): void {
+    if (this.size === 0) {
+      this.#collection.remove();
+      return;
+    }
+    this.#pages.flush();
+    const body = BODY_SCRATCH;
+    const members = this.#members;
+    body[0] = (this.isCompact ? COMPACT : 0) | (members === undefined ? 0 : HAS_ROWS);
+    let at = 1;
+    if (members !== undefined) {
+      at = putVarint(body, at, members.size);
+      at = putVarint(body, at, members.bytes);
+      at = putVarint(body, at, this.#pages.next);
+    }
+    const { root } = this.#tree;
+    copyBytes(root, 0, body, at, root.length);
+    this.#collection.save(body, at + root.length);
+  }
+
+  /** The tree keys of those that are members. */
+  #keysOf(members: readonly Uint8Array[]): Uint8Array[] {
+    this.prefetchScores(() => members);
+    const keys: Uint8Array[] = [];
+    for (const member of members) {
+      const score = this.score(member);
+      if (score !== undefined) keys.push(scoreKey(score, member));
+    }
+    return keys;
+  }
+
+  #deleteRows(members: readonly Uint8Array[]): void {
+    const rows = this.#members;
+    if (rows === undefined) return;
+    rows.prefetchDeletes(members);
+    for (const member of members) rows.delete(member);
+  }
+
+  #unpack(): void {
+    const rows = new MemberRows(this.#collection);
+    for (const { member, score } of this.entries()) rows.add(member, encodeScore(score));
+    this.#members = rows;
+  }
+}
+
+/** Requires a leaf without long keys. */
+function scoreInPage(leaf: Page, member: Uint8Array): number | undefined {
+  const keyLength = SCORE_BYTES + member.length;
+  for (let i = 0, count = cellCount(leaf); i < count; i++) {
+    const keyAt = cellStart(leaf, i) + 1;
+    if (leaf[keyAt - 1] !== keyLength) continue;
+    // Members often begin alike, so the last byte is compared first.
+    if (member.length > 0 && leaf[keyAt + keyLength - 1] !== member[member.length - 1]) continue;
+    if (equalBytes(leaf, keyAt + SCORE_BYTES, member, 0, member.length)) {
+      return valueAt(leaf, i).length > 0 ? -0 : decodeScore(leaf, keyAt);
+    }
+  }
+  return undefined;
+}
+
+function* scoredMembers(entries: Iterable<TreeEntry>): Generator<ScoredMember> {
+  for (const entry of entries) yield scoredMemberOf(entry);
+}
+
+/** Adds each member to the rows, and gives its entry for the tree. */
+function* addedTo(rows: MemberRows, entries: Iterable<ScoredMember>): Generator<TreeEntry> {
+  for (const { member, score } of entries) {
+    rows.add(member, encodeScore(score));
+    yield { key: scoreKey(score, member), value: scoreValue(score) };
+  }
+}
+
+/** The order of a sorted set. */
+export function compareScored(a: ScoredMember, b: ScoredMember): number {
+  if (a.score === b.score) return compareArrays(a.member, b.member);
+  return a.score < b.score ? -1 : 1;
+}
+
+export const SORTED_SET_KIND: CollectionKind = {
+  encoding: (collection) => (new SortedSet(collection).isCompact ? 'listpack' : 'skiplist'),
+  bytes: (collection) => new SortedSet(collection).bytes,
+  copy(from, to) {
+    const source = new SortedSet(from);
+    const target = new SortedSet(to);
+    target.isCompact = source.isCompact;
+    target.fill(source.entries(), source.size);
+    target.save();
+  },
+};
