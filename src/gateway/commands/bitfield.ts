@@ -104,9 +104,13 @@ function fit(value: bigint, { isSigned, bits, overflow }: Operation): bigint | u
   return isSigned ? BigInt.asIntN(bits, value) : BigInt.asUintN(bits, value);
 }
 
-/** For SET, Redis takes a negative value of an unsigned field for a very large one. */
-function settable({ isSigned, operand }: Operation): bigint {
-  return isSigned ? operand : BigInt.asUintN(64, operand);
+/**
+ * For SET, Redis takes a negative value of an unsigned field for a very large one. It does the same for a signed field
+ * when the distance from the value to the maximum does not fit in 64 bits.
+ */
+function settable({ isSigned, bits, operand }: Operation): bigint {
+  const isTooFar = bits < 64 && (1n << BigInt(bits - 1)) - operand > 1n << 63n;
+  return isSigned && !isTooFar ? operand : BigInt.asUintN(64, operand);
 }
 
 function bitfield(keyspace: Keyspace, args: readonly Buffer[], isReadOnly: boolean): Reply {
