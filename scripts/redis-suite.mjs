@@ -26,6 +26,7 @@ import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { Playground, PROGRAM } from './cluster/playground.mjs';
+import { copySuite } from './redis-suite/copy.mjs';
 import { flagsOf } from './usage.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
@@ -33,6 +34,7 @@ const NAMES = join(root, 'test', 'gateway', 'redis-suite-names.tsv');
 const SKIPS = join(root, 'test', 'gateway', 'redis-suite-skips.txt');
 
 const UNITS = [
+  'unit/scripting',
   ...['unit/type/string', 'unit/type/incr', 'unit/expire', 'unit/keyspace', 'unit/scan'],
   ...['unit/type/hash', 'unit/type/set', 'unit/type/zset'],
   ...['unit/protocol', 'unit/quit', 'unit/other', 'unit/bitops', 'unit/bitfield', 'unit/multi'],
@@ -142,6 +144,8 @@ async function main() {
   if (spawnSync('npm', ['run', '-s', 'build'], { cwd: root, stdio: 'inherit' }).status !== 0)
     return 2;
   const workdir = mkdtempSync(join(tmpdir(), 'nokv-redis-suite-'));
+  const copy = `${workdir}.suite`;
+  copySuite(suite, copy);
   const skipFile = `${workdir}.skips`;
   writeFileSync(skipFile, `${linesOf(SKIPS).join('\n')}\n`);
   const cluster = values.cluster ? new Playground(workdir) : undefined;
@@ -151,10 +155,11 @@ async function main() {
   let outcomes;
   let status;
   try {
-    outcomes = await runSuite(suite, port, skipFile, (values.unit ?? UNITS).filter(isWanted));
+    outcomes = await runSuite(copy, port, skipFile, (values.unit ?? UNITS).filter(isWanted));
   } finally {
     status = await stopServer(server);
     await cluster?.end();
+    rmSync(copy, { recursive: true, force: true });
     rmSync(skipFile, { force: true });
     if (!values.keep) rmSync(workdir, { recursive: true, force: true });
   }

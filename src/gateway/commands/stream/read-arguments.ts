@@ -52,6 +52,11 @@ export function readRequestOf(
     if (option === 'COUNT') {
       request.count = positionArg(args, i + 1);
     } else if (option === 'BLOCK') {
+      if (keyspace.isInScript) {
+        throw new RedisError(
+          `ERR ${String(args[0])} command is not allowed with BLOCK option from scripts`,
+        );
+      }
       request.timeoutMs = timeoutArg(args, i + 1, 'milliseconds', keyspace.nowMs);
     } else if (command === 'xread') {
       throw new RedisError(
