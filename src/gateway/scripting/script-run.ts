@@ -14,6 +14,8 @@ const UNKNOWN = new RedisError('ERR Unknown Redis command called from script');
 const WRONG_ARITY = new RedisError('ERR Wrong number of args calling Redis command from script');
 const NOT_ALLOWED = new RedisError('ERR This Redis command is not allowed from script');
 const READ_ONLY = new RedisError('ERR Write commands are not allowed from read-only scripts.');
+/** About what the store holds for a write until its commit, beside the bytes. */
+const WRITE_BYTES = 384;
 const LOG_LINES_MAX = 1000;
 
 export interface ScriptServer extends Server {
@@ -91,7 +93,7 @@ export class ScriptRun implements ScriptCalls {
     const keyspace = this.#keyspace;
     keyspace.protocol = this.protocol;
     keyspace.listener?.onCommand(command, keyspace.db, 'lua', args);
-    if (isWrite) this.#written.take(args.reduce(addLength, 0));
+    if (isWrite) this.#written.take(args.reduce(addLength, WRITE_BYTES));
     try {
       if (command.kind === 'session') return this.#runSession(command, args);
       return runData(command, keyspace, args);
