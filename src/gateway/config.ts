@@ -303,6 +303,7 @@ function failed(name: string, why: string): string {
 const FIXED: Readonly<Record<string, string>> = {
   save: '',
   appendonly: 'yes',
+  'aof-use-rdb-preamble': 'no',
   maxmemory: '0',
   'maxmemory-policy': 'noeviction',
   databases: String(DATABASES),
