@@ -19,7 +19,7 @@ const INCREMENTS = 1000;
 const LOCKERS = 50;
 
 /** `nokv redis --cluster` on a free port. */
-async function startGateway(cluster) {
+export async function startGateway(cluster) {
   const args = ['redis', '--cluster', cluster, '--addr', '127.0.0.1:0', '--json'];
   const child = spawn(process.execPath, [PROGRAM, ...args], {
     stdio: ['ignore', 'pipe', 'inherit'],

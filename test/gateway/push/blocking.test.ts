@@ -10,11 +10,7 @@ describe('blocked clients', () => {
     const third = await peers.blocked('BLPOP a 0');
     const chained = await peers.blocked('BLPOP b 0');
     expect(await client.ask('RPUSH a 1 2', 'EXISTS a b')).toBe('2, 0');
-    expect([await first.read(2), await second.read(), await chained.read()]).toEqual([
-      '1, PONG',
-      '[a 2]',
-      '[b 1]',
-    ]);
+    expect([await first.read(2), await second.read(), await chained.read()]).toEqual(['1, PONG', '[a 2]', '[b 1]']);
     expect(third.take()).toBeUndefined();
     expect(await client.ask('INFO clients')).toContain('blocked_clients:1\r');
   });
@@ -50,9 +46,7 @@ describe('blocked clients', () => {
     ended.socket.sendEnd();
     (await peers.blocked('BLPOP a 0')).socket.reset();
     await peers.step();
-    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe(
-      '1, 1, 1, nil',
-    );
+    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe('1, 1, 1, nil');
     expect([...peers.gateway.waitLines.all()]).toEqual([]);
   });
 
@@ -84,4 +78,19 @@ describe('blocked clients', () => {
     await client.ask('RPUSH shared 1');
     expect(bodies).toHaveBeenCalledTimes(5);
   });
+
+  it.each(['DEL s', 'SET s v', 'RENAME s t', 'FLUSHALL', 'PEXPIRE s 50', 'SWAPDB 0 1'])(
+    'of a consumer group learn that the stream is gone after %s; plain readers wait on',
+    async (command) => {
+      const { peers, client, env } = await embedded();
+      await client.ask('XGROUP CREATE s g $ MKSTREAM');
+      const plain = await peers.blocked('XREAD BLOCK 0 STREAMS s $');
+      const member = await peers.blocked('XREADGROUP GROUP g c BLOCK 0 STREAMS s >');
+      expect(await client.ask(command)).toMatch(/^(OK|1)$/);
+      await env.clock.run(200);
+      expect(await member.read()).toBe('UNBLOCKED the stream key no longer exists');
+      await client.ask('DEL s', 'XADD s 1-1 f v');
+      expect(await plain.read()).toBe('[[s [[1-1 [f v]]]]]');
+    },
+  );
 });

@@ -79,6 +79,55 @@ describe.each([
     for (const listener of listeners) expect(await listener.read()).toBe('[pmessage __* __ end]');
   });
 
+  it('serve the clients of a gateway in their order, through chains across both', async () => {
+    const [here, there] = await gateways();
+    const mover = await there.blocked('BLMOVE a z LEFT LEFT 0', 'EXISTS a');
+    const chained = await here.blocked('BLPOP z 0');
+    (await there.blocked('BLPOP a 0')).socket.sendEnd();
+    const last = await there.blocked('BLPOP g a 0');
+    await here.after('RPUSH a 1 2 3');
+    expect([await mover.read(2), await chained.read(), await last.read()]).toEqual(['1, 1', '[z 1]', '[a 2]']);
+  });
+
+  it('give each element to one client, while timeouts race the pushes', async () => {
+    const both = await gateways();
+    const taken: number[] = [];
+    const work = async (peers: Peers): Promise<void> => {
+      const worker = peers.connect();
+      while (taken.length < 40) {
+        const reply = await worker.ask('BLPOP a z 0.005');
+        if (reply !== 'nil') taken.push(Number(reply.slice(3, -1)));
+      }
+    };
+    const working = Promise.all([...both, ...both].map(work));
+    for (const i of numbers(40)) await both[i % 2]!.after(`RPUSH ${i % 3 === 0 ? 'a' : 'z'} ${i}`);
+    await working;
+    expect(taken.sort((a, b) => a - b)).toEqual(numbers(40));
+  });
+
+  it('wake the clients of more keys than they watch one by one', async () => {
+    const [here, there] = await gateways();
+    const watches = vi.spyOn(WatchCalls.prototype, 'enter');
+    const keys = ['', ...numbers(400).map((i) => `${i}:reply:queue`)];
+    const waiters = await Promise.all(keys.map((key) => there.blocked(`BLPOP ${key} 0`)));
+    expect(watches.mock.calls.length).toBeLessThan(200);
+    watches.mockRestore();
+    await here.after(...keys.map((key) => `RPUSH ${key} v`));
+    for (const [i, key] of keys.entries()) expect(await waiters[i]!.read()).toBe(`[${key} v]`);
+  });
+
+  it.each(['SET s v', 'FLUSHALL', 'PEXPIRE s 50'])('tell a consumer of %s at the other', async (command) => {
+    const [here, there] = await gateways();
+    const client = await here.after('XGROUP CREATE s g $ MKSTREAM');
+    const read = 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >';
+    const first = await there.blocked(read);
+    const second = await there.blocked(read);
+    await client.ask('XADD s 1-1 f v');
+    expect(await first.read()).toBe('[[s [[1-1 [f v]]]]]');
+    await client.ask(command);
+    expect(await second.read()).toBe('UNBLOCKED the stream key no longer exists');
+  });
+
   it('close the connection of a subscriber that may have missed messages', async () => {
     const [here] = await gateways();
     const gone = new NokvError('NOKV_HISTORY_GONE', 'Cannot go on');
