@@ -75,7 +75,7 @@ export class Dispatcher {
     const refusal = refusalOf(this.#client, entry, args);
     if (refusal !== undefined) {
       entry.rejected++;
-      this.#refuse(refusal);
+      this.#refuse(entry.name === 'exec' ? this.#client.transaction.abort(refusal) : refusal);
       return;
     }
     const slow = this.#server.scripts?.engine.slow;

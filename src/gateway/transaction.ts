@@ -3,6 +3,7 @@ import { GIB, MIB } from '../base/limits.js';
 import type { Stamp } from './backend.js';
 import type { CommandSpec } from './command.js';
 import type { TableEntry } from './command-table.js';
+import { RedisError } from './reply.js';
 
 /** Arguments of all queued commands, bytes; more breaks the transaction. */
 export const QUEUED_BYTES_MAX = GIB;
@@ -74,6 +75,14 @@ export class Transaction<C extends CommandSpec> {
   unwatch(): void {
     this.#watched.clear();
     this.#watchedCharacters = 0;
+  }
+
+  /** EXEC itself is refused. Ends the transaction, and returns the reply. */
+  abort({ text }: RedisError): RedisError {
+    this.end();
+    return new RedisError(
+      `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`,
+    );
   }
 
   /** Over, with its watches. */

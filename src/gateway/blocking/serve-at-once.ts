@@ -34,10 +34,13 @@ export class ServeAtOnce implements LineServer {
   }
 
   #serveLine(line: WaitLine): void {
+    const exhausted = new Set<string | undefined>();
     for (const waiter of line.waiters) {
+      if (exhausted.has(waiter.rivalry)) continue;
       const result = this.#try(waiter, line);
       if (!(result instanceof NotServed)) this.#finish(waiter, result, this.#host.bodies.waitsFor);
       else if (!line.wants(result.type)) return;
+      else if (waiter.rivalry !== undefined) exhausted.add(waiter.rivalry);
     }
   }
 

@@ -8,6 +8,7 @@ import { keysOf } from '../key-positions.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../reply.js';
 import type { FinishWait, LineServer, ServingHost } from './line-server.js';
+import { PassOrder, type TryBody } from './pass-order.js';
 import type { WaitLine } from './wait-lines.js';
 import { NotServed, type Waiter } from './waiter.js';
 
@@ -57,6 +58,7 @@ export class ServeInPasses implements LineServer {
   }
 
   async #serveLine(line: WaitLine, caused: Pass[]): Promise<void> {
+    const order = new PassOrder();
     let tries: Promise<NotServed | undefined>[] = [];
     let portion = PORTION_FIRST;
     // Those who come meanwhile have a pass of their own.
@@ -66,7 +68,8 @@ export class ServeInPasses implements LineServer {
       while (waiter.trying !== undefined) await waiter.trying;
       if (left-- === 0 || this.#host.pause.mode !== 'none') break;
       if (waiter.ending !== undefined) continue;
-      tries.push((waiter.trying = this.#try(waiter, line, caused)));
+      const result = this.#run(waiter, order.next(waiter, line.key), line, caused);
+      tries.push((waiter.trying = this.#settle(waiter, result)));
       if (tries.length < portion) continue;
       if (!(await this.#isMoreToServe(line, tries))) return;
       tries = [];
@@ -92,8 +95,8 @@ export class ServeInPasses implements LineServer {
   }
 
   /** undefined: it was answered. */
-  async #try(waiter: Waiter, line: WaitLine, caused: Pass[]): Promise<NotServed | undefined> {
-    const result = await this.#run(waiter, line, caused).catch((error: unknown) =>
+  async #settle(waiter: Waiter, tried: Promise<Reply | NotServed>): Promise<NotServed | undefined> {
+    const result = await tried.catch((error: unknown) =>
       error instanceof NotServed ? error : this.#host.errorReply(error),
     );
     waiter.trying = undefined;
@@ -105,12 +108,17 @@ export class ServeInPasses implements LineServer {
     return result;
   }
 
-  async #run(waiter: Waiter, line: WaitLine, caused: Pass[]): Promise<Reply | NotServed> {
+  async #run(
+    waiter: Waiter,
+    work: TryBody,
+    line: WaitLine,
+    caused: Pass[],
+  ): Promise<Reply | NotServed> {
     const { backend, bodies } = this.#host;
     const { client, command, args } = waiter;
     return bodies.run<Reply | NotServed, Reply | NotServed>(
       client,
-      (keyspace) => waiter.tryKey(keyspace, line.key),
+      work,
       (body) => backend.update(keysOf(command, args, client.db) as never, body, line),
       (ready) => {
         for (const other of ready) if (other !== line) caused.push(this.#nextPass(other));

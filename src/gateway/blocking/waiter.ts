@@ -1,5 +1,5 @@
 /** A client whose blocking command has found nothing, and one more try of that command. */
-import { type CommitSignal, COUNT_NONE, NO_EXPIRY } from '../backend.js';
+import { type CommitSignal, COUNT_NONE, NO_EXPIRY, watchName } from '../backend.js';
 import type { Timer } from '../../base/env.js';
 import { type DataCommand, runData } from '../command.js';
 import type { Blocked } from '../keyspace/blocked.js';
@@ -29,6 +29,8 @@ export class Waiter {
   readonly command: DataCommand;
   readonly args: readonly Buffer[];
   readonly blocked: Blocked;
+  /** The same for waiters that compete: when one finds nothing, so would the others. undefined: it takes nothing away. */
+  readonly rivalry: string | undefined;
   timer: Timer | undefined;
   /** A try is under way in a cluster: it may take an element, so the wait cannot end before it. */
   trying: Promise<unknown> | undefined;
@@ -45,7 +47,9 @@ export class Waiter {
     this.client = client;
     this.command = command;
     this.args = ownArguments(blocked.args ?? args);
-    this.blocked = { ...blocked, keys: ownArguments(blocked.keys), args: this.args };
+    const { group, ...rest } = blocked;
+    this.blocked = { ...rest, keys: ownArguments(blocked.keys), args: this.args };
+    this.rivalry = blocked.type === 'stream' ? group && `group ${watchName(group)}` : blocked.type;
     this.timer = undefined;
     this.trying = undefined;
     this.ending = undefined;
@@ -56,12 +60,12 @@ export class Waiter {
     return this.blocked.goneReply !== undefined;
   }
 
-  /** The body of a try for one of its keys. @throws NotServed too, and what the command throws */
-  tryKey(keyspace: Keyspace, key: Buffer): Reply | NotServed {
+  /** The body of a try for one of its keys. `isBehind`: a rival before it is still waiting. @throws NotServed too, and what the command throws */
+  tryKey(keyspace: Keyspace, key: Buffer, isBehind = false): Reply | NotServed {
     keyspace.view.counting = COUNT_NONE;
     const facts = keyspace.facts(key);
     const nothing = new NotServed(facts?.type, facts?.expiresAt ?? NO_EXPIRY);
-    if (this.ending !== undefined) return nothing;
+    if (isBehind || this.ending !== undefined) return nothing;
     if (facts?.type !== this.blocked.type) return this.blocked.goneReply ?? nothing;
     keyspace.readyKey = key;
     const reply = kept(runData(this.command, keyspace, this.args));

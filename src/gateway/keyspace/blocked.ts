@@ -12,6 +12,8 @@ export interface Blocked {
   readonly timeoutReply: Reply;
   /** The arguments for the next run, when they differ: XREAD replaces `$` by an id. */
   readonly args?: readonly Buffer[];
+  /** Of a stream: the consumer group, whose members compete for the same entries. */
+  readonly group?: Buffer;
   /** The answer when one of the keys is deleted or gets another type. Default: it waits on. */
   readonly goneReply?: Reply;
 }

@@ -28,10 +28,7 @@ export function busyReply(
   }
   if (!slow.isBusy || entry.command.flags.includes('allow_busy')) return undefined;
   entry.rejected++;
-  if (entry.name === 'exec') {
-    transaction.end();
-    return new RedisError(`EXECABORT Transaction discarded because of: ${BUSY.text}`);
-  }
+  if (entry.name === 'exec') return transaction.abort(BUSY);
   if (transaction.isOpen) transaction.isBroken = true;
   return BUSY;
 }

@@ -10,7 +10,11 @@ describe('blocked clients', () => {
     const third = await peers.blocked('BLPOP a 0');
     const chained = await peers.blocked('BLPOP b 0');
     expect(await client.ask('RPUSH a 1 2', 'EXISTS a b')).toBe('2, 0');
-    expect([await first.read(2), await second.read(), await chained.read()]).toEqual(['1, PONG', '[a 2]', '[b 1]']);
+    expect([await first.read(2), await second.read(), await chained.read()]).toEqual([
+      '1, PONG',
+      '[a 2]',
+      '[b 1]',
+    ]);
     expect(third.take()).toBeUndefined();
     expect(await client.ask('INFO clients')).toContain('blocked_clients:1\r');
   });
@@ -46,7 +50,9 @@ describe('blocked clients', () => {
     ended.socket.sendEnd();
     (await peers.blocked('BLPOP a 0')).socket.reset();
     await peers.step();
-    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe('1, 1, 1, nil');
+    expect(await client.ask('CLIENT KILL ID 2', 'RPUSH a 1', 'LLEN a', 'GET late')).toBe(
+      '1, 1, 1, nil',
+    );
     expect([...peers.gateway.waitLines.all()]).toEqual([]);
   });
 
@@ -77,6 +83,18 @@ describe('blocked clients', () => {
     expect(bodies).toHaveBeenCalledTimes(2);
     await client.ask('RPUSH shared 1');
     expect(bodies).toHaveBeenCalledTimes(5);
+  });
+
+  it('of a consumer group are not tried behind one that has found nothing', async () => {
+    const { peers, client, backend } = await embedded();
+    await client.ask('XGROUP CREATE s g $ MKSTREAM', 'XGROUP CREATE s h $');
+    for (let i = 0; i < 50; i++)
+      await peers.blocked(`XREADGROUP GROUP g c${i} BLOCK 0 STREAMS s >`);
+    const other = await peers.blocked('XREADGROUP GROUP h c BLOCK 0 STREAMS s >');
+    const bodies = vi.spyOn(backend, 'updateAtOnce');
+    await client.ask('XADD s 1-1 f v');
+    expect(await other.read()).toBe('[[s [[1-1 [f v]]]]]');
+    expect(bodies).toHaveBeenCalledTimes(4);
   });
 
   it.each(['DEL s', 'SET s v', 'RENAME s t', 'FLUSHALL', 'PEXPIRE s 50', 'SWAPDB 0 1'])(

@@ -24,6 +24,7 @@ describe('publish and subscribe', () => {
     const { peers } = await embedded();
     const two = await peers.after('SUBSCRIBE a');
     expect(await two.ask('GET k')).toMatch(/^ERR Can't execute 'get': only/);
+    expect(await two.ask('EXEC')).toMatch(/^EXECABORT .* because of: Can't execute 'exec'/);
     expect(await two.ask('PING', 'RESET', 'GET k', 'UNSUBSCRIBE')).toBe(
       '[pong ], RESET, nil, [unsubscribe nil 0]',
     );

@@ -86,7 +86,11 @@ describe.each([
     (await there.blocked('BLPOP a 0')).socket.sendEnd();
     const last = await there.blocked('BLPOP g a 0');
     await here.after('RPUSH a 1 2 3');
-    expect([await mover.read(2), await chained.read(), await last.read()]).toEqual(['1, 1', '[z 1]', '[a 2]']);
+    expect([await mover.read(2), await chained.read(), await last.read()]).toEqual([
+      '1, 1',
+      '[z 1]',
+      '[a 2]',
+    ]);
   });
 
   it('give each element to one client, while timeouts race the pushes', async () => {
@@ -116,17 +120,20 @@ describe.each([
     for (const [i, key] of keys.entries()) expect(await waiters[i]!.read()).toBe(`[${key} v]`);
   });
 
-  it.each(['SET s v', 'FLUSHALL', 'PEXPIRE s 50'])('tell a consumer of %s at the other', async (command) => {
-    const [here, there] = await gateways();
-    const client = await here.after('XGROUP CREATE s g $ MKSTREAM');
-    const read = 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >';
-    const first = await there.blocked(read);
-    const second = await there.blocked(read);
-    await client.ask('XADD s 1-1 f v');
-    expect(await first.read()).toBe('[[s [[1-1 [f v]]]]]');
-    await client.ask(command);
-    expect(await second.read()).toBe('UNBLOCKED the stream key no longer exists');
-  });
+  it.each(['SET s v', 'FLUSHALL', 'PEXPIRE s 50'])(
+    'tell a consumer of %s at the other',
+    async (command) => {
+      const [here, there] = await gateways();
+      const client = await here.after('XGROUP CREATE s g $ MKSTREAM');
+      const read = 'XREADGROUP GROUP g c BLOCK 0 STREAMS s >';
+      const first = await there.blocked(read);
+      const second = await there.blocked(read);
+      await client.ask('XADD s 1-1 f v');
+      expect(await first.read()).toBe('[[s [[1-1 [f v]]]]]');
+      await client.ask(command);
+      expect(await second.read()).toBe('UNBLOCKED the stream key no longer exists');
+    },
+  );
 
   it('close the connection of a subscriber that may have missed messages', async () => {
     const [here] = await gateways();

@@ -106,6 +106,7 @@ export function xreadgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {
       type: 'stream',
       timeoutMs,
       timeoutReply: NIL_ARRAY,
+      group: reader.group,
       goneReply: STREAM_GONE,
     };
   }
