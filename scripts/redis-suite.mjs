@@ -102,6 +102,8 @@ async function stopServer(server) {
 async function runSuite(suite, port, skipFile, units) {
   const flags = ['--singledb', '--durable', '--ignore-encoding', '--ignore-digest', '--no-latency'];
   const args = ['--host', '127.0.0.1', '--port', port, ...flags];
+  // The suite listens just below this port. With its default, two runs on one machine collide.
+  args.push('--baseport', String(22_000 + (Number(port) % 8000)));
   if (!values.all) args.push('--skipfile', skipFile);
   for (const unit of units) args.push('--single', unit);
   const tests = spawn('./runtest', args, { cwd: suite, stdio: ['ignore', 'pipe', 'inherit'] });
@@ -120,6 +122,7 @@ async function runSuite(suite, port, skipFile, units) {
     if (isInError) console.log(line);
   }
   if (tests.exitCode === null) await once(tests, 'exit');
+  if (unit === '') throw new Error('The suite has ended before its first unit');
   return outcomes;
 }
 
