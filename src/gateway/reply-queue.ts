@@ -7,7 +7,7 @@
 import type { CommitSignal, CommitWaiter } from './backend.js';
 import type { TableEntry } from './command-table.js';
 import type { RedisError } from './reply.js';
-import { OK, Pushes, type Reply, ReplyMap, ReplySet, VerbatimText } from './reply.js';
+import { BulkArray, OK, Pushes, type Reply, ReplyMap, ReplySet, VerbatimText } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 
 /** Slots kept for later. */
@@ -178,6 +178,7 @@ export function heldBytesOf(reply: Reply): number {
   if (reply instanceof Uint8Array) return reply.length;
   if (typeof reply === 'string') return 2 * reply.length;
   if (reply instanceof VerbatimText) return 2 * reply.text.length;
+  if (reply instanceof BulkArray) return reply.heldBytes;
   if (reply instanceof ReplySet) return heldBytesOfAll(reply.members);
   if (reply instanceof Pushes) return heldBytesOfAll(reply.frames);
   if (reply instanceof ReplyMap) {

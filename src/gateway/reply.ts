@@ -7,6 +7,7 @@
  *   null                    nil
  *   boolean                 RESP3 boolean; RESP2 1 or 0
  *   readonly Reply[]        array
+ *   BulkArray               array of bulk strings that lie packed in a few buffers
  *   SimpleString            +OK and the like
  *   VerbatimText            text for people: RESP3 verbatim string; RESP2 bulk string
  *   RedisError              an error; thrown or returned, which is the same
@@ -30,6 +31,7 @@ export type Reply =
   | null
   | boolean
   | readonly Reply[]
+  | BulkArray
   | SimpleString
   | VerbatimText
   | RedisError
@@ -59,6 +61,28 @@ export class BorrowedBytes {
 export function kept(reply: Reply): Reply {
   if (!(reply instanceof BorrowedBytes)) return reply;
   return detach(reply.bytes, reply.start, reply.length);
+}
+
+export interface BulkSink {
+  writeBytes(bytes: Uint8Array, start: number, length: number): void;
+}
+
+export class BulkArray {
+  /** `writeTo` gives exactly `length` strings. It may be called after the command, so it reads nothing from the store. */
+  constructor(
+    readonly length: number,
+    /** The memory that it holds, about. */
+    readonly heldBytes: number,
+    readonly writeTo: (sink: BulkSink) => void,
+  ) {}
+
+  toArray(): Uint8Array[] {
+    const items: Uint8Array[] = [];
+    this.writeTo({
+      writeBytes: (bytes, start, length) => items.push(bytes.subarray(start, start + length)),
+    });
+    return items;
+  }
 }
 
 /** A status line; holds no CR or LF. */

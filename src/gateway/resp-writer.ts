@@ -12,6 +12,7 @@ import { KIB, MIB } from '../base/limits.js';
 import {
   BigNumber,
   BorrowedBytes,
+  BulkArray,
   Double,
   NIL_ARRAY,
   OK,
@@ -193,7 +194,13 @@ export class RespWriter {
     else if (reply instanceof VerbatimText) this.#verbatim(Buffer.from(reply.text), reply.format);
     else if (reply instanceof BigNumber) this.#bigNumber(reply.digits);
     else if (reply instanceof Pushes) this.#pushes(reply);
+    else if (reply instanceof BulkArray) this.#bulkArray(reply);
     else this.#members(STAR, reply);
+  }
+
+  #bulkArray(array: BulkArray): void {
+    this.#number(STAR, array.length);
+    array.writeTo(this);
   }
 
   #members(type: number, members: readonly Reply[]): void {

@@ -15,7 +15,14 @@ import { assert } from '../../base/assert.js';
 import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
 import { RedisError } from '../reply.js';
 import { elementKey, elementSpan, newCollectionId } from './element-keys.js';
-import { bodyOfHead, type CollectionType, encodeHead, HEAD_BYTES_MAX, idOfValue } from './head.js';
+import {
+  allocateHead,
+  bodyOfHead,
+  type CollectionType,
+  encodeHead,
+  HEAD_BYTES_MAX,
+  idOfValue,
+} from './head.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
 
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
@@ -119,7 +126,15 @@ export class Collection {
 
   /** Writes the key, with a copy of body[0, length). Its expiry stays. */
   save(body: Uint8Array, length = body.length): void {
-    const head = encodeHead(this.type, this.#id, body, length);
+    this.saveHead(encodeHead(this.type, this.#id, body, length));
+  }
+
+  /** For a save without a copy: fill the last `bodyLength` bytes, then call `saveHead`. Change no row in between. */
+  allocateHead(bodyLength: number): Uint8Array {
+    return allocateHead(this.type, this.#id, bodyLength);
+  }
+
+  saveHead(head: Uint8Array): void {
     assert(head.length <= HEAD_BYTES_MAX, 'collection: the body is too long');
     this.#host.writes++;
     this.#host.onSave(this.#row, this.type, this.isNew);

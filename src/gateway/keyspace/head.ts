@@ -66,12 +66,22 @@ export function encodeHead(
   body: Uint8Array,
   length: number,
 ): Uint8Array {
+  const head = allocateHead(type, id, length);
+  copyBytes(body, 0, head, head.length - length, length);
+  return head;
+}
+
+/** The caller fills in the body: the last `length` bytes. */
+export function allocateHead(
+  type: ValueType,
+  id: Uint8Array | undefined,
+  length: number,
+): Uint8Array {
   const idLength = id?.length ?? 0;
   const head = Buffer.allocUnsafe(HEAD_BYTES_MIN + idLength + length);
   copyBytes(MARK, 0, head, 0, MARK.length);
   head[TYPE_AT] = TYPES.indexOf(type);
   head[ID_LENGTH_AT] = idLength;
   if (id !== undefined) copyBytes(id, 0, head, HEAD_BYTES_MIN, idLength);
-  copyBytes(body, 0, head, HEAD_BYTES_MIN + idLength, length);
   return head;
 }

@@ -3,6 +3,7 @@ import { formatG } from '../../base/float-text.js';
 import {
   BigNumber,
   BorrowedBytes,
+  BulkArray,
   Double,
   NIL_ARRAY,
   OK,
@@ -22,6 +23,7 @@ export function pushReply(lua: Lua, reply: Reply, protocol: Protocol): void {
   if (typeof reply === 'number' || typeof reply === 'bigint') lua.pushNumber(Number(reply));
   else if (reply instanceof Uint8Array) lua.pushBytes(reply);
   else if (reply instanceof BorrowedBytes) lua.pushBytes(reply.bytes, reply.start, reply.length);
+  else if (reply instanceof BulkArray) pushArray(lua, reply.toArray(), protocol);
   else if (reply === null || reply === NIL_ARRAY) {
     if (protocol === 3) lua.pushNil();
     else lua.pushBoolean(false);

@@ -7,6 +7,7 @@ import { keysOf } from '../../../src/gateway/key-positions.js';
 import { Keyspace } from '../../../src/gateway/keyspace/keyspace.js';
 import {
   AbortedError,
+  BulkArray,
   Double,
   kept,
   NIL_ARRAY,
@@ -65,6 +66,7 @@ function answerOf(reply: Reply): Answer {
   if (reply instanceof RedisError) return { error: reply.text };
   if (reply instanceof SimpleString) return { status: reply.text };
   if (reply instanceof ReplyMap) return reply.entries.flatMap((entry) => entry.map(answerOf));
+  if (reply instanceof BulkArray) return answerOf(reply.toArray());
   if (reply instanceof ReplySet) return reply.members.map(answerOf);
   if (reply instanceof Double) return Buffer.from(formatG(reply.value, 17));
   if (reply === NIL_ARRAY) return null;

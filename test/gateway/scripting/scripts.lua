@@ -15,6 +15,7 @@ return redis.pcall('incr', 'h')
 return {pcall(redis.call, 'incr', 'h')}
 return {xpcall(function() redis.call('incr', 'h') end, function(e) return e.err end)}
 return {redis.pcall(), redis.pcall('get', {}), redis.pcall('get'), redis.pcall('nothing'), redis.pcall('multi'), redis.pcall('eval', '', 0)}
+return {redis.call('rpush', 'packed', 'a', '', 'c'), redis.call('lrange', 'packed', 1, -1), redis.call('del', 'packed')}
 return {redis.call('ping'), redis.call('ping', 'x'), redis.pcall('select', 16), redis.call('publish', 'c', 'm'), redis.pcall('blpop', 'l', 0)}
 return {redis.call('info', 'server'):match('redis_mode:%a+'), redis.call('pubsub', 'numsub', 'c'), #redis.call('time')}
 return {redis.replicate_commands(), redis.REPL_ALL, redis.LOG_WARNING, redis.acl_check_cmd('get', 'a'), pcall(redis.set_repl, 9)}

@@ -2,6 +2,9 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { crc32Of } from '../../../src/base/crc32.js';
 import { Prng } from '../../../src/base/prng.js';
+import { lrange } from '../../../src/gateway/commands/list/elements.js';
+import { heldBytesOf } from '../../../src/gateway/reply-queue.js';
+import { RespWriter } from '../../../src/gateway/resp-writer.js';
 import { MeteredStore, runOn } from './metered-store.js';
 
 const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? 6) }, (_, i) => i + 1);
@@ -66,6 +69,25 @@ describe('a list', () => {
     const store = new MeteredStore();
     store.run('rpush', 'l', a, b);
     expect(store.run('lpos', 'l', b)).toBe(1);
+  });
+
+  it('replies a range as it was, when a later command changes it', () => {
+    const store = new MeteredStore();
+    store.run('rpush', 'l', 'a'.repeat(500), 'bc', '');
+    const args = ['lrange', 'l', '1', '2'].map((word) => Buffer.from(word));
+    const reply = store.inKeyspace((keyspace) => lrange(keyspace, args));
+    store.run('lset', 'l', 1, 'xy');
+    expect(heldBytesOf(reply)).toBeGreaterThan(500);
+    const sent: Uint8Array[] = [];
+    const writer = new RespWriter();
+    writer.write(reply);
+    writer.send({
+      bufferedBytes: 0,
+      write: (bytes) => sent.push(bytes) > 0,
+      cork: () => {},
+      uncork: () => {},
+    });
+    expect(Buffer.concat(sent).toString()).toBe('*2\r\n$2\r\nbc\r\n$0\r\n\r\n');
   });
 
   it('reads no long neighbour', () => {

@@ -9,7 +9,7 @@ import {
 import { idOfValue } from '../../../src/gateway/keyspace/head.js';
 import { Keyspace } from '../../../src/gateway/keyspace/keyspace.js';
 import { rowKeyOf } from '../../../src/gateway/keyspace/row-keys.js';
-import type { Reply } from '../../../src/gateway/reply.js';
+import { BulkArray, type Reply } from '../../../src/gateway/reply.js';
 import { MemoryBackend } from '../memory-backend.js';
 
 type Word = string | number;
@@ -26,6 +26,7 @@ const noCost = (): Cost => ({ reads: 0, bytesRead: 0, writes: 0, bytesWritten: 0
 
 function asText(reply: Reply): unknown {
   if (reply instanceof Uint8Array) return Buffer.from(reply).toString();
+  if (reply instanceof BulkArray) return asText(reply.toArray());
   return Array.isArray(reply) ? (reply as Reply[]).map(asText) : reply;
 }
 

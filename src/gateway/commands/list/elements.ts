@@ -52,7 +52,7 @@ export function lrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const first = positionArg(args, 2);
   const last = positionArg(args, 3);
   const list = openList(keyspace, arg(args, 1));
-  return list?.range(...rangeIn(list, first, last)) ?? [];
+  return list?.rangeReply(...rangeIn(list, first, last)) ?? [];
 }
 
 export function ltrim(keyspace: Keyspace, args: readonly Buffer[]): Reply {

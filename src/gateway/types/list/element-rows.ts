@@ -9,6 +9,7 @@ import { bufferOver, compareArrays, equalBytes } from '../../../base/bytes.js';
 import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/codec.js';
 import { crc32 } from '../../../base/crc32.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { BulkArray } from '../../reply.js';
 import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';
 
 const ELEMENT = 0x65; // 'e', on disk, frozen
@@ -23,8 +24,14 @@ export interface ListRows {
   nextNumber: number;
 }
 
-/** Items for these elements. Long elements get rows, unless all items fit into `room` bytes. */
-export function storeElements(rows: ListRows, elements: readonly Uint8Array[], room: number): Run {
+/** A run with these elements between two others. Long elements get rows, unless all new items fit into `room` bytes. */
+export function storeElements(
+  rows: ListRows,
+  before: Run,
+  elements: readonly Uint8Array[],
+  after: Run,
+  room: number,
+): Run {
   let wholeSize = 0;
   let shortSize = 0;
   for (const { length } of elements) {
@@ -32,13 +39,13 @@ export function storeElements(rows: ListRows, elements: readonly Uint8Array[], r
     shortSize += itemBytes(Math.min(length, SHORT_BYTES_MAX));
   }
   const fits = wholeSize <= room;
-  const bytes = Buffer.allocUnsafe(fits ? wholeSize : shortSize);
-  let at = 0;
+  const bytes = Buffer.allocUnsafe(before.size + (fits ? wholeSize : shortSize) + after.size);
+  let at = before.copyTo(bytes, 0);
   for (const element of elements) {
     const needsRow = !fits && element.length > SHORT_BYTES_MAX;
     at = putItem(bytes, at, needsRow ? storeInRow(rows, element) : element, needsRow);
   }
-  return new Run(bytes, 0, at, elements.length);
+  return new Run(bytes, 0, after.copyTo(bytes, at), before.count + elements.length + after.count);
 }
 
 function storeInRow(rows: ListRows, element: Uint8Array): Uint8Array {
@@ -90,6 +97,22 @@ export function readElements(collection: Collection, runs: readonly Run[]): Uint
     }
   }
   return elements;
+}
+
+/** undefined: some element has a row. */
+export function packedElements(runs: readonly Run[]): BulkArray | undefined {
+  if (referencesIn(runs).length > 0) return undefined;
+  const length = runs.reduce((sum, { count }) => sum + count, 0);
+  const heldBytes = runs.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  return new BulkArray(length, heldBytes, (sink) => {
+    for (const { bytes, start, end } of runs) {
+      for (let at = start; at < end;) {
+        const from = payloadStart(bytes, at);
+        at = itemEnd(bytes, at);
+        sink.writeBytes(bytes, from, at - from);
+      }
+    }
+  });
 }
 
 /** Deletes the rows that these items refer to. */

@@ -7,14 +7,16 @@
  *
  * Positions count from 0 at the left. Call `save` after changes.
  */
-import { putVarint, VarintReader } from '../../../base/codec.js';
+import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
+import type { BulkArray } from '../../reply.js';
 import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
 import {
   deleteElements,
   ElementSearch,
   type ListRows,
+  packedElements,
   readElements,
   storedBytes,
   storeElements,
@@ -23,7 +25,6 @@ import { EMPTY_RUN, joinRuns, Run } from './run.js';
 
 export type Side = 'left' | 'right';
 
-const HEADER_BYTES_MAX = 32;
 /** Items up to here stay in the body of a list that has no middle. */
 const PACKED_BYTES_MAX = 880;
 /** More than a chunk, so that pushes and pops in turn do not move one chunk back and forth. */
@@ -70,6 +71,12 @@ export class List {
     return readElements(this.#rows.collection, this.#read(from, to));
   }
 
+  /** As `range`, for a reply. Short elements need no object each. */
+  rangeReply(from: number, to: number): Uint8Array[] | BulkArray {
+    const runs = this.#read(from, to);
+    return packedElements(runs) ?? readElements(this.#rows.collection, runs);
+  }
+
   /** All elements from the left, some at a time. */
   *portions(): Generator<Uint8Array[]> {
     for (const [from, to] of portionsOf(this.length)) yield this.range(from, to);
@@ -97,10 +104,10 @@ export class List {
   /** Pushes one after another: the last element becomes the outermost. */
   push(side: Side, elements: readonly Uint8Array[]): void {
     if (side === 'right') {
-      this.#right = joinRuns([this.#right, this.#store(elements)]);
+      this.#right = this.#store(this.#right, elements, EMPTY_RUN);
     } else {
       const inOrder = elements.length === 1 ? elements : [...elements].reverse();
-      this.#left = joinRuns([this.#store(inOrder), this.#left]);
+      this.#left = this.#store(EMPTY_RUN, inOrder, this.#left);
     }
     this.#spill();
   }
@@ -135,7 +142,7 @@ export class List {
     this.#rewrite(position, position + 1, (run, start) => {
       const i = position - start;
       deleteElements(this.#rows.collection, run.slice(i, i + 1));
-      return joinRuns([run.slice(0, i), this.#store([element]), run.slice(i + 1)]);
+      return this.#store(run.slice(0, i), [element], run.slice(i + 1));
     });
   }
 
@@ -143,7 +150,7 @@ export class List {
   insert(position: number, side: Side, element: Uint8Array): void {
     this.#rewrite(position, position + 1, (run, start) => {
       const i = position - start + (side === 'left' ? 0 : 1);
-      return joinRuns([run.slice(0, i), this.#store([element]), run.slice(i)]);
+      return this.#store(run.slice(0, i), [element], run.slice(i));
     });
   }
 
@@ -172,15 +179,17 @@ export class List {
       return;
     }
     this.#spill();
-    const body = Buffer.allocUnsafe(HEADER_BYTES_MAX + this.#left.size + this.#right.size);
-    let at = putVarint(body, 0, this.#rows.nextNumber);
-    at = putVarint(body, at, this.#middle.count);
-    at = putVarint(body, at, this.#middle.root);
-    at = putVarint(body, at, this.#middle.height);
-    at = putVarint(body, at, this.#left.count);
-    at = putVarint(body, at, this.#right.count);
-    at = putVarint(body, at, this.#left.size);
-    collection.save(body, this.#right.copyTo(body, this.#left.copyTo(body, at)));
+    const left = this.#left;
+    const right = this.#right;
+    const { count, root, height } = this.#middle;
+    const fields = [this.#rows.nextNumber, count, root, height, left.count, right.count, left.size];
+    let size = left.size + right.size;
+    for (const field of fields) size += varintLength(field);
+    const head = collection.allocateHead(size);
+    let at = head.length - size;
+    for (const field of fields) at = putVarint(head, at, field);
+    right.copyTo(head, left.copyTo(head, at));
+    collection.saveHead(head);
   }
 
   /** Bytes that the body can still take as a packed list. Negative when it is none. */
@@ -188,8 +197,8 @@ export class List {
     return this.#middle.count > 0 ? -1 : PACKED_BYTES_MAX - this.#left.size - this.#right.size;
   }
 
-  #store(elements: readonly Uint8Array[]): Run {
-    return storeElements(this.#rows, elements, this.#room);
+  #store(before: Run, elements: readonly Uint8Array[], after: Run): Run {
+    return storeElements(this.#rows, before, elements, after, this.#room);
   }
 
   #read(from: number, to: number): Run[] {

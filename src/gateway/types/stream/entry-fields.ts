@@ -1,5 +1,5 @@
 /** The row of an entry: its names and values in turn, each as length varint | bytes. */
-import { copyBytes } from '../../../base/bytes.js';
+import { bufferOver, copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
 import { RecordReader } from './record.js';
 
@@ -20,6 +20,11 @@ export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
 
 export function decodeFields(row: Uint8Array): Uint8Array[] {
   const fields: Uint8Array[] = [];
-  for (const reader = new RecordReader(row); reader.at < reader.end;) fields.push(reader.sized());
+  const { buffer, byteOffset } = row;
+  for (const reader = new RecordReader(row); reader.at < reader.end;) {
+    const length = Math.min(reader.read(), reader.end - reader.at);
+    fields.push(bufferOver(buffer, byteOffset + reader.at, length));
+    reader.at += length;
+  }
   return fields;
 }

@@ -51,7 +51,7 @@ export class RecordReader extends ByteReader {
   }
 
   rest(): Uint8Array {
-    return this.raw(this.end - this.at);
+    return bufferOver(this.bytes.buffer, this.bytes.byteOffset + this.at, this.end - this.at);
   }
 
   #half(): bigint {
