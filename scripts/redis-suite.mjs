@@ -25,7 +25,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { Playground, PROGRAM } from './cluster/playground.mjs';
+import { Playground } from './cluster/playground.mjs';
+import { placeOf, startNokv, stopServer } from './redis/servers.mjs';
 import { copySuite } from './redis-suite/copy.mjs';
 import { flagsOf } from './usage.mjs';
 
@@ -66,37 +67,6 @@ const linesOf = (file) =>
   readFileSync(file, 'utf8')
     .split('\n')
     .filter((line) => line !== '' && !line.startsWith('#'));
-
-/** Where the server finds its data: the workdir, or a new cluster in it. */
-async function placeOf(workdir, cluster) {
-  if (cluster === undefined) return ['--workdir', workdir];
-  await cluster.up('--regions', values.regions);
-  return ['--cluster', await cluster.addresses()];
-}
-
-/** Resolves with the server and its port when it answers. */
-async function startServer(workdir, cluster) {
-  const place = await placeOf(workdir, cluster);
-  const args = ['redis', ...place, '--addr', '127.0.0.1:0', '--json'];
-  args.push('--appendfsync', values.appendfsync);
-  const stdio = ['ignore', 'pipe', 'inherit'];
-  const server = spawn(process.execPath, [PROGRAM, ...args], { stdio });
-  for await (const line of createInterface({ input: server.stdout })) {
-    const port = /"port":(\d+)/.exec(line)?.[1];
-    if (port !== undefined) return { server, port };
-  }
-  throw new Error('nokv redis did not start');
-}
-
-/** Returns its status. */
-async function stopServer(server) {
-  const { exitCode, signalCode } = server;
-  if (exitCode !== null || signalCode !== null) return `${exitCode ?? signalCode}, by itself`;
-  const ended = once(server, 'exit');
-  server.kill('SIGTERM');
-  const [status] = await ended;
-  return status;
-}
 
 /** Runs the suite; what became of every test, by `unit<TAB>name`. */
 async function runSuite(suite, port, skipFile, units) {
@@ -154,7 +124,8 @@ async function main() {
   const skipFile = `${workdir}.skips`;
   writeFileSync(skipFile, `${linesOf(SKIPS).join('\n')}\n`);
   const cluster = values.cluster ? new Playground(workdir) : undefined;
-  const { server, port } = await startServer(workdir, cluster);
+  const place = await placeOf(workdir, cluster, values.regions);
+  const { server, port } = await startNokv(...place, '--appendfsync', values.appendfsync);
   const killSeconds = Number(values['kill-every']);
   if (killSeconds > 0) cluster?.startKilling(killSeconds);
   let outcomes;
