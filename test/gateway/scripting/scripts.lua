@@ -65,3 +65,4 @@ return redis.sha1hex(cmsgpack.pack(0.5, 0.1, -33, 2^32, -2^40, 2^63, ARGV[1], {}
 return {{cmsgpack.unpack_one('\1\2')}, {cmsgpack.unpack_limit('\1\2\3', 2, 1)}, {pcall(cmsgpack.unpack, '\196\0')}, {pcall(cmsgpack.unpack, '\146\1')}}
 return {struct.size('!bdi3'), struct.unpack('>Bc0s<ld', struct.pack('>Bc0s<ld', 2, 'ab', 'c', -2^40, 7))}
 struct.pack('i')
+struct.unpack('>', '', 3)

@@ -113,6 +113,8 @@ function unpack(lua: Lua): number {
   const { length, top } = lua;
   let offset = lua.integer(3, 1) - 1;
   if (offset === -1) lua.badArgument(3, 'offset must be 1 or greater');
+  // Redis checks the offset before anything else of the first option, except for the size of an integer.
+  if (offset > length && /^[^iI]/.test(lua.text(1))) lua.badArgument(2, 'data string too short');
   for (const field of fieldsOf(lua)) {
     const { kind } = field;
     offset += paddingAt(offset, field);
