@@ -11,6 +11,7 @@ import { DurationHistogram } from '../base/duration-histogram.js';
 import type { Env, Timer } from '../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
+import { hidesMuch, mayHideMuch } from './hidden-bytes.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import type { Options } from './options.js';
 import type { CompactionPlan, CompactionRunner } from './compaction-runner.js';
@@ -20,6 +21,8 @@ import type { Tree } from './tree.js';
 const RETRY_MS = 500;
 /** Without a write for so long, work that only saves space is done. */
 const IDLE_MS = 1000;
+/** Between two looks at what range deletes hide. */
+const HIDDEN_MS = 2000;
 
 /** Write rate in slowdown: 32 MiB/s. */
 export const SLOWDOWN_BYTES_PER_MS = 32 * KIB;
@@ -56,6 +59,8 @@ interface Writer {
   refusal(): NokvError | undefined;
   /** Seals the active memtable; false when that has to wait. @throws IoError */
   rotate(): boolean;
+  /** @throws IoError */
+  sealValueLogSegment(): void;
 }
 
 export interface BackgroundCounters {
@@ -104,6 +109,7 @@ export class Background {
   #compactionRetry: Timer | undefined;
   /** Runs while something was written since the last idle compaction. */
   #idleTimer: Timer | undefined;
+  #hiddenTimer: Timer | undefined;
   #isIdle: boolean;
   #isClosing: boolean;
   /** Callers that want to compact by hand: several may wait for one another. */
@@ -140,6 +146,7 @@ export class Background {
     this.#flushRetry = undefined;
     this.#compactionRetry = undefined;
     this.#idleTimer = undefined;
+    this.#hiddenTimer = undefined;
     this.#isIdle = false;
     this.#isClosing = false;
     this.#pauses = 0;
@@ -281,6 +288,18 @@ export class Background {
     if (this.#options.autoCompaction && this.#pauses === 0) this.#maybeCompact();
   }
 
+  /** Looks soon whether range deletes hide enough for a flush or a compaction, also while others write. */
+  watchRangeDeletes(): void {
+    if (this.#hiddenTimer !== undefined || this.#isClosing || !this.#options.autoCompaction) return;
+    const writer = this.#host.writer();
+    if (writer === undefined || !mayHideMuch(this.#tree.current, writer.active)) return;
+    this.#hiddenTimer = this.#env.clock.setTimer(HIDDEN_MS, () => {
+      this.#hiddenTimer = undefined;
+      // Whatever is in the way ends with a kick, which leads here again.
+      if (this.#mayCompact() && this.#sealed.length === 0) this.#freeHidden(writer);
+    });
+  }
+
   /** Resolves when every memtable that is sealed by now is in a table. @throws the failure of the last attempt, ClosedError */
   async flushed(): Promise<void> {
     const last = this.#sealed.at(-1);
@@ -380,6 +399,7 @@ export class Background {
     this.#compactionRetry = undefined;
     this.#idleTimer?.cancel();
     this.#idleTimer = undefined;
+    this.#hiddenTimer?.cancel();
     this.#compactionRunner.cancel();
     await this.#compacting;
     while (this.#flushing !== undefined) await this.#flushing;
@@ -438,7 +458,9 @@ export class Background {
     if (this.#compactionRetry !== undefined) return;
     const isIdle = this.#isIdle;
     this.#isIdle = false;
-    if (!this.#compactNext(isIdle)) this.#watchForIdle();
+    if (this.#compactNext(isIdle)) return;
+    this.#watchForIdle();
+    this.watchRangeDeletes();
   }
 
   /** False when there is nothing to do. */
@@ -463,6 +485,28 @@ export class Background {
     }
   }
 
+  #freeHidden(writer: Writer): void {
+    if (writer.refusal() !== undefined) return;
+    try {
+      const { plan, isPinned } = this.#compactionRunner.pickHiding();
+      if (plan !== undefined) this.#compacting = this.#compactOnce(plan);
+      else if (hidesMuch(this.#tree.current, writer.active)) {
+        // Garbage is not collected in the segment that is being written.
+        writer.sealValueLogSegment();
+        if (!writer.rotate()) this.watchRangeDeletes();
+      } else if (isPinned) this.watchRangeDeletes();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#env.log.write('warn', 'space of range deletes not freed', { message: error.message });
+      if (hasCode(error, 'NOKV_NO_SPACE')) this.watchRangeDeletes();
+    }
+  }
+
+  #mayCompact(): boolean {
+    if (this.#isClosing || this.#pauses > 0 || this.#compacting !== undefined) return false;
+    return !this.#isCompactionStopped && this.#compactionRetry === undefined;
+  }
+
   #writesSoFar(): number {
     return this.#host.writer()?.counters.groups ?? 0;
   }
@@ -482,8 +526,7 @@ export class Background {
 
   /** One try: when there is nothing to save, only new tables are a reason to look again. */
   #compactWhenIdle(): void {
-    if (this.#isClosing || this.#pauses > 0 || this.#compacting !== undefined) return;
-    if (this.#isCompactionStopped || this.#compactionRetry !== undefined) return;
+    if (!this.#mayCompact()) return;
     this.#isIdle = false;
     this.#compactNext(true);
   }

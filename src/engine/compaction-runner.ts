@@ -18,6 +18,7 @@ import {
   type CompactionPick,
   pickCompaction,
   type PickContext,
+  pickHiding,
   pickManual,
   type PickOptions,
 } from './compaction/picker.js';
@@ -25,6 +26,7 @@ import { treeShape, type TreeShape } from './compaction/score.js';
 import type { Core } from './core.js';
 import { freeBytes } from './free-bytes.js';
 import { bucketName, VALUE_LOG_DIRECTORY } from './file-names.js';
+import { HiddenBytes } from './hidden-bytes.js';
 import type { VersionEdit } from './manifest/version-edit.js';
 import type { Memtable } from './memtable/memtable.js';
 import type { Options } from './options.js';
@@ -77,6 +79,7 @@ export class CompactionRunner {
   readonly #cancel: SharedArrayBuffer;
   /** The highest version in a memtable when it was first looked at. */
   readonly #began: WeakMap<Memtable, number>;
+  readonly #hidden: HiddenBytes;
 
   constructor(env: Env, options: Options, core: Core, host: CompactionHost) {
     this.#env = env;
@@ -86,6 +89,7 @@ export class CompactionRunner {
     this.claims = new Claims();
     this.#cancel = new SharedArrayBuffer(4);
     this.#began = new WeakMap();
+    this.#hidden = new HiddenBytes();
     this.counters = {
       bytesRead: 0,
       bytesWritten: 0,
@@ -113,6 +117,13 @@ export class CompactionRunner {
     if (plan !== undefined || !isCrowded) return plan;
     // A policy may wait for more runs than there will ever be, because writers wait for fewer.
     return pickCompaction(this.#version(), { ...options, compactionPolicy: 'leveled' }, context);
+  }
+
+  /** Next step of freeing what range deletes hide. `isPinned`: a snapshot holds some of it. @throws CorruptionError, IoError */
+  pickHiding(): { plan: CompactionPlan | undefined; isPinned: boolean } {
+    const context = this.#pickContext(new Set(), false);
+    const { bytes, isPinned } = this.#hidden.ofTables(this.#core.tree.current, context.retention);
+    return { plan: pickHiding(this.#version(), this.#pickOptions(), context, bytes), isPinned };
   }
 
   /** Next step of a full compaction by hand; undefined when it is done. */

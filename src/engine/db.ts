@@ -609,6 +609,7 @@ export class Db {
       onFailure: (error) =>
         this.#env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
       logs: core,
+      onRangeDelete: () => this.#background?.watchRangeDeletes(),
       delayMs: (bytes) => background.delayMs(bytes),
     };
   }

@@ -75,6 +75,17 @@ export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
   return sum.estimate;
 }
 
+/** Bytes that one table has in a range, without those that `tombstones` cover. @throws as estimateRange */
+export function estimateTableBytes(
+  table: OpenTable,
+  span: KeySpan,
+  tombstones: readonly TombstoneSet[],
+): number {
+  const sum = new Sum();
+  addTable(table, span, tombstones, sum);
+  return sum.bytes;
+}
+
 /** Adds what a memtable has of a short range; false when it is long, and nothing was added. */
 function walk(
   memtable: Memtable,

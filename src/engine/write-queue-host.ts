@@ -29,6 +29,8 @@ export interface WriteQueueHost {
   isSeparated(family: number, key: KeyBuffer, valueLength: number): boolean;
   /** Latches the database: nobody knows what the disk holds. */
   onFailure(error: unknown): void;
+  /** A range delete has become visible. */
+  onRangeDelete(): void;
   readonly logs: SyncedLogs;
   /** Milliseconds by which the acknowledgement of `bytes` is held back (write slowdown). */
   delayMs(bytes: number): number;

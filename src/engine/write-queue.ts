@@ -231,10 +231,15 @@ export class WriteQueue {
     return true;
   }
 
-  /** The next value begins another value-log segment; resolves when the last one is durable, and its end known. @throws IoError */
-  async leaveValueLogSegment(): Promise<void> {
+  /** The next value begins another value-log segment. @throws IoError */
+  sealValueLogSegment(): void {
     this.#commitForMore();
     this.#valueLog.seal();
+  }
+
+  /** The same; resolves when the last one is durable, and its end known. @throws IoError */
+  async leaveValueLogSegment(): Promise<void> {
+    this.sealValueLogSegment();
     await this.#valueLog.sync();
   }
 
@@ -548,6 +553,7 @@ export class WriteQueue {
     const view = memtable.view;
     let at = group.firstEntryAt;
     const hasRows = !this.#rows.isEmpty;
+    const rangeDeletes = memtable.memtable.rangeTombstones.length;
     const { shared } = this;
     for (let i = 0; i < group.entries; i++) {
       const hash =
@@ -563,6 +569,7 @@ export class WriteQueue {
       shared?.show(group.lastSeq);
     }
     memtable.shown(group.entries);
+    if (memtable.memtable.rangeTombstones.length > rangeDeletes) this.#host.onRangeDelete();
     this.onVisible?.(group);
     const delay = this.#host.delayMs(at - group.recordStart);
     if (delay > 0) {

@@ -34,7 +34,7 @@ export type CompactionReason =
   | 'l0-tier'
   /** A level is above its target. */
   | 'level-size'
-  /** Tables with many tombstones go down. */
+  /** Tables with many tombstones, or with range deletes that hide much, go down. */
   | 'tombstones'
   /** Tables with expired entries go down, or are rewritten. */
   | 'expired'
@@ -102,6 +102,8 @@ const TIERED_DOWN_RATIO = 0.5;
 const HYBRID_SCORE = 2;
 /** Tables that one value-log rewrite takes. */
 const VALUE_LOG_TABLES_MAX = 4;
+/** A compaction for the sake of range deletes reads at most so many bytes for each one that they hide. */
+const READ_PER_HIDDEN_MAX = 4;
 const NO_CUT = Number.MAX_SAFE_INTEGER;
 
 /** The most useful compaction that can start now, or undefined. */
@@ -126,6 +128,16 @@ export function pickManual(
   seqMax: number,
 ): CompactionPick | undefined {
   return new Picker(tree, options, context).pickRange(range, seqMax);
+}
+
+/** One of the tables goes a level down, if that is cheap beside the bytes that its range deletes hide. `hidden`: by file number. */
+export function pickHiding(
+  tree: Tree,
+  options: PickOptions,
+  context: PickContext,
+  hidden: ReadonlyMap<number, number>,
+): CompactionPick | undefined {
+  return new Picker(tree, options, context).pickHiding(hidden);
 }
 
 class Picker {
@@ -179,6 +191,24 @@ class Picker {
     }
     const worthIt = this.#planSmall('manual', LAST_LEVEL, tables, WORTH_IT);
     return worthIt ?? this.#planSmall('manual', LAST_LEVEL, tables, ALL);
+  }
+
+  pickHiding(hidden: ReadonlyMap<number, number>): CompactionPick | undefined {
+    const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
+    for (let level = 0; level < LAST_LEVEL; level++) {
+      const tables = tablesOf(this.#tree, level);
+      for (const [i, table] of tables.entries()) {
+        const bytes = hidden.get(table.fileNumber);
+        if (bytes === undefined) continue;
+        const plan =
+          level === 0
+            ? this.#planL0('tombstones', this.#scores[0] as number, tables.slice(i), bytesMax)
+            : this.#planDown('tombstones', level, table);
+        const read = plan?.inputs.reduce((sum, { meta }) => sum + meta.rawBytes, 0) ?? Infinity;
+        if (read <= READ_PER_HIDDEN_MAX * bytes) return plan;
+      }
+    }
+    return undefined;
   }
 
   /** The levels that are too full, fullest first. */
