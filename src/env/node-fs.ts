@@ -3,6 +3,7 @@
  * IoError(op, path, errno); the meaning of each method is in base/env.ts.
  */
 import {
+  close,
   closeSync,
   constants,
   existsSync,
@@ -16,7 +17,6 @@ import {
   rmdirSync,
   statSync,
   statfsSync,
-  unlink,
   unlinkSync,
 } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -70,6 +70,7 @@ export class NodeFs implements Fs {
   readonly #leases: Set<LockLease>;
   /** Of all workdirs that are locked here. */
   readonly #places: Set<HeldPlace>;
+  #lastRemoval: Promise<void>;
   /** O_NOATIME, or 0. */
   readonly #readFlag: number;
 
@@ -78,6 +79,7 @@ export class NodeFs implements Fs {
     this.#lockOptions = options.lock ?? {};
     this.#leases = new Set();
     this.#places = new Set();
+    this.#lastRemoval = Promise.resolve();
     // The constant is absent outside Linux.
     const noAccessTime = constants.O_NOATIME as number | undefined;
     this.#readFlag = options.keepAccessTimes === true ? (noAccessTime ?? 0) : 0;
@@ -206,15 +208,32 @@ export class NodeFs implements Fs {
     }
   }
 
+  /** One after the other, so that they take one descriptor. */
   removeLater(path: string): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#mustLeadTo(path, 'remove');
-      this.#mustHold(path);
-      unlink(path, (error) => {
-        if (!error) resolve();
-        else reject(toIoError('remove', path, error));
+    const removal = this.#lastRemoval.then(() => this.#removeOpen(path));
+    this.#lastRemoval = removal.catch(() => undefined);
+    return removal;
+  }
+
+  /**
+   * The name goes in this thread: until the thread pool gets to it, the path may lead into another directory. Freeing the blocks
+   * takes the time, and that happens at the close.
+   */
+  async #removeOpen(path: string): Promise<void> {
+    let descriptor: number;
+    try {
+      descriptor = openSync(path, constants.O_RDONLY);
+    } catch {
+      this.remove(path);
+      return;
+    }
+    try {
+      this.remove(path);
+    } finally {
+      await new Promise((resolve) => {
+        close(descriptor, resolve);
       });
-    });
+    }
   }
 
   removeDirectory(directory: string): void {
