@@ -157,7 +157,8 @@ export class CompactionRunner {
       version: this.#core.tree.manifest.version,
       activeNumber: this.#core.valueLog.activeNumber,
       activeBytes: this.#core.valueLog.activeBytes,
-      minInMemory: Math.min(this.#host.minValueLogInMemory(), this.#core.history.minValueLog),
+      minInMemory: this.#host.minValueLogInMemory(),
+      minWatched: this.#core.history.minValueLog,
       ratio,
     });
   }

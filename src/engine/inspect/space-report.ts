@@ -216,7 +216,8 @@ function actionsOf(
     if (verdict === 'remove') return sum + bytes;
     return verdict === 'collect' ? sum + garbageBytes : sum;
   }, 0);
-  const afterCompaction = segments.reduce((sum, { fileNumber, bytes }) => {
+  const afterCompaction = segments.reduce((sum, { fileNumber, bytes, verdict }) => {
+    if (verdict === 'watched') return sum;
     const live = liveValueBytes(inspection, judged, fileNumber);
     const records = Math.max(0, bytes - VALUE_LOG_HEADER_BYTES);
     if (live === 0) return sum + bytes;

@@ -2,7 +2,10 @@
  * The value log, bucket by bucket and segment by segment: what is live, what is garbage, and what a
  * collection would do about it and why.
  */
+import { IoError } from '../../base/errors.js';
+import { CHANGES_DIRECTORY } from '../file-names.js';
 import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
+import { decodeIndex, INDEX_NAME } from '../watch/index-file.js';
 import type { Finding } from './findings.js';
 import type { Inspection } from './open-inspection.js';
 
@@ -87,6 +90,7 @@ export function segmentReports(inspection: Inspection, ratio: number): SegmentRe
     version: { levels: version.levels, valueLog },
     activeNumber: undefined,
     activeBytes: 0,
+    minWatched: minWatchedOf(inspection),
     minInMemory: Math.min(Number.POSITIVE_INFINITY, ...loggedBytes.keys()),
     loggedBytes,
     ratio,
@@ -96,4 +100,16 @@ export function segmentReports(inspection: Inspection, ratio: number): SegmentRe
       ? { ...report, verdict: 'active', reason: 'it is being written, or its writer died' }
       : report,
   );
+}
+
+/** The lowest segment that the logs kept for watchers may point into; Infinity: none. */
+function minWatchedOf({ fs, workdir }: Inspection): number {
+  try {
+    const index = decodeIndex(fs.readFile(fs.join(workdir, CHANGES_DIRECTORY, INDEX_NAME)));
+    return (index?.logs ?? []).reduce((min, log) => Math.min(min, log.minValueLog), Infinity);
+  } catch (error) {
+    // Without an index that can be read, an open keeps nothing either.
+    if (error instanceof IoError) return Infinity;
+    throw error;
+  }
 }

@@ -7,8 +7,8 @@ import { NokvError } from '../../base/errors.js';
 import { VALUE_LOG_HEADER_BYTES } from './format.js';
 import type { Version } from '../manifest/version.js';
 
-/** keep: too little garbage. collect: worth emptying. remove: nothing points into it. active, pinned: not yet. */
-export type SegmentVerdict = 'keep' | 'collect' | 'remove' | 'active' | 'in-memory';
+/** keep: too little garbage. collect: worth emptying. remove: nothing points into it. The others: not yet. */
+export type SegmentVerdict = 'keep' | 'collect' | 'remove' | 'active' | 'in-memory' | 'watched';
 
 export interface SegmentReport {
   readonly fileNumber: number;
@@ -31,11 +31,18 @@ export interface GarbageInput {
   readonly activeBytes: number;
   /** Segments from this number on may be pointed to from memtables. */
   readonly minInMemory: number;
+  /** Segments from this number on may be pointed to from logs that are kept for watchers. */
+  readonly minWatched?: number;
   /** Bytes of records that logs point to, by segment; known where a directory is inspected. */
   readonly loggedBytes?: ReadonlyMap<number, number>;
   /** Share of garbage from which a segment is collected. */
   readonly ratio: number;
 }
+
+const WATCHED = {
+  verdict: 'watched',
+  reason: 'kept for watchers: changeHistoryMs, changeHistoryBytes',
+} as const;
 
 /** One report per segment, by file number. */
 export function valueLogGarbage(input: GarbageInput): SegmentReport[] {
@@ -55,6 +62,7 @@ export function valueLogGarbage(input: GarbageInput): SegmentReport[] {
     const garbageRatio = recordBytes === 0 ? 0 : garbageBytes / recordBytes;
     // Survivors of collections lie in higher buckets: only compacted tables point to them.
     const isInMemory = bucket === 0 && fileNumber >= input.minInMemory;
+    const isWatched = bucket === 0 && !isActive && fileNumber >= (input.minWatched ?? Infinity);
     return {
       fileNumber,
       bucket,
@@ -62,7 +70,7 @@ export function valueLogGarbage(input: GarbageInput): SegmentReport[] {
       liveBytes,
       garbageBytes,
       garbageRatio,
-      ...judge(isActive, isInMemory, liveBytes, garbageRatio, input.ratio),
+      ...(isWatched ? WATCHED : judge(isActive, isInMemory, liveBytes, garbageRatio, input.ratio)),
     };
   });
 }
