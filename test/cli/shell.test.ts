@@ -165,7 +165,8 @@ describe('completion in the shell', () => {
     expect(await complete('c')).toEqual(['count ', 'commit '].sort().reverse());
     expect(await complete('scan --k')).toEqual(['--keys-only ']);
     expect(await complete('.mode ')).toEqual(['table ', 'lines ', 'json ']);
-    expect(await complete('get ')).toEqual(['user:', 'zoo']);
+    expect(await complete('get ')).toEqual(['two\\x20words', 'user:', 'zoo']);
+    expect(await complete('get two\\x20w')).toEqual(['two\\x20words']);
     expect(await complete(`get 'tw`)).toEqual([`'two words`]);
     expect(await complete('put zoo ')).toEqual([]);
     // Of more than a few the last one is there: what all begin with is true.

@@ -46,6 +46,7 @@ export async function completeLine(
     // The quote stays open: a key may go on.
     const shown = found
       .map((key) => (format === 'auto' ? readableKey(key) : formatKey(key, format, true)))
+      .map((one) => (format === 'auto' && quote === '' ? one.replaceAll(' ', '\\x20') : one))
       .filter((one) => quote !== '' || !/^['"]|\s/.test(one))
       .map((one) => `${quote}${quote === '' ? one : one.replaceAll(quote, quote + quote)}`);
     return [shown.filter((one) => one.startsWith(part)), part];
