@@ -45,12 +45,14 @@ interface Data {
 }
 const dataOf = ({ stdout }: Run): Data => (JSON.parse(stdout) as { data: Data }).data;
 
-it('lists stores, and what is done with them', () => {
+it('lists stores, and what is done with them', async () => {
   const listed = run('stores');
   expect(listed).toMatchObject({ status: 0, stderr: '' });
   expect(listed.stdout).toMatch(/STORE +ADDRESS +HOST +STATE +REGIONS +LEADERS +SIZE +FREE/);
-  const { stores } = dataOf(run('stores', '--json'));
-  expect(stores[2]).toMatchObject({ id: 3, host: 'host-3', state: 'up', regions: 1 });
+  // The control plane hears of the region with the first heartbeat of its leader.
+  await expect
+    .poll(() => dataOf(run('stores', '--json')).stores[2], { timeout: 30_000 })
+    .toMatchObject({ id: 3, host: 'host-3', state: 'up', regions: 1 });
   expect(run('pd', 'operators')).toMatchObject({ status: 0, stderr: '' });
 });
 
