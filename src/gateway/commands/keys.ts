@@ -107,7 +107,9 @@ function copierOf(
   }
   const source = keyspace.openOrCreate(from, type);
   return (to) => {
-    kindOf(type).copy(source, keyspace.replace(to, type));
+    // As in Redis, a copy is a new key, also when it replaces one.
+    keyspace.delete(to);
+    kindOf(type).copy(source, keyspace.openOrCreate(to, type));
     if (expiresAt !== NO_EXPIRY) keyspace.expire(to, expiresAt);
   };
 }

@@ -39,13 +39,15 @@ export interface CollectionHost {
   /** Counts changes. */
   writes: number;
   /** The head is about to be written. */
-  onSave(row: Uint8Array, type: CollectionType, isNew: boolean): void;
+  onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing: boolean): void;
 }
 
 export class Collection {
   readonly type: CollectionType;
   readonly #host: CollectionHost;
   readonly #row: Uint8Array;
+  /** The key held another value, so it is not a new key. */
+  readonly #isReplacing: boolean;
   #head: Uint8Array | undefined;
   #id: Uint8Array | undefined;
   #expiresAt: number;
@@ -56,10 +58,12 @@ export class Collection {
     row: Uint8Array,
     type: CollectionType,
     stored: StoredValue | undefined,
+    isReplacing = false,
   ) {
     this.type = type;
     this.#host = host;
     this.#row = row;
+    this.#isReplacing = isReplacing;
     this.#head = stored?.bytes;
     this.#id = stored === undefined ? undefined : idOfValue(stored.bytes);
     this.#expiresAt = stored?.expiresAt ?? NO_EXPIRY;
@@ -137,7 +141,7 @@ export class Collection {
   saveHead(head: Uint8Array): void {
     assert(head.length <= HEAD_BYTES_MAX, 'collection: the body is too long');
     this.#host.writes++;
-    this.#host.onSave(this.#row, this.type, this.isNew);
+    this.#host.onSave(this.#row, this.type, this.isNew, this.#isReplacing);
     this.#host.view.set(this.#row, head, this.#expiresAt);
     this.#head = head;
   }

@@ -261,12 +261,12 @@ export class Keyspace implements CollectionHost {
 
   /** Deletes what the key holds, and gives a new collection. One that was opened there before can still be read. */
   replace(key: Uint8Array, type: CollectionType): Collection {
-    this.delete(key);
-    return new Collection(this, this.#rowOf(key), type, undefined);
+    const isReplacing = this.delete(key);
+    return new Collection(this, this.#rowOf(key), type, undefined, isReplacing);
   }
 
-  onSave(row: Uint8Array, type: CollectionType, isNew: boolean): void {
-    if (isNew && this.#isHeard(EVENT_NEW)) this.listener?.onEvent('new', row);
+  onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing = false): void {
+    if (isNew && !isReplacing && this.#isHeard(EVENT_NEW)) this.listener?.onEvent('new', row);
     this.listener?.onCollectionChanged(row, type, isNew);
   }
 

@@ -6,7 +6,7 @@ import { TABLE_KIND } from './table/member-table.js';
 import { STREAM_KIND } from './stream/stream-kind.js';
 import { SORTED_SET_KIND } from './zset/sorted-set.js';
 
-const KINDS: Partial<Record<CollectionType, CollectionKind>> = {
+const KINDS: Readonly<Record<CollectionType, CollectionKind>> = {
   stream: STREAM_KIND,
   hash: TABLE_KIND,
   set: TABLE_KIND,
@@ -15,5 +15,5 @@ const KINDS: Partial<Record<CollectionType, CollectionKind>> = {
 };
 
 export function kindOf(type: CollectionType): CollectionKind {
-  return KINDS[type] as CollectionKind;
+  return KINDS[type];
 }

@@ -1,7 +1,11 @@
-/** What a comparison with Redis cannot show of sorted sets: scans in steps, and chance. */
+/** What a comparison with Redis cannot show of sorted sets: scans in steps, chance, events and RESP3. */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
+import { ALL_KEYS } from '../../../src/gateway/backend.js';
+import { Keyspace } from '../../../src/gateway/keyspace/keyspace.js';
+import { Double } from '../../../src/gateway/reply.js';
 import { serve } from '../../server/redis/backend-fixture.js';
+import { runOn } from '../types/metered-store.js';
 import { type Answer, runCommand } from './command-runner.js';
 
 const NAMES = Array.from({ length: 300 }, (_, i) => `m${i}`);
@@ -47,5 +51,50 @@ describe('a large sorted set', () => {
       ((await run('ZRANDMEMBER', 'z', count)) as Buffer[]).map(String);
     expect(new Set(await draw(299)).size).toBe(299);
     expect(new Set(await draw(-10_000))).toEqual(new Set(NAMES));
+  });
+});
+
+/** Runs commands for a client of RESP3. */
+async function observe(...lines: string[]): Promise<{ replies: unknown[]; events: string[] }> {
+  const { backend } = await serve();
+  const events: string[] = [];
+  const listener = {
+    eventClasses: ~0,
+    onEvent: (event: string) => events.push(event),
+    onCollectionChanged: () => {},
+    onCleared: () => {},
+    onStringSet: () => {},
+    onCommand: () => {},
+    publish: () => 0,
+  };
+  const replies = await backend.update(ALL_KEYS, (view) => {
+    const keyspace = new Keyspace(view, 0, 3, listener);
+    return lines.map((line) => runOn(keyspace, line.split(' ')));
+  });
+  return { replies, events };
+}
+
+describe('commands of sorted sets', () => {
+  it('send events for changes only, and "new" only for a key that was not there', async () => {
+    const { events } = await observe(
+      'zadd z 1 a',
+      'zadd z 1 a',
+      'zunionstore z 1 z',
+      'zrangestore y z 0 0',
+      'zpopmax z',
+    );
+    expect(events.join(' ')).toBe('new zadd zunionstore new zrangestore zpopmax del');
+  });
+
+  it('reply pairs in RESP3, except for a pop without a count', async () => {
+    const { replies } = await observe(
+      'zadd z 1 a 2 b',
+      'zrevrange z 0 -1 withscores',
+      'zpopmin z',
+      'zpopmin z 1',
+    );
+    const a = ['a', new Double(1)];
+    const b = ['b', new Double(2)];
+    expect(replies).toEqual([2, [b, a], a, [b]]);
   });
 });
