@@ -47,7 +47,12 @@ export class SortedSet {
   isCompact: boolean;
   readonly #collection: Collection;
   #pages: TreeRows;
-  #tree: Tree;
+  #appliedTree: Tree;
+  /**
+   * Changes that the tree has not seen yet; no value is a delete. They wait because each makes pages that are garbage
+   * soon. Member rows that were allocated between those pages would keep all their memory until the commit.
+   */
+  #waiting: { key: Uint8Array; value: Uint8Array | undefined }[] = [];
   /** undefined: the set is packed. */
   #members: MemberRows | undefined;
 
@@ -65,7 +70,7 @@ export class SortedSet {
       this.#pages.next = varintAt(body, nextAt);
       rootAt = varintEnd(body, nextAt);
     }
-    this.#tree = new Tree(this.#pages, partOf(body, rootAt, body.length));
+    this.#appliedTree = new Tree(this.#pages, partOf(body, rootAt, body.length));
   }
 
   /** A key that is not there gives an empty set. @throws WRONG_TYPE */
@@ -169,13 +174,13 @@ export class SortedSet {
 
   /** As `set`, for a caller that has read the score: `before` is undefined for a new member. */
   change(member: Uint8Array, before: number | undefined, score: number): void {
-    if (this.#members !== undefined) this.#pages.hold();
-    if (before !== undefined) this.#tree.delete(scoreKey(before, member));
+    if (before !== undefined)
+      this.#waiting.push({ key: scoreKey(before, member), value: undefined });
     else this.isCompact &&= this.size < COMPACT_MEMBERS_MAX && member.length <= COMPACT_BYTES_MAX;
     const stored = this.isCompact && score === 0 ? 0 : score;
-    this.#tree.put(scoreKey(stored, member), scoreValue(stored));
+    this.#waiting.push({ key: scoreKey(stored, member), value: scoreValue(stored) });
     if (this.#members !== undefined) this.#members.set(member, encodeScore(stored));
-    else if (this.#pages.next > 0) this.#unpack();
+    else this.#maybeUnpack();
   }
 
   /** Fills an empty set with `count` different members, given in its order. */
@@ -208,8 +213,9 @@ export class SortedSet {
     if (to - from === this.size) {
       this.#collection.dropRows();
       this.#members = undefined;
+      this.#waiting = [];
       this.#pages = new TreeRows(this.#collection);
-      this.#tree = new Tree(this.#pages);
+      this.#appliedTree = new Tree(this.#pages);
       return;
     }
     if (this.#members !== undefined) {
@@ -226,6 +232,7 @@ export class SortedSet {
       this.#collection.remove();
       return;
     }
+    this.#applyWaiting();
     this.#pages.flush();
     const body = BODY_SCRATCH;
     const members = this.#members;
@@ -239,6 +246,21 @@ export class SortedSet {
     const { root } = this.#tree;
     copyBytes(root, 0, body, at, root.length);
     this.#collection.save(body, at + root.length);
+  }
+
+  get #tree(): Tree {
+    this.#applyWaiting();
+    return this.#appliedTree;
+  }
+
+  #applyWaiting(): void {
+    if (this.#waiting.length === 0) return;
+    if (this.#waiting.length > 1 && this.#members !== undefined) this.#pages.hold();
+    for (const { key, value } of this.#waiting) {
+      if (value === undefined) this.#appliedTree.delete(key);
+      else this.#appliedTree.put(key, value);
+    }
+    this.#waiting = [];
   }
 
   /** The tree keys of those that are members. */
@@ -259,7 +281,9 @@ export class SortedSet {
     for (const member of members) rows.delete(member);
   }
 
-  #unpack(): void {
+  #maybeUnpack(): void {
+    this.#applyWaiting();
+    if (this.#pages.next === 0) return;
     const rows = new MemberRows(this.#collection);
     for (const { member, score } of this.entries()) rows.add(member, encodeScore(score));
     this.#members = rows;
