@@ -60,7 +60,10 @@ export class Waiter {
     return this.blocked.goneReply !== undefined;
   }
 
-  /** The body of a try for one of its keys. `isBehind`: a rival before it is still waiting. @throws NotServed too, and what the command throws */
+  /**
+   * The body of a try for one of its keys. `isBehind`: a rival before it is still waiting.
+   * @throws NotServed too, and what the command throws
+   */
   tryKey(keyspace: Keyspace, key: Buffer, isBehind = false): Reply | NotServed {
     keyspace.view.counting = COUNT_NONE;
     const facts = keyspace.facts(key);
