@@ -38,6 +38,7 @@ const UNITS = [
   'unit/scripting',
   ...['unit/type/string', 'unit/type/incr', 'unit/expire', 'unit/keyspace', 'unit/scan'],
   ...['unit/type/hash', 'unit/type/set', 'unit/type/zset'],
+  ...['unit/sort', 'unit/dump'],
   ...['unit/pubsub'],
   ...['unit/protocol', 'unit/quit', 'unit/other', 'unit/bitops', 'unit/bitfield', 'unit/multi'],
   ...['unit/type/list', 'unit/type/list-2', 'unit/type/list-3'],

@@ -163,6 +163,11 @@ export interface ClientTls {
   readonly cert?: Uint8Array | undefined;
 }
 
+/** As ClientTls. 'public': the authorities that Node trusts. */
+export interface DialTls extends Omit<ClientTls, 'ca'> {
+  readonly ca: Uint8Array | 'public';
+}
+
 /** What both sides of a connection know. Only proofs of it leave its holder. */
 export interface SharedSecret {
   /** HMAC-SHA256 of the message, 32 bytes. */
@@ -226,7 +231,7 @@ export interface Net {
    */
   dial?(
     address: ListenAddress,
-    tls: ClientTls | undefined,
+    tls: DialTls | undefined,
     timeoutMs: number,
     open: (connection: Connection) => ConnectionHandler,
   ): Promise<void>;

@@ -6,7 +6,7 @@
 import type { OnReadOpts, Server, Socket } from 'node:net';
 import { basename, dirname, join } from 'node:path';
 import type {
-  ClientTls,
+  DialTls,
   Connection,
   ConnectionHandler,
   ListenAddress,
@@ -66,7 +66,7 @@ export class NodeNet implements Net {
 
   async dial(
     address: ListenAddress,
-    tls: ClientTls | undefined,
+    tls: DialTls | undefined,
     timeoutMs: number,
     open: (connection: Connection) => ConnectionHandler,
   ): Promise<void> {
@@ -92,16 +92,21 @@ export class NodeNet implements Net {
 
 const DIAL_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: true };
 
-async function tlsSocket(address: ListenAddress, { ca, key, cert }: ClientTls): Promise<Socket> {
+async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Promise<Socket> {
   const { connect } = await import('node:tls');
   const { X509Certificate } = await import('node:crypto');
   const own =
     key === undefined || cert === undefined
       ? {}
       : { key: Buffer.from(key), cert: Buffer.from(cert) };
+  const { isIP } = await import('node:net');
+  // A server behind a shared address is found by this name.
+  const name = 'host' in address && isIP(address.host) === 0 ? { servername: address.host } : {};
+  const options = { ...address, ...DIAL_OPTIONS, ...own, ...name };
   try {
+    if (ca === 'public') return connect(options);
     new X509Certificate(Buffer.from(ca));
-    return connect({ ...address, ...DIAL_OPTIONS, ...own, ca: Buffer.from(ca) });
+    return connect({ ...options, ca: Buffer.from(ca) });
   } catch (cause) {
     throw badCertificate('connect', cause);
   }

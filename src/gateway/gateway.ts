@@ -124,7 +124,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.config = options.config;
     this.facts = options.facts;
     this.scripts = options.scriptTools && new Scripts(this, options.log, options.scriptTools);
-    this.table = commandTable(options.commands, this.scripts);
+    this.table = commandTable(options.commands, this.scripts, () => this.facts.process());
     this.#missing = missingCommands(this.table);
     this.counters = new GatewayCounters();
     this.slowlog = new Slowlog();

@@ -366,6 +366,17 @@ describe('what clients ask of things that are not here', () => {
   });
 });
 
+describe('MEMORY STATS', () => {
+  it('tells the memory of the process, and counts the keys of all databases', async () => {
+    const fixture = new GatewayFixture();
+    const client = fixture.connect();
+    await fixture.ask(client, 'SET a 1', 'SELECT 3', 'SET b 1');
+    expect(await fixture.ask(client, 'MEMORY STATS')).toMatch(
+      /total.allocated\r\n:1\r\n.*db\.0.*db\.3.*keys.count\r\n:2\r\n/s,
+    );
+  });
+});
+
 describe('SHUTDOWN', () => {
   it('tells the host', async () => {
     const fixture = new GatewayFixture();

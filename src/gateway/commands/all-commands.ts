@@ -9,21 +9,23 @@ import { COMMAND_COMMANDS } from './command-info.js';
 import { CONFIG_COMMANDS } from './config.js';
 import { CONNECTION_COMMANDS } from './connection.js';
 import { INFO_COMMANDS } from './info.js';
-import { OBJECT_COMMANDS } from './object.js';
+import type { MemoryFigures } from './memory-stats.js';
+import { objectCommands } from './object.js';
 import { PUBSUB_COMMANDS } from './pubsub.js';
 import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
 import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
 
-/** With the commands on keys that the host brings. */
+/** With the commands on keys that the host brings. A table that is only listed needs nothing else. */
 export function commandTable(
   dataCommands: readonly DataCommand[],
   scripts?: Scripts,
+  memory = (): MemoryFigures => ({ rss: 0, heapUsed: 0, heapTotal: 0 }),
 ): CommandTable<Command> {
   return new CommandTable<Command>([
     ...dataCommands,
     ...scriptCommands(scripts),
-    ...OBJECT_COMMANDS,
+    ...objectCommands(memory),
     ...CONNECTION_COMMANDS,
     ...TRANSACTION_COMMANDS,
     ...CLIENT_COMMANDS,

@@ -3,6 +3,7 @@ import type { DataCommand } from '../command.js';
 import { BITFIELD_COMMANDS } from './bitfield.js';
 import { BIT_COMMANDS } from './bits.js';
 import { COUNTER_COMMANDS } from './counters.js';
+import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRE_COMMANDS } from './expire.js';
 import { HASH_COMMANDS } from './hash/hash-commands.js';
 import { KEY_COMMANDS } from './keys.js';
@@ -13,6 +14,7 @@ import { PUBLISH_COMMANDS } from './publish.js';
 import { SET_COMMANDS } from './set.js';
 import { SET_ALGEBRA_COMMANDS } from './set/algebra-commands.js';
 import { SET_MEMBER_COMMANDS } from './set/member-commands.js';
+import { SORT_COMMANDS } from './sort/sort.js';
 import { STREAM_COMMANDS } from './stream/stream-commands.js';
 import { STRING_COMMANDS } from './strings.js';
 import { ZSET_COMMANDS } from './zset/zset-commands.js';
@@ -28,6 +30,8 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...ZSET_COMMANDS,
   ...KEY_COMMANDS,
   ...PUBLISH_COMMANDS,
+  ...SORT_COMMANDS,
+  ...DUMP_COMMANDS,
   ...EXPIRE_COMMANDS,
   ...KEYSPACE_COMMANDS,
   ...BIT_COMMANDS,

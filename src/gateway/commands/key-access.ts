@@ -20,7 +20,7 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   not_key: 'spublish ssubscribe sunsubscribe',
   'RO access':
     'get mget getrange substr lcs ttl pttl expiretime pexpiretime getbit bitcount bitpos bitfield_ro object memory xreadgroup',
-  'OW update': 'mset setex psetex zunionstore zinterstore zdiffstore',
+  'OW update': 'mset setex psetex restore zunionstore zinterstore zdiffstore',
   'OW insert': 'msetnx setnx',
   'RW access delete':
     'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
@@ -28,7 +28,7 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   'RW update':
     'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd xadd xack xclaim xsetid xgroup',
   'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
-  'RW access update variable_flags': 'set bitfield',
+  'RW access update variable_flags': 'set bitfield sort',
   'RW delete':
     'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',
   'RM delete': 'del unlink',
@@ -123,8 +123,9 @@ export function keysWithFlags(
     return found;
   });
   const movable = command.findKeys?.(args).slice(fixed.length) ?? [];
-  // Keys behind a fixed one are sources, as in ZUNIONSTORE.
-  const flags = (fixed.length > 0 ? 'RO access' : flagsOfCommand(command)).split(' ');
+  // Keys behind a fixed one are sources, as in ZUNIONSTORE. In SORT it is the destination.
+  const behind = command.name === 'sort' ? 'OW update' : 'RO access';
+  const flags = (fixed.length > 0 ? behind : flagsOfCommand(command)).split(' ');
   return [...fixed, ...movable.map((key) => [key, flags] as const)];
 }
 
@@ -132,6 +133,7 @@ export function keysWithFlags(
 function flagsOfCall(name: string, args: readonly Buffer[]): readonly string[] {
   const has = (word: string, from: number): boolean =>
     args.slice(from).some((arg) => isWord(arg, word));
+  if (name === 'sort') return ['RO', 'access'];
   if (name === 'set') return has('get', 3) ? ['RW', 'access', 'update'] : ['OW', 'update'];
   return has('set', 2) || has('incrby', 2) ? ['RW', 'access', 'update'] : ['RO', 'access'];
 }

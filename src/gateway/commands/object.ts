@@ -6,6 +6,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../reply.js';
 import { kindOf } from '../types/kinds.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
+import { type MemoryFigures, memoryStats } from './memory-stats.js';
 
 type Value = Uint8Array | Collection;
 type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
@@ -42,12 +43,17 @@ function stringEncoding(bytes: Uint8Array): string {
   return bytes.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw';
 }
 
+/** Of any type. */
+export function valueOf(keyspace: Keyspace, key: Buffer): Value | undefined {
+  const type = keyspace.facts(key)?.type ?? 'string';
+  return type === 'string' ? keyspace.get(key)?.bytes : keyspace.open(key, type);
+}
+
 /** Of a key that is there; null for one that is not. */
 function ofKey(tell: (value: Value, key: Buffer) => Reply): Run {
   return (keyspace, args) => {
     const key = args[2] as Buffer;
-    const type = keyspace.facts(key)?.type ?? 'string';
-    const found = type === 'string' ? keyspace.get(key)?.bytes : keyspace.open(key, type);
+    const found = valueOf(keyspace, key);
     return found === undefined ? null : tell(found, key);
   };
 }
@@ -91,34 +97,41 @@ const MEMORY: Subcommands<Run> = {
       helpReply('MEMORY', [
         'DOCTOR -- Return memory problems reports.',
         'PURGE -- Accepted.',
+        'STATS -- Return the memory of the process, and the count of keys.',
         'USAGE <key> [SAMPLES <count>] -- Return the bytes that key and value take, about.',
       ]),
   ],
 };
 
-export const OBJECT_COMMANDS: readonly KeyCommand[] = [
-  {
-    kind: 'keys',
-    counting: COUNT_VALUES,
-    name: 'object',
-    arity: -2,
-    flags: ['readonly'],
-    keys: [2, 2, 1],
-    group: 'generic',
-    since: '2.2.3',
-    summary: 'How Redis would hold a value.',
-    run: (keyspace, args) => subcommand('object', OBJECT, args)(keyspace, args),
-  },
-  {
-    kind: 'keys',
-    counting: COUNT_NONE,
-    name: 'memory',
-    arity: -2,
-    flags: ['readonly'],
-    keys: [2, 2, 1],
-    group: 'server',
-    since: '4.0.0',
-    summary: 'How much a key takes.',
-    run: (keyspace, args) => subcommand('memory', MEMORY, args)(keyspace, args),
-  },
-];
+export function objectCommands(figures: () => MemoryFigures): KeyCommand[] {
+  const memory: Subcommands<Run> = {
+    ...MEMORY,
+    STATS: [2, (keyspace) => memoryStats(keyspace, figures())],
+  };
+  return [
+    {
+      kind: 'keys',
+      counting: COUNT_VALUES,
+      name: 'object',
+      arity: -2,
+      flags: ['readonly'],
+      keys: [2, 2, 1],
+      group: 'generic',
+      since: '2.2.3',
+      summary: 'How Redis would hold a value.',
+      run: (keyspace, args) => subcommand('object', OBJECT, args)(keyspace, args),
+    },
+    {
+      kind: 'keys',
+      counting: COUNT_NONE,
+      name: 'memory',
+      arity: -2,
+      flags: ['readonly'],
+      keys: [2, 2, 1],
+      group: 'server',
+      since: '4.0.0',
+      summary: 'How much a key takes.',
+      run: (keyspace, args) => subcommand('memory', memory, args)(keyspace, args),
+    },
+  ];
+}

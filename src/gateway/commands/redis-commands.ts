@@ -62,12 +62,8 @@ const REASONS: Readonly<Record<string, string>> = {
   replicaof: `there are no replicas: ${ALONE}`,
   slaveof: `there are no replicas: ${ALONE}`,
   sync: `there are no replicas: ${ALONE}`,
-  sort: 'there are no lists and sets to sort',
-  sort_ro: 'there are no lists and sets to sort',
-  dump: 'values have no form of their own outside: use GET',
-  restore: 'values have no form of their own outside: use SET',
-  'restore-asking': 'values have no form of their own outside: use SET',
-  migrate: `there is no other server to move keys to: ${ALONE}`,
+  'restore-asking': 'there are no hash slots to move: use RESTORE',
+  migrate: 'it calls no other server: use DUMP and RESTORE',
 };
 
 const REASON_OTHERWISE = 'it is not written yet';
@@ -99,7 +95,7 @@ export const PARTLY: Readonly<Record<string, string>> = {
   debug: 'SLEEP, RELOAD, LOADAOF, SET-ACTIVE-EXPIRE only',
   function: 'FLUSH and LIST only',
   latency: 'HISTOGRAM only: no events are recorded',
-  memory: 'USAGE, DOCTOR, PURGE only; sizes are estimates',
+  memory: 'USAGE estimates bytes on disk; STATS tells of the process, not of the data',
   module: 'LIST only: there are no modules',
   object: 'ENCODING goes by the value alone: APPEND makes none raw; FREQ is refused, IDLETIME is 0',
   script: 'no DEBUG; KILL also ends a script that has written, and undoes its writes',

@@ -3,7 +3,7 @@
  * by itself. Connections break; what a live one carries arrives in order and whole.
  */
 import type {
-  ClientTls,
+  DialTls,
   Connection,
   ConnectionHandler,
   ListenAddress,
@@ -180,7 +180,7 @@ export class SimNet {
     process: SimProcess,
     from: NetHost,
     address: ListenAddress,
-    tls: ClientTls | undefined,
+    tls: DialTls | undefined,
     timeoutMs: number,
     open: (connection: Connection) => ConnectionHandler,
   ): Promise<void> {

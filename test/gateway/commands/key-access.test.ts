@@ -31,6 +31,7 @@ describe('keysWithFlags', () => {
     ['renamenx a b', ['a RW access delete', 'b OW insert']],
     ['copy a b', ['a RO access', 'b OW update']],
     ['bitop and a b c', ['a OW update', 'b RO access', 'c RO access']],
+    ['sort a by store store b store c', ['a RO access', 'c OW update']],
     ['bitfield a get u8 0', ['a RO access']],
     ['bitfield a get u8 0 incrby u8 0 1', ['a RW access update']],
     ['watch a b', ['a RO', 'b RO']],

@@ -6,6 +6,7 @@ import type { Prng } from '../../../src/base/prng.js';
 import { type Draw, integer, key, keys, pick, several, small, value } from './draws.js';
 import { STREAM_DRAWS } from './random-stream-command.js';
 import { LIST_DRAWS } from './random-list-command.js';
+import { SORT_RESTORE_DRAWS } from './random-sort-restore.js';
 import { TABLE_DRAWS } from './random-table-command.js';
 import { ZSET_DRAWS } from './random-zset-command.js';
 
@@ -94,6 +95,7 @@ const COMMANDS: readonly Draw[] = [
   (r) => ['INCRBYFLOAT', key(r), value(r)],
   (r) => ['INCRBYFLOAT', key(r), randomFloat(r)],
   ...TABLE_DRAWS,
+  ...SORT_RESTORE_DRAWS,
   (r) => ['DEL', ...keys(r)],
   (r) => ['EXISTS', ...keys(r)],
   ...ZSET_DRAWS,

@@ -28,7 +28,7 @@ function hasGapFrom({ length, firstId, maxDeletedId }: Stream, id: StreamId): bo
 }
 
 /** How many entries were ever added up to this id. It is known at the two ends of the stream only. */
-function addedUpTo(stream: Stream, id: StreamId): bigint | undefined {
+export function addedUpTo(stream: Stream, id: StreamId): bigint | undefined {
   const { length, firstId, lastId, entriesAdded } = stream;
   if (id > lastId) return undefined;
   if (id === lastId || length === 0) return entriesAdded;

@@ -1,0 +1,132 @@
+/** Parses one value of RDB, of any type and encoding, into items (items.ts). Every parser throws RdbError. */
+import { readIntset, readZiplist, readZipmap } from './containers.js';
+import { check, RdbError, TYPE, VALKEY_VERSION } from './format.js';
+import type { Item, Unsupported } from './items.js';
+import { type Element, Elements, readListpack } from './listpack.js';
+import { counted, type Parser, type RdbInput, repeated } from './rdb-input.js';
+import { skipModule } from './read-module.js';
+import { readStream } from './read-stream.js';
+
+type Found = Item | Unsupported;
+type ValueParser = (input: RdbInput) => Parser<Found>;
+/** Makes one item of the next strings. */
+type ItemOf = (next: () => Uint8Array) => Found;
+
+const PLAIN_NODE = 1;
+const PACKED_NODE = 2;
+/** Instead of the length of a score in text. */
+const SPECIAL_SCORES: Readonly<Record<number, number>> = {
+  253: NaN,
+  254: Infinity,
+  255: -Infinity,
+};
+const SCORE_BYTES_MAX = 255;
+const EXPIRING_FIELD: Unsupported = { type: 'unsupported', what: 'a hash whose fields expire' };
+
+const listItem: ItemOf = (next) => ({ type: 'list', value: next() });
+const setItem: ItemOf = (next) => ({ type: 'set', name: next() });
+const hashItem: ItemOf = (next) => ({ type: 'hash', name: next(), value: next() });
+const zsetItem: ItemOf = (next) => scored(next(), parseScore(next()));
+const expiringHashItem: ItemOf = (next) => unlessExpiring(hashItem(next), String(next()) !== '0');
+
+const listZiplist = packed(readZiplist, listItem);
+const listListpack = packed(readListpack, listItem);
+
+const COMMON_PARSERS: Readonly<Record<number, ValueParser>> = {
+  *[TYPE.string](input) {
+    yield { type: 'string', value: yield* input.whole(() => input.string()) };
+  },
+  [TYPE.list]: plain(listItem),
+  [TYPE.listZiplist]: listZiplist,
+  [TYPE.listOfZiplists]: (input) => repeated(input, () => listZiplist(input)),
+  [TYPE.listOfListpacks]: (input) => repeated(input, () => readListNode(input)),
+  [TYPE.set]: plain(setItem),
+  [TYPE.setIntset]: packed(readIntset, setItem),
+  [TYPE.setListpack]: packed(readListpack, setItem),
+  [TYPE.hash]: plain(hashItem),
+  [TYPE.hashZipmap]: packed(readZipmap, hashItem),
+  [TYPE.hashZiplist]: packed(readZiplist, hashItem),
+  [TYPE.hashListpack]: packed(readListpack, hashItem),
+  [TYPE.zset]: (input) => counted(input, () => scored(input.string(), input.raw(8).readDoubleLE())),
+  [TYPE.zsetText]: (input) => counted(input, () => scored(input.string(), readTextScore(input))),
+  [TYPE.zsetZiplist]: packed(readZiplist, zsetItem),
+  [TYPE.zsetListpack]: packed(readListpack, zsetItem),
+  [TYPE.stream1]: (input) => readStream(input, 1),
+  [TYPE.stream2]: (input) => readStream(input, 2),
+  [TYPE.stream3]: (input) => readStream(input, 3),
+  *[TYPE.module](input) {
+    yield { type: 'unsupported', what: `a value of the module type ${yield* skipModule(input)}` };
+  },
+};
+
+const REDIS_PARSERS: Readonly<Record<number, ValueParser>> = {
+  // Both hashes begin with the earliest expiry of their fields.
+  *[TYPE.hashWithExpiry](input) {
+    yield* input.whole(() => input.raw(8));
+    yield* counted(input, () => {
+      const expires = input.number() !== 0;
+      return unlessExpiring(readField(input), expires);
+    });
+  },
+  *[TYPE.hashListpackWithExpiry](input) {
+    yield* input.whole(() => input.raw(8));
+    yield* packed(readListpack, expiringHashItem)(input);
+  },
+  [TYPE.stream4]: (input) => readStream(input, 4),
+  [TYPE.stream5]: (input) => readStream(input, 5),
+};
+
+const VALKEY_PARSERS: Readonly<Record<number, ValueParser>> = {
+  [TYPE.valkeyHashWithExpiry]: (input) =>
+    counted(input, () => unlessExpiring(readField(input), input.signed(8) !== -1)),
+};
+
+/** The parser for the first byte of a value. An empty collection gives no item. Repeated members are not noticed. */
+export function parserOf(type: number, version: number): ValueParser {
+  const own = version >= VALKEY_VERSION ? VALKEY_PARSERS : REDIS_PARSERS;
+  const parser = COMMON_PARSERS[type] ?? own[type];
+  if (parser === undefined) throw new RdbError(`the type ${type} is not known`, true);
+  return parser;
+}
+
+function plain(itemOf: ItemOf): ValueParser {
+  return (input) => counted(input, () => itemOf(() => input.string()));
+}
+
+/** The elements are in a container, which is stored as one string. */
+function packed(open: (bytes: Buffer) => Iterator<Element>, itemOf: ItemOf): ValueParser {
+  return function* (input) {
+    const elements = new Elements(open(yield* input.whole(() => input.string())));
+    while (elements.hasMore) yield itemOf(() => elements.bytes());
+  };
+}
+
+function* readListNode(input: RdbInput): Parser<Found> {
+  const kind = yield* input.whole(() => input.length());
+  check(kind === PLAIN_NODE || kind === PACKED_NODE, 'a list is damaged');
+  if (kind === PACKED_NODE) yield* listListpack(input);
+  else yield yield* input.whole(() => listItem(() => input.string()));
+}
+
+function readField(input: RdbInput): Found {
+  return hashItem(() => input.string());
+}
+
+function unlessExpiring(field: Found, expires: boolean): Found {
+  return expires ? EXPIRING_FIELD : field;
+}
+
+function scored(name: Uint8Array, score: number): Item {
+  check(!Number.isNaN(score), 'a score is not a number');
+  return { type: 'zset', name, score };
+}
+
+function readTextScore(input: RdbInput): number {
+  const length = input.u8();
+  return SPECIAL_SCORES[length] ?? parseScore(input.raw(length));
+}
+
+function parseScore(bytes: Uint8Array): number {
+  if (bytes.length === 0 || bytes.length > SCORE_BYTES_MAX) return NaN;
+  return Number(String.fromCharCode(...bytes).replace('inf', 'Infinity'));
+}

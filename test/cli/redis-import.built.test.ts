@@ -1,0 +1,102 @@
+/** `nokv redis import` from files, from a real redis-server, and from `nokv redis`, which gives no snapshot. */
+import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { openDatabaseStore } from '../../src/server/redis-store.js';
+import { RedisProcess as RealRedis, redisVersion } from '../gateway/commands/redis-process.js';
+import {
+  askBackend,
+  askRedis,
+  bytesOf,
+  contentsOf,
+  fillSample,
+} from '../gateway/rdb/sample-data.js';
+import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
+import { nokv } from './spawn.js';
+
+async function contentsIn(workdir: string, db: number): Promise<Record<string, string>> {
+  const store = await openDatabaseStore(createNodeEnv(), workdir, {});
+  return contentsOf(askBackend(store.backend, db)).finally(() => store.close());
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  await once(server.close(), 'close');
+  return port;
+}
+
+describe('nokv redis import', () => {
+  it('refuses a file with the key of a module, unless told to skip it', async () => {
+    const directory = temporaryDirectory();
+    const [file, workdir] = [join(directory, 'dump.rdb'), join(directory, 'data')];
+    writeFileSync(
+      file,
+      bytesOf("'REDIS0009' 00 01'a' 01'b' 07 03'doc' 81 45e25238df912c03 00 ff 0000000000000000"),
+    );
+    const args = ['redis', 'import', file, '--workdir', workdir];
+    const refused = nokv(args);
+    expect(refused.stderr).toMatch(/key doc of database 0.*ReJSON-RL.*--skip-unsupported/s);
+    expect([refused.status === 0, existsSync(workdir)]).toEqual([false, false]);
+    expect(nokv([...args, '--skip-unsupported']).stdout).toMatch(
+      /^1 key, .* 1 unsupported key left out/,
+    );
+    expect(await contentsIn(workdir, 0)).toEqual({ a: 'string -1 "b"' });
+  });
+
+  it('scans a server that gives no snapshot, over TLS and with a password', async () => {
+    const tls = ['--tls-port', '0', '--tls-cert', TLS_CERT, '--tls-key', TLS_KEY];
+    const server = await RedisProcess.start(temporaryDirectory(), tls, {
+      NOKV_REDIS_PASSWORD: 'sesame',
+    });
+    await exchange(
+      server.port,
+      'AUTH sesame\r\nSELECT 3\r\nHSET h a b\r\nPEXPIREAT h 4000000500000\r\n',
+    );
+    const workdir = temporaryDirectory();
+    const address = `localhost:${server.ready.tls_port}`;
+    const run = (url: string, ...more: string[]) =>
+      nokv(['redis', 'import', url, '-w', workdir, ...more], { NOKV_SOURCE_PASSWORD: 'sesame' });
+    expect(run(`rediss://${address}`).stderr).toContain('TLS was not agreed upon');
+    const wrong = run(`rediss://:barley@${address}`, '--source-tls-ca', TLS_CERT);
+    expect(wrong.stderr).toContain('WRONGPASS');
+    expect(wrong.stderr).not.toContain('barley');
+    expect(run(`rediss://${address}`, '--source-tls-ca', TLS_CERT).stderr).toContain(
+      'gives no snapshot',
+    );
+    expect(await contentsIn(workdir, 3)).toEqual({
+      h: expect.stringMatching(/^hash 4000000\d{6} \["a","b"\]$/),
+    });
+  });
+
+  it.runIf(redisVersion()?.startsWith('7.0.')).each(['yes', 'no'])(
+    'takes a snapshot of Redis with repl-diskless-sync %s',
+    async (diskless) => {
+      const server = await RealRedis.start();
+      onTestFinished(() => server.stop());
+      const redis = askRedis(server);
+      const port = await freePort();
+      await redis('CONFIG', 'SET', 'bind', '127.0.0.1', 'port', port);
+      await redis('CONFIG', 'SET', 'repl-diskless-sync', diskless, 'repl-diskless-sync-delay', 0);
+      await redis('SELECT', 2);
+      await fillSample(redis, 200);
+      const workdir = temporaryDirectory();
+      const { stdout } = nokv([
+        'redis',
+        'import',
+        `redis://127.0.0.1:${port}`,
+        '-w',
+        workdir,
+        '--json',
+      ]);
+      expect(JSON.parse(stdout)).toMatchObject({
+        data: { method: 'snapshot', rdb_version: 10, keys: await redis('DBSIZE') },
+      });
+      expect(await contentsIn(workdir, 2)).toEqual(await contentsOf(redis));
+    },
+  );
+});
