@@ -8,6 +8,8 @@ export interface Message {
   readonly isShard: boolean;
 }
 
+export type ChannelName = Pick<Message, 'channel' | 'isShard'>;
+
 /** Ends the calls of a listener. */
 export type StopListening = () => void;
 
@@ -21,6 +23,10 @@ export interface Relay {
   send(messages: readonly Message[]): Promise<void>;
   /** What other gateways send from now on, each message once. `onGap`: some messages may be lost. */
   listen(onMessage: (message: Message) => void, onGap: () => void): StopListening;
+  /** Tells other gateways that ask how many subscribers a channel has here. */
+  answerCounts(count: (name: ChannelName) => number): StopListening;
+  /** The subscribers of each channel at all other gateways. Keeps the names. @throws NokvError (rejects) as a write does */
+  countElsewhere(names: readonly ChannelName[]): Promise<number[]>;
   /** Calls `onChange` after every write of a row from now on, and sometimes without one. One listener for each row. */
   watch(row: Uint8Array, onChange: () => void): StopListening;
   /** Tells the rows of keys that expire from now on. */

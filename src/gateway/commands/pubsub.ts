@@ -70,12 +70,8 @@ function listChannels(kind: TopicKind): Question {
 }
 
 function countSubscribers(isShard: boolean): Question {
-  return ({ server }, args) => {
-    const { channels } = server.broker;
-    return args
-      .slice(2)
-      .flatMap((name) => [name, channels.subscribersOf(name, isShard)?.size ?? 0]);
-  };
+  return ({ server }, args) =>
+    args.slice(2).flatMap((channel) => [channel, server.broker.countHere({ channel, isShard })]);
 }
 
 const SUBCOMMANDS: Subcommands<Question> = {
@@ -97,6 +93,19 @@ const SUBCOMMANDS: Subcommands<Question> = {
   ],
 };
 
+const askHere: Question = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
+
+/** Programs wait for one answer from each subscriber, so counts cover the cluster. A script cannot wait for that. */
+function askEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  const word = shown(args[1], 16).toUpperCase();
+  const isShard = word === 'SHARDNUMSUB';
+  if (!isShard && word !== 'NUMSUB') return askHere(client, args);
+  const names = args.slice(2).map((name) => ({ channel: Buffer.from(name), isShard }));
+  const replyOf = (counts: number[]): Reply =>
+    names.flatMap(({ channel }, i) => [channel, counts[i] ?? 0]);
+  return client.server.broker.countEverywhere(names)?.then(replyOf) ?? askHere(client, args);
+}
+
 function monitor(client: Client): Reply {
   const { monitors } = client.server;
   // Redis does not answer a second time.
@@ -109,15 +118,18 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
   ...pairOf('', 'channel', '2.0.0', 'channels'),
   ...pairOf('p', 'pattern', '2.0.0', 'channels that match patterns'),
   ...pairOf('s', 'shard', '7.0.0', 'shard channels'),
-  scriptableCommand(
-    'pubsub',
-    -2,
-    [],
-    'pubsub',
-    '2.8.0',
-    'Lists channels and counts subscribers.',
-    (client, args) => subcommand('pubsub', SUBCOMMANDS, args)(client, args),
-  ),
+  {
+    ...scriptableCommand(
+      'pubsub',
+      -2,
+      [],
+      'pubsub',
+      '2.8.0',
+      'Lists channels and counts subscribers.',
+      askHere,
+    ),
+    run: askEverywhere,
+  },
   sessionCommand(
     'monitor',
     1,

@@ -4,7 +4,7 @@
  */
 import type { CommitSignal } from '../backend.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
-import type { Message, Relay, StopListening } from '../relay.js';
+import type { ChannelName, Message, Relay, StopListening } from '../relay.js';
 import { RedisError } from '../reply.js';
 import { Channels } from './channels.js';
 import { eventMessages, publishedClasses } from './event-flags.js';
@@ -17,6 +17,7 @@ export class Broker {
   readonly #onGap: () => void;
   #eventFlags: number;
   #stopMessages: StopListening | undefined;
+  #stopCounts: StopListening | undefined;
   #stopExpiry: StopListening | undefined;
 
   /** `onGap`: messages of other gateways may be lost. */
@@ -27,6 +28,7 @@ export class Broker {
     this.#onGap = onGap;
     this.#eventFlags = 0;
     this.#stopMessages = undefined;
+    this.#stopCounts = undefined;
     this.#stopExpiry = undefined;
   }
 
@@ -59,6 +61,18 @@ export class Broker {
     return this.#relay?.send(messages);
   }
 
+  countHere({ channel, isShard }: ChannelName): number {
+    return this.channels.subscribersOf(channel, isShard)?.size ?? 0;
+  }
+
+  /** The subscribers of each channel at all gateways; undefined without a cluster. Keeps the names. */
+  countEverywhere(names: readonly ChannelName[]): Promise<number[]> | undefined {
+    const here = names.map((name) => this.countHere(name));
+    return this.#relay
+      ?.countElsewhere(names)
+      .then((there) => here.map((count, i) => count + (there[i] ?? 0)));
+  }
+
   /** Every gateway sees keys expire by itself, so this is not passed on. */
   onExpired(row: Uint8Array): void {
     if ((this.eventClasses & EVENT_EXPIRED) === 0) return;
@@ -72,7 +86,10 @@ export class Broker {
     if (channels.isUsed) {
       const deliver = (message: Message): void => channels.deliver(message, undefined);
       this.#stopMessages ??= this.#relay?.listen(deliver, this.#onGap);
+      this.#stopCounts ??= this.#relay?.answerCounts((name) => this.countHere(name));
     } else {
+      this.#stopCounts?.();
+      this.#stopCounts = undefined;
       this.#stopMessages?.();
       this.#stopMessages = undefined;
     }

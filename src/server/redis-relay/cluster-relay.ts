@@ -8,8 +8,9 @@ import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { WatchCalls } from '../../client/watch-calls.js';
 import { watchName } from '../../gateway/backend.js';
 import { DATABASES, type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
-import type { Message, Relay, StopListening } from '../../gateway/relay.js';
+import type { ChannelName, Message, Relay, StopListening } from '../../gateway/relay.js';
 import type { ChangedRow } from '../../rpc/changes.js';
+import { Census } from './census.js';
 import { ExpiryWatch } from './expiry-watch.js';
 import { Follower, type RelayHost } from './follower.js';
 import { decodeMessageRow, MESSAGE_ROWS } from './message-row.js';
@@ -30,6 +31,7 @@ export class ClusterRelay implements Relay {
   readonly #key: Buffer;
   readonly #outbox: Outbox;
   readonly #watches: RowWatches;
+  readonly #census: Census;
 
   constructor(env: Env, { calls, nodes }: ReachedCluster) {
     const { clock, log, random } = env;
@@ -38,6 +40,7 @@ export class ClusterRelay implements Relay {
     this.#key = Buffer.concat([MESSAGE_ROWS.start, Buffer.from(id)]);
     this.#outbox = new Outbox(this.#host, this.#key);
     this.#watches = new RowWatches(this.#host);
+    this.#census = new Census(this.#host, id);
   }
 
   send(messages: readonly Message[]): Promise<void> {
@@ -59,6 +62,14 @@ export class ClusterRelay implements Relay {
     return () => follower.stop();
   }
 
+  answerCounts(count: (name: ChannelName) => number): StopListening {
+    return this.#census.join(count);
+  }
+
+  countElsewhere(names: readonly ChannelName[]): Promise<number[]> {
+    return this.#census.ask(names);
+  }
+
   watch(row: Uint8Array, onChange: () => void): StopListening {
     return this.#watches.add(row, onChange);
   }
@@ -70,6 +81,7 @@ export class ClusterRelay implements Relay {
 
   /** Ends all watches, and waits for the messages that are on their way. */
   close(): Promise<void> {
+    this.#census.leave();
     this.#host.watchCalls.close();
     return this.#outbox.settled();
   }

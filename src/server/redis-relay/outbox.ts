@@ -64,12 +64,18 @@ export class Outbox {
 
   async #write(messages: readonly Message[]): Promise<void> {
     const value = encodeMessageRow({ number: ++this.#number, messages });
-    const row = { family: MESSAGE_ROWS.family, key: this.#key, value };
-    const operations = [{ type: 'put', ...row, ttlMs: ROW_TTL_MS, expiresAt: 0 }] as const;
-    await this.#host.calls.run(
-      'write',
-      { kind: 'write', conditions: [], operations },
-      value.length,
-    );
+    await writeNote(this.#host, this.#key, value, ROW_TTL_MS);
   }
+}
+
+/** Writes a row that only gateways see. */
+export async function writeNote(
+  { calls }: RelayHost,
+  key: Uint8Array,
+  value: Uint8Array,
+  ttlMs: number,
+): Promise<void> {
+  const { family } = MESSAGE_ROWS;
+  const operations = [{ type: 'put', family, key, value, ttlMs, expiresAt: 0 }] as const;
+  await calls.run('write', { kind: 'write', conditions: [], operations }, value.length);
 }
