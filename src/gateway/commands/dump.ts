@@ -19,7 +19,7 @@ import { valueOf } from './object.js';
 
 const DUMP_BYTES_MAX = 1024 * MIB;
 /** RESTORE is one commit, which lies in memory. */
-const RESTORE_ELEMENTS_MAX = 2_000_000;
+const RESTORE_ELEMENTS_MAX = 1_000_000;
 const PORTION_ITEMS = 4096;
 const FREQUENCY_MAX = 255;
 const TOO_LARGE = new RedisError(

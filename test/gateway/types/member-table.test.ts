@@ -7,6 +7,7 @@ import { DATA_COMMANDS } from '../../../src/gateway/commands/data-commands.js';
 import { Keyspace } from '../../../src/gateway/keyspace/keyspace.js';
 import { ELEMENT_ROWS } from '../../../src/gateway/keyspace/row-keys.js';
 import { RedisError, type Reply, ReplyMap, ReplySet } from '../../../src/gateway/reply.js';
+import { MemberTable, type TableType } from '../../../src/gateway/types/table/member-table.js';
 import { MemoryBackend } from '../memory-backend.js';
 
 const COMMANDS = new Map(DATA_COMMANDS.map((command) => [command.name, command]));
@@ -39,6 +40,16 @@ class Store {
 
   list(name: string, ...words: string[]): string[] {
     return this.run(name, ...words) as string[];
+  }
+
+  /** Makes a table that counts more members than it has rows for. */
+  pretendSize(key: string, type: TableType, size: number): void {
+    void this.#backend.update([], (view) => {
+      const table = MemberTable.open(new Keyspace(view, 0, 3), Buffer.from(key), type);
+      table.add(Buffer.alloc(1000));
+      table.rows!.size = size;
+      table.save();
+    });
   }
 
   #counted(view: View): View {
@@ -135,6 +146,21 @@ describe('a hash', () => {
     expect(store.cost.bytes).toBeLessThan(10);
     expect(store.run('hrandfield', 'h', '-1', 'withvalues')).toEqual([[long, long]]);
   });
+});
+
+describe('a table too large for one reply', () => {
+  it.each(['smembers', 'spop 15000000', 'srandmember 30000000', 'hkeys', 'hvals', 'hgetall'])(
+    'refuses %s before it reads a row',
+    (call) => {
+      const [name = '', ...rest] = call.split(' ');
+      const store = new Store();
+      store.pretendSize('k', name.startsWith('h') ? 'hash' : 'set', 20_000_000);
+      expect(() => store.run(name, 'k', ...rest)).toThrow(
+        expect.objectContaining({ text: expect.stringContaining('a reply has at most') }),
+      );
+      expect(store.cost.reads).toBe(0);
+    },
+  );
 });
 
 describe('a set', () => {

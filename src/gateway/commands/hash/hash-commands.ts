@@ -14,6 +14,7 @@ import {
 } from '../data-arguments.js';
 import { parseLongDouble, ZERO } from '../long-double.js';
 import { randomCountArg, randomMembers, randomNames } from '../table/random-members.js';
+import { allEntries, allNames, allValues } from '../table/reply-size.js';
 import { deleteMembers, saveTable } from '../table/table-changes.js';
 import { scanTable } from '../table/table-scan.js';
 
@@ -82,7 +83,7 @@ function hrandfield(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (count === undefined || args.length === 3) return randomNames(keyspace, hash, count);
   const entries =
     hash.size === 0 || count >= hash.size
-      ? Array.from(hash.entries())
+      ? allEntries(hash)
       : randomMembers(keyspace, hash.size, count, (slots) =>
           hash.entriesOf(() => hash.namesAt(() => slots)),
         );
@@ -158,10 +159,10 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
     (keyspace, args) => hashOf(keyspace, args).size,
   ),
   keyCommand('hash', 'hkeys', 2, READ, ONE_KEY, '2.0.0', 'Get all fields', (keyspace, args) =>
-    Array.from(hashOf(keyspace, args).names()),
+    allNames(hashOf(keyspace, args)),
   ),
   keyCommand('hash', 'hvals', 2, READ, ONE_KEY, '2.0.0', 'Get all values', (keyspace, args) =>
-    Array.from(hashOf(keyspace, args).entries(), (entry) => entry[1]),
+    allValues(hashOf(keyspace, args)),
   ),
   keyCommand(
     'hash',
@@ -171,7 +172,7 @@ export const HASH_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '2.0.0',
     'Get all fields and values',
-    (keyspace, args) => new ReplyMap(Array.from(hashOf(keyspace, args).entries())),
+    (keyspace, args) => new ReplyMap(allEntries(hashOf(keyspace, args))),
   ),
   keyCommand('hash', 'hrandfield', -2, READ, ONE_KEY, '6.2.0', 'Get random fields', hrandfield),
   keyCommand('hash', 'hscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a hash', (keyspace, args) =>

@@ -9,6 +9,7 @@ import { inIntsetOrder, MemberTable } from '../../types/table/member-table.js';
 import { difference, intersection, union } from '../../types/table/set-algebra.js';
 import { ALL_ARGUMENTS, GROW, keyCommand, NO_KEYS, READ } from '../command-specs.js';
 import { arg, clamp, integerArg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
+import { collectNames } from '../table/reply-size.js';
 import { saveTable } from '../table/table-changes.js';
 
 type Operation = (sets: readonly MemberTable[]) => Iterable<Uint8Array>;
@@ -60,7 +61,7 @@ function sintercard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 function bothForms(name: string, what: string, operation: Operation): KeyCommand[] {
   const stored = `${name}store`;
   const get: KeyCommand['run'] = (keyspace, args) =>
-    new ReplySet(inIntsetOrder(Array.from(operation(setsOf(keyspace, args.slice(1))))));
+    new ReplySet(inIntsetOrder(collectNames(operation(setsOf(keyspace, args.slice(1))))));
   const put: KeyCommand['run'] = (keyspace, args) => store(keyspace, args, operation, stored);
   return [
     keyCommand('set', name, -2, READ, ALL_ARGUMENTS, '1.0.0', `Get the ${what} of sets`, get),

@@ -14,6 +14,7 @@ import {
 } from '../command-specs.js';
 import { arg, clamp, integerArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { randomCountArg, randomMembers, randomNames, randomSlot } from '../table/random-members.js';
+import { allNames } from '../table/reply-size.js';
 import { deleteMembers, saveTable } from '../table/table-changes.js';
 import { scanTable } from '../table/table-scan.js';
 
@@ -69,7 +70,7 @@ function popSeveral(keyspace: Keyspace, args: readonly Buffer[]): Uint8Array[] {
   if (set.size === 0 || count === 0) return [];
   let members: Uint8Array[];
   if (count >= set.size) {
-    members = Array.from(set.names());
+    members = allNames(set);
     set.clear();
   } else {
     members = randomMembers(keyspace, set.size, count, (slots) => set.namesAt(() => slots));
@@ -139,7 +140,7 @@ export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
     ONE_KEY,
     '1.0.0',
     'Get all members',
-    (keyspace, args) => new ReplySet(Array.from(setOf(keyspace, args).names())),
+    (keyspace, args) => new ReplySet(allNames(setOf(keyspace, args))),
   ),
   keyCommand('set', 'srandmember', -2, READ, ONE_KEY, '1.0.0', 'Get random members', srandmember),
   keyCommand('set', 'sscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a set', (keyspace, args) =>

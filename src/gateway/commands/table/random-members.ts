@@ -12,11 +12,11 @@ import {
   STRING_BYTES_MAX,
   SYNTAX_ERROR,
 } from '../data-arguments.js';
+import { allNames, checkReplySize, REPLY_MEMBERS_MAX } from './reply-size.js';
 
 /** With a negative count, a short command can ask for a reply of any size. */
-const REPEATS_MAX = 10_000_000;
 const TOO_MANY = new RedisError(
-  `ERR value is out of range: a negative count gives at most ${REPEATS_MAX} members and 512 MiB`,
+  `ERR value is out of range: a negative count gives at most ${REPLY_MEMBERS_MAX} members and 512 MiB`,
 );
 
 /** The count in `key count [word]`. @throws RedisError */
@@ -62,8 +62,9 @@ export function randomMembers<T extends Reply>(
   count: number,
   read: (slots: readonly number[]) => Iterable<T>,
 ): T[] {
+  checkReplySize(count);
   if (count >= 0) return Array.from(read(distinctSlots(keyspace, size, count)));
-  if (-count > REPEATS_MAX) throw TOO_MANY;
+  if (-count > REPLY_MEMBERS_MAX) throw TOO_MANY;
   const positions = new Map<number, number>();
   const drawn = new Uint32Array(-count).map(() => {
     const slot = randomSlot(keyspace, size);
@@ -85,7 +86,7 @@ export function randomNames(
 ): Reply {
   const { size } = table;
   if (count === undefined) return size === 0 ? null : table.nameAt(randomSlot(keyspace, size));
-  if (size === 0 || count >= size) return Array.from(table.names());
+  if (size === 0 || count >= size) return allNames(table);
   return randomMembers(keyspace, size, count, (slots) => table.namesAt(() => slots));
 }
 

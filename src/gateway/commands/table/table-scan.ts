@@ -10,6 +10,9 @@ import { slotRange } from '../../types/table/members.js';
 import { arg } from '../data-arguments.js';
 import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
 
+/** COUNT is a hint. */
+const STEP_MAX = 1_000_000;
+
 /** The slots of one step. `start` is the next cursor. */
 export function scanStep(
   size: number,
@@ -17,7 +20,7 @@ export function scanStep(
   count: number,
 ): [start: number, end: number] {
   const end = cursor === 0 ? size : Math.min(cursor, size);
-  return [Math.max(0, end - count), end];
+  return [Math.max(0, end - Math.min(count, STEP_MAX)), end];
 }
 
 export function scanTable(keyspace: Keyspace, args: readonly Buffer[], type: TableType): Reply {

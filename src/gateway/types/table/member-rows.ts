@@ -26,6 +26,8 @@ const LONG_VALUE_BYTES = 1000;
 
 /** The keys and numbers in the two rows of a member, about. */
 const MEMBER_OVERHEAD_BYTES = 32;
+/** A view gives a short row an ArrayBuffer of its own, which costs more than a copy. */
+const COPIED_BYTES_MAX = 64;
 
 export class MemberRows implements Members {
   size: number;
@@ -206,5 +208,8 @@ function refIn(slotRow: Uint8Array): Uint8Array {
 function restOf(row: Uint8Array, start: number): Uint8Array {
   const length = row.length - start;
   if (length === 0) return NO_VALUE;
-  return bufferOver(row.buffer, row.byteOffset + start, length);
+  if (length > COPIED_BYTES_MAX) return bufferOver(row.buffer, row.byteOffset + start, length);
+  const rest = Buffer.allocUnsafe(length);
+  copyBytes(row, start, rest, 0, length);
+  return rest;
 }
