@@ -196,7 +196,7 @@ export class RespReader {
       if (this.#missing === 0) {
         if (this.#at === this.#end) return this.#nothing();
         if (this.#bytes[this.#at] !== STAR) {
-          const words = this.#inline();
+          const words = this.#loneWord() ?? this.#inline();
           if (words === undefined) return undefined;
           if (words.length > 0) return words;
           continue;
@@ -391,6 +391,20 @@ export class RespReader {
     return found < 0 ? -1 : from + found;
   }
 
+  /** A line of a few letters, such as the PING of a health check. undefined for any other, with nothing taken. */
+  #loneWord(): Buffer[] | undefined {
+    const bytes = this.#bytes;
+    const near = Math.min(this.#end - 1, this.#at + 16);
+    let end = this.#at;
+    while (end < near && isLetter(bytes[end] as number)) end++;
+    if (end === this.#at || end >= near || bytes[end] !== CR || bytes[end + 1] !== LF)
+      return undefined;
+    const name = this.#nameAt(this.#at, end);
+    this.#at = end + 2;
+    this.#start = end + 2;
+    return [name];
+  }
+
   #inline(): Buffer[] | undefined {
     const eol = this.#far(LF, this.#at);
     if (eol < 0 || eol - this.#at > LINE_BYTES_MAX) {
@@ -427,6 +441,10 @@ export class RespReader {
     this.failure ??= `Protocol error: ${what}`;
     return false;
   }
+}
+
+function isLetter(byte: number): boolean {
+  return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
 }
 
 /** "GET" in any case, and the end of its line. */

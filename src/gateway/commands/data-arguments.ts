@@ -2,6 +2,7 @@
  * Arguments of commands: words in any case, integers as Redis reads them, and the errors about them. Nothing is
  * allocated for an argument that is as expected; integers are numbers where these are exact, else bigints.
  */
+import { pooledBytes } from '../../base/pooled-bytes.js';
 import { RedisError } from '../reply.js';
 import { parseLongDouble } from './long-double.js';
 
@@ -130,7 +131,10 @@ function inRange(value: number, isZero: boolean): number | undefined {
 }
 
 export function integerBytes(value: number | bigint): Buffer {
-  return Buffer.from(String(value), 'latin1');
+  const text = String(value);
+  const bytes = pooledBytes(text.length);
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
 }
 
 export function wrongNumberOfArguments(name: string): RedisError {

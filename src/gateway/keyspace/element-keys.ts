@@ -8,6 +8,7 @@
 // eslint-disable-next-line no-restricted-imports -- a hash is a pure function
 import { createHash } from 'node:crypto';
 import { copyBytes } from '../../base/bytes.js';
+import { pooledBytes } from '../../base/pooled-bytes.js';
 import { type BoundedSpan, ELEMENT_ROWS, SECTION_BYTES } from './row-keys.js';
 
 const BASE = 128;
@@ -43,7 +44,7 @@ export function newCollectionId(nowMs: number, random: () => number): Uint8Array
 }
 
 function beginKey(id: Uint8Array, tag: number, nameBytes: number): Uint8Array {
-  const key = Buffer.allocUnsafe(NAME_AT + nameBytes);
+  const key = pooledBytes(NAME_AT + nameBytes);
   copyBytes(ELEMENT_ROWS.start, 0, key, 0, SECTION_BYTES);
   copyBytes(id, 0, key, SECTION_BYTES, ID_BYTES);
   key[COLLECTION_PREFIX_BYTES] = tag;

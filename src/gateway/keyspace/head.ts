@@ -6,8 +6,9 @@
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
  * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/redis-storage.md.
  */
-import { copyBytes } from '../../base/bytes.js';
+import { bufferOver, copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
+import { pooledBytes, pooledCopy } from '../../base/pooled-bytes.js';
 
 /** The position is the byte on disk, frozen. */
 const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const;
@@ -54,9 +55,12 @@ export function bodyOfHead(head: Uint8Array): Uint8Array {
   return partOf(head, start, head.length - start);
 }
 
-/** Faster than `subarray`, which looks up the constructor. */
+/** To ask an array for its memory takes as long as to copy this much. */
+const COPIED_BYTES_MAX = 64;
+
 function partOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
-  return new Uint8Array(bytes.buffer, bytes.byteOffset + start, length);
+  if (length <= COPIED_BYTES_MAX) return pooledCopy(bytes, start, length);
+  return bufferOver(bytes.buffer, bytes.byteOffset + start, length);
 }
 
 /** Copies body[0, length). */
@@ -78,7 +82,7 @@ export function allocateHead(
   length: number,
 ): Uint8Array {
   const idLength = id?.length ?? 0;
-  const head = Buffer.allocUnsafe(HEAD_BYTES_MIN + idLength + length);
+  const head = pooledBytes(HEAD_BYTES_MIN + idLength + length);
   copyBytes(MARK, 0, head, 0, MARK.length);
   head[TYPE_AT] = TYPES.indexOf(type);
   head[ID_LENGTH_AT] = idLength;

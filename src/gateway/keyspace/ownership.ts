@@ -5,6 +5,7 @@
  *   owner row   id -> 'k', row key of the owner; or nothing: the rows were given up
  *   due row     u64 time, id -> nothing. Only a hint that tells the reaper when to look
  */
+import { pooledBytes } from '../../base/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
 import { ID_BYTES } from './element-keys.js';
 import { DUE_ROWS, OWNER_ROWS, SECTION_BYTES } from './row-keys.js';
@@ -18,7 +19,7 @@ export function ownerKey(id: Uint8Array): Uint8Array {
 
 /** Without an id: the least due row of this time. */
 export function dueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
-  const key = Buffer.allocUnsafe(SECTION_BYTES + 8 + id.length);
+  const key = pooledBytes(SECTION_BYTES + 8 + id.length);
   key.set(DUE_ROWS.start);
   key.writeBigUInt64BE(BigInt(Math.min(atMs, Number.MAX_SAFE_INTEGER)), SECTION_BYTES);
   key.set(id, SECTION_BYTES + 8);

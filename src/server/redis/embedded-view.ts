@@ -4,6 +4,7 @@
  */
 import type { Random } from '../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../base/limits.js';
+import { pooledCopy } from '../../base/pooled-bytes.js';
 import type { Db } from '../../engine/db.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import type { EntryReader } from '../../engine/entry-reader.js';
@@ -145,10 +146,18 @@ export class EmbeddedView implements KeyspaceView {
 
   #stored(key: Uint8Array): StoredValue | undefined {
     const reader = this.#reader;
-    const bytes = reader.get(familyOfKey(key), storedKey(key), this.nowMs);
+    const bytes = this.#read(familyOfKey(key), storedKey(key));
     if (bytes === undefined) return undefined;
     if (bytes.length >= LARGE_BYTES_MIN) this.#large.keep(watchName(key), reader.seq, bytes);
     return new LiveValue(bytes, reader.expiresAt);
+  }
+
+  /** The engine would give each value memory of its own, which costs more than the lookup. */
+  #read(family: number, key: Uint8Array): Uint8Array | undefined {
+    const found = this.#reader.borrow(family, key, this.nowMs);
+    if (found === undefined) return undefined;
+    const { bytes, start, length } = found;
+    return length === bytes.length ? bytes : pooledCopy(bytes, start, length);
   }
 
   /** As #stored, without reading a value that is at hand. */
@@ -280,7 +289,7 @@ export class EmbeddedView implements KeyspaceView {
 
   getRow(key: Uint8Array): Uint8Array | undefined {
     const write = this.#pending.isEmpty ? undefined : this.#pending.find(FAMILY_DEFAULT, key);
-    if (write === undefined) return this.#reader.get(FAMILY_DEFAULT, key, this.nowMs);
+    if (write === undefined) return this.#read(FAMILY_DEFAULT, key);
     return write.kind === KIND_PUT ? write.value : undefined;
   }
 

@@ -6,6 +6,7 @@
  * merged, so a change writes one path.
  */
 import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import type { ListRows } from './element-rows.js';
 import { EMPTY_RUN, Run } from './run.js';
 
@@ -189,7 +190,7 @@ function encodePage(children: readonly Node[]): Content {
     size += varintLength(child.number) + varintLength(child.count);
     count += child.count;
   }
-  const bytes = Buffer.allocUnsafe(size);
+  const bytes = pooledBytes(size);
   let at = 0;
   for (const child of children)
     at = putVarint(bytes, putVarint(bytes, at, child.number), child.count);

@@ -8,6 +8,7 @@
 import { bufferOver, compareArrays, equalBytes } from '../../../base/bytes.js';
 import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/codec.js';
 import { crc32 } from '../../../base/crc32.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { BulkArray } from '../../reply.js';
 import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';
@@ -39,7 +40,7 @@ export function storeElements(
     shortSize += itemBytes(Math.min(length, SHORT_BYTES_MAX));
   }
   const fits = wholeSize <= room;
-  const bytes = Buffer.allocUnsafe(before.size + (fits ? wholeSize : shortSize) + after.size);
+  const bytes = pooledBytes(before.size + (fits ? wholeSize : shortSize) + after.size);
   let at = before.copyTo(bytes, 0);
   for (const element of elements) {
     const needsRow = !fits && element.length > SHORT_BYTES_MAX;

@@ -6,6 +6,7 @@
  */
 import { copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 
 export function itemBytes(payloadLength: number): number {
   return varintLength(2 * payloadLength) + payloadLength;
@@ -113,7 +114,7 @@ export function joinRuns(runs: readonly Run[]): Run {
     size += run.size;
     count += run.count;
   }
-  const bytes = Buffer.allocUnsafe(size);
+  const bytes = pooledBytes(size);
   let at = 0;
   for (const run of runs) at = run.copyTo(bytes, at);
   return new Run(bytes, 0, size, count);

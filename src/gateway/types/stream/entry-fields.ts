@@ -1,6 +1,7 @@
 /** The row of an entry: its names and values in turn, each as length varint | bytes. */
 import { bufferOver, copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { RecordReader } from './record.js';
 
 export function fieldsBytes(fields: readonly Uint8Array[]): number {
@@ -8,7 +9,7 @@ export function fieldsBytes(fields: readonly Uint8Array[]): number {
 }
 
 export function encodeFields(fields: readonly Uint8Array[]): Uint8Array {
-  const row = Buffer.allocUnsafe(fieldsBytes(fields));
+  const row = pooledBytes(fieldsBytes(fields));
   let at = 0;
   for (const field of fields) {
     at = putVarint(row, at, field.length);

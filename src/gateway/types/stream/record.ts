@@ -8,6 +8,7 @@
 import { ByteReader } from '../../../base/byte-reader.js';
 import { bufferOver, copyBytes } from '../../../base/bytes.js';
 import { putVarint } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { msOf, seqOf, type StreamId, streamId } from './stream-id.js';
 
 const FIELD_BYTES_MAX = 18;
@@ -17,7 +18,7 @@ const LOW_END = 2n ** 48n;
 
 export function encodeRecord(fields: readonly (number | bigint)[], rest?: Uint8Array): Uint8Array {
   const restLength = rest?.length ?? 0;
-  const bytes = Buffer.allocUnsafe(FIELD_BYTES_MAX * fields.length + restLength);
+  const bytes = pooledBytes(FIELD_BYTES_MAX * fields.length + restLength);
   let at = 0;
   for (const field of fields) {
     if (typeof field === 'number') at = putVarint(bytes, at, field);

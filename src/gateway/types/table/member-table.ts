@@ -8,6 +8,7 @@
  * Call `save` after changes.
  */
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
@@ -175,9 +176,7 @@ function decodeRows(collection: Collection, body: Uint8Array): MemberRows {
 }
 
 function encodeRows(flags: number, { size, bytes, added }: MemberRows): Uint8Array {
-  const body = Buffer.allocUnsafe(
-    1 + varintLength(size) + varintLength(bytes) + varintLength(added),
-  );
+  const body = pooledBytes(1 + varintLength(size) + varintLength(bytes) + varintLength(added));
   body[0] = flags | HAS_ROWS;
   putVarint(body, putVarint(body, putVarint(body, 1, size), bytes), added);
   return body;

@@ -7,6 +7,7 @@
  */
 import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import type { Members } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';
 
@@ -27,7 +28,7 @@ export class PackedMembers implements Members {
   /** An empty body has no members. */
   constructor(body: Uint8Array) {
     this.#isOwn = body.length === 0;
-    this.#body = this.#isOwn ? Buffer.allocUnsafe(HEADER_BYTES) : body;
+    this.#body = this.#isOwn ? pooledBytes(HEADER_BYTES) : body;
     this.size = this.#isOwn ? 0 : (body[SIZE_AT] as number);
     this.bytes = this.#body.length;
   }
@@ -141,7 +142,7 @@ export class PackedMembers implements Members {
   /** Makes a new buffer with a gap instead of [start, end), and with spare bytes at its end. */
   #splice(start: number, end: number, gap: number, spare: number): void {
     const rest = this.bytes - end;
-    const body = Buffer.allocUnsafe(start + gap + rest + spare);
+    const body = pooledBytes(start + gap + rest + spare);
     copyBytes(this.#body, 0, body, 0, start);
     copyBytes(this.#body, end, body, start + gap, rest);
     this.#body = body;

@@ -10,6 +10,7 @@
  * of its own child. The first cell of a branch has the empty key.
  */
 import { bufferOver, copyBytes } from '../../../base/bytes.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 
 export type Page = Uint8Array;
 
@@ -115,7 +116,7 @@ export function entryCount(page: Page): number {
 }
 
 export function branchCell(storedKey: Uint8Array, row: number, entries: number): Uint8Array {
-  const cell = Buffer.allocUnsafe(storedKey.length + 2 * NUMBER_BYTES);
+  const cell = pooledBytes(storedKey.length + 2 * NUMBER_BYTES);
   cell.set(storedKey);
   writeNumber(cell, storedKey.length, row);
   writeNumber(cell, storedKey.length + NUMBER_BYTES, entries);
@@ -132,7 +133,7 @@ export function cellsOf(page: Page): Uint8Array[] {
 
 export function pageOf(level: number, cells: readonly Uint8Array[]): Page {
   const first = HEADER_BYTES + END_BYTES * cells.length;
-  const page = Buffer.allocUnsafe(cells.reduce((sum, cell) => sum + cell.length, first));
+  const page = pooledBytes(cells.reduce((sum, cell) => sum + cell.length, first));
   page[0] = level;
   page[1] = cells.length;
   let end = 0;
@@ -150,7 +151,7 @@ export function spliced(page: Page, from: number, to: number, cell = NO_BYTES): 
   const moreCells = (cell.length === 0 ? 0 : 1) - (to - from);
   const keptBytes = bytesBefore(page, from);
   const moreBytes = cell.length - (bytesBefore(page, to) - keptBytes);
-  const result = Buffer.allocUnsafe(page.length + moreBytes + END_BYTES * moreCells);
+  const result = pooledBytes(page.length + moreBytes + END_BYTES * moreCells);
   let at = HEADER_BYTES + END_BYTES * from;
   copyBytes(page, 0, result, 0, at);
   result[1] = count + moreCells;
@@ -165,7 +166,7 @@ export function spliced(page: Page, from: number, to: number, cell = NO_BYTES): 
 }
 
 export function withChildEntries(branch: Page, index: number, entries: number): Page {
-  const result = Buffer.allocUnsafe(branch.length);
+  const result = pooledBytes(branch.length);
   result.set(branch);
   writeNumber(result, cellStart(branch, index + 1) - NUMBER_BYTES, entries);
   return result;

@@ -5,6 +5,7 @@
 import { assert } from '../../../base/assert.js';
 import { copyBytes } from '../../../base/bytes.js';
 import { KIB, MIB } from '../../../base/limits.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import {
   cellStart,
@@ -95,7 +96,7 @@ export class TreeRows {
     assert(value.length <= VALUE_BYTES_MAX, 'tree: the value is too long');
     const isLong = key.length > INLINE_KEY_BYTES_MAX;
     const valueStart = isLong ? LONG_KEY_BYTES : 1 + key.length;
-    const cell = Buffer.allocUnsafe(valueStart + value.length);
+    const cell = pooledBytes(valueStart + value.length);
     cell[0] = isLong ? LONG_KEY : key.length;
     copyBytes(key, 0, cell, 1, isLong ? PREFIX_BYTES : key.length);
     copyBytes(value, 0, cell, valueStart, value.length);

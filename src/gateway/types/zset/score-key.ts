@@ -3,6 +3,7 @@
  * the member. -0 sorts as 0, so only the value of the entry tells them apart. Page: docs/formats/redis-zset.md.
  */
 import { copyBytes } from '../../../base/bytes.js';
+import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { NO_BYTES, partOf } from '../tree/page.js';
 import type { TreeEntry } from '../tree/tree-rows.js';
 
@@ -18,7 +19,7 @@ export interface ScoredMember {
 
 /** The score, then `rest`. A big-endian double with the sign bit flipped; a negative one has all bits flipped. */
 export function encodeScore(score: number, rest = NO_BYTES): Uint8Array {
-  const bytes = Buffer.allocUnsafe(SCORE_BYTES + rest.length);
+  const bytes = pooledBytes(SCORE_BYTES + rest.length);
   SCRATCH.setFloat64(0, score);
   const flip = SCRATCH.getUint8(0) & SIGN ? 0xff : 0;
   bytes[0] = SCRATCH.getUint8(0) ^ (flip | SIGN);
