@@ -28,9 +28,9 @@ export function push(side: Side, ifMissing: 'create' | 'skip'): Run {
     const key = arg(args, 1);
     const list = new List(keyspace.openOrCreate(key, 'list'));
     if (ifMissing === 'skip' && list.length === 0) return 0;
-    list.push(side, args.slice(2));
-    saveList(keyspace, key, list, pushEvent(side));
-    return list.length;
+    const length = list.pushAndSave(side, args.slice(2));
+    keyspace.notify(EVENT_LIST, pushEvent(side), key);
+    return length;
   };
 }
 

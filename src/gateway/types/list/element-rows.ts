@@ -16,7 +16,7 @@ import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from '.
 const ELEMENT = 0x65; // 'e', on disk, frozen
 const CRC_BYTES = 4;
 /** An element up to here is always stored in its item: a row would cost more than the element. */
-const SHORT_BYTES_MAX = 48;
+export const SHORT_BYTES_MAX = 48;
 
 /** The rows of one list. */
 export interface ListRows {

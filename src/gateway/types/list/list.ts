@@ -7,6 +7,7 @@
  *
  * Positions count from 0 at the left. Call `save` after changes.
  */
+import { copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
@@ -18,10 +19,11 @@ import {
   type ListRows,
   packedElements,
   readElements,
+  SHORT_BYTES_MAX,
   storedBytes,
   storeElements,
 } from './element-rows.js';
-import { EMPTY_RUN, joinRuns, Run } from './run.js';
+import { EMPTY_RUN, itemBytes, joinRuns, putItem, Run } from './run.js';
 
 export type Side = 'left' | 'right';
 
@@ -181,15 +183,58 @@ export class List {
     this.#spill();
     const left = this.#left;
     const right = this.#right;
+    const head = this.#newHead(left.count, left.size, right.count, right.size);
+    this.#copyEnds(head, head.length - left.size - right.size);
+    collection.saveHead(head);
+  }
+
+  /**
+   * As `push` and `save`; returns the new length. The object is of no use afterwards. One short element, which is the usual
+   * case, goes straight into the new head.
+   */
+  pushAndSave(side: Side, elements: readonly Uint8Array[]): number {
+    const left = this.#left;
+    const right = this.#right;
+    const element = elements[0] as Uint8Array;
+    const size = itemBytes(element.length);
+    const isOneShort = elements.length === 1 && element.length <= SHORT_BYTES_MAX;
+    const room =
+      this.#middle.count === 0 ? this.#room : END_BYTES_MAX - (side === 'left' ? left : right).size;
+    if (!isOneShort || size > room) {
+      this.push(side, elements);
+      this.save();
+      return this.length;
+    }
+    const head =
+      side === 'left'
+        ? this.#newHead(left.count + 1, left.size + size, right.count, right.size)
+        : this.#newHead(left.count, left.size, right.count + 1, right.size + size);
+    const at = head.length - left.size - right.size - size;
+    this.#copyEnds(head, side === 'left' ? at + size : at);
+    putItem(head, side === 'left' ? at : head.length - size, element, false);
+    this.#rows.collection.saveHead(head);
+    return this.length + 1;
+  }
+
+  /** With room for both ends behind the fields. */
+  #newHead(leftCount: number, leftSize: number, rightCount: number, rightSize: number): Uint8Array {
     const { count, root, height } = this.#middle;
-    const fields = [this.#rows.nextNumber, count, root, height, left.count, right.count, left.size];
-    let size = left.size + right.size;
+    const fields = [this.#rows.nextNumber, count, root, height, leftCount, rightCount, leftSize];
+    let size = leftSize + rightSize;
     for (const field of fields) size += varintLength(field);
-    const head = collection.allocateHead(size);
+    const head = this.#rows.collection.allocateHead(size);
     let at = head.length - size;
     for (const field of fields) at = putVarint(head, at, field);
-    right.copyTo(head, left.copyTo(head, at));
-    collection.saveHead(head);
+    return head;
+  }
+
+  /** In one copy where they still lie side by side. */
+  #copyEnds(target: Uint8Array, at: number): void {
+    const left = this.#left;
+    const right = this.#right;
+    if (left.bytes === right.bytes && left.end === right.start) {
+      copyBytes(left.bytes, left.start, target, at, right.end - left.start);
+    } else right.copyTo(target, left.copyTo(target, at));
   }
 
   /** Bytes that the body can still take as a packed list. Negative when it is none. */
