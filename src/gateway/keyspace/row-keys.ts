@@ -15,7 +15,8 @@ export const DATABASES = 16;
 /** Instead of a database: the row is not a Redis key. */
 export const NO_DATABASE = -1;
 
-const PREFIX = Buffer.from('\xffredis\xfe\xfd', 'latin1'); // on disk, frozen
+/** Behind nearly all keys, so that an import in key order brings a key before the row that names it as an owner. */
+const PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1'); // on disk, frozen
 const FIRST_DATABASE = 0x41;
 const ESCAPED = 0xff;
 /** The prefix and the byte that says what follows. */

@@ -48,9 +48,11 @@ describe.each([
     const lookalike = textOf(rowKeyOf(3, bytes('a')));
     await run(backend, 3, 'SET', 'a', 'three');
     expect(await read(backend, 0, lookalike)).toBeUndefined();
-    await run(backend, 0, 'MSET', lookalike, 'zero', '\xff\xff', 'last');
+    await run(backend, 0, 'MSET', lookalike, 'zero', '\xff\xff\xffz', 'last');
     expect(await read(backend, 3, 'a')).toBe('three');
-    expect(await run(backend, 0, 'KEYS', '*')).toBe('array "\\xffredis\\xfe\\xfdDa" "\\xff\\xff"');
+    expect(await run(backend, 0, 'KEYS', '*')).toBe(
+      'array "\\xff\\xff\\xffredisDa" "\\xff\\xff\\xffz"',
+    );
   });
 
   it('a string that looks like a collection stays a string, also when it is made bit by bit', async () => {
