@@ -1,5 +1,6 @@
 /** What a process says of itself: for the metrics server and INFO of the gateway. */
 import { platform, release, totalmem } from 'node:os';
+import { getHeapStatistics } from 'node:v8';
 
 export interface MemoryFigures {
   /** Bytes of the whole process. */
@@ -33,6 +34,12 @@ export function memoryFigures(): MemoryFigures {
 export function availableMemory(): number {
   const limit = process.constrainedMemory();
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
+}
+
+/** The used share of the heap, plus the share of all memory that buffers take. */
+export function usedMemoryShare(): number {
+  const heap = getHeapStatistics();
+  return heap.used_heap_size / heap.heap_size_limit + heap.external_memory / availableMemory();
 }
 
 /** Files and sockets that the process may have open; Infinity where there is no limit, or none is told. */

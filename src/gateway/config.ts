@@ -34,6 +34,8 @@ export interface GatewayConfigInput {
   readonly slowlogMicroseconds?: number;
   /** For replies that clients do not read, all together, bytes. */
   readonly outputBytesMax?: number;
+  /** As in KeyspaceSettings. Default: memory is never short. */
+  readonly usedMemoryShare?: () => number;
   /** notify-keyspace-events, as `parseEventFlags` gives it. */
   readonly eventFlags?: number;
   /** Longest run of a script, milliseconds. */
@@ -62,6 +64,7 @@ export class GatewayConfig {
   busyMs: number;
   scriptMsMax: number;
   readonly outputBytesMax: number;
+  readonly usedMemoryShare: () => number;
   pushLimit: PushLimit;
   eventFlags: number;
   /** While there is no password, only clients of this machine are let in. */
@@ -84,6 +87,7 @@ export class GatewayConfig {
     this.scriptMsMax = input.scriptMsMax ?? 20_000;
     this.bulkBytesMax = BULK_BYTES_MAX;
     this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
+    this.usedMemoryShare = input.usedMemoryShare ?? DEFAULT_SETTINGS.usedMemoryShare;
     this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
     this.pushLimit = PUSH_LIMIT_DEFAULT;
     this.eventFlags = input.eventFlags ?? 0;

@@ -19,6 +19,7 @@ import {
   memoryFigures,
   platformFacts,
   processorFigures,
+  usedMemoryShare,
 } from '../env/process-facts.js';
 import type { ServerFacts } from '../gateway/client.js';
 import { SCRIPT_TOOLS } from '../env/script-tools.js';
@@ -243,6 +244,7 @@ export class RedisNode {
         slowlogMicroseconds: options.slowlogMicroseconds,
         eventFlags: eventFlagsOf(options),
         outputBytesMax: Math.min(OUTPUT_BYTES_MAX, Math.floor(availableMemory() / 4)),
+        usedMemoryShare,
         fixed: {
           dir: options.workdir ?? '',
           dbfilename: '',

@@ -38,6 +38,8 @@ export interface CollectionHost {
   readonly view: View;
   /** Counts changes. */
   writes: number;
+  /** As MemoryGuard.onRow. */
+  onRow(valueBytes: number): void;
   /** The head is about to be written. */
   onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing: boolean): void;
 }
@@ -87,7 +89,10 @@ export class Collection {
   /** `tag`: an ASCII letter that says what kind of row it is. The value stays valid, and may be replied. */
   get(tag: number, name: RowName): Uint8Array | undefined {
     const id = this.#id;
-    return id === undefined ? undefined : this.#host.view.getRow(elementKey(id, tag, name));
+    if (id === undefined) return undefined;
+    const value = this.#host.view.getRow(elementKey(id, tag, name));
+    this.#host.onRow(value?.length ?? 0);
+    return value;
   }
 
   /** A row that must be there. @throws RedisError when somebody has deleted it past the gateway */
@@ -104,12 +109,18 @@ export class Collection {
   prefetch(tag: number, names: () => Iterable<RowName>): void {
     const id = this.#id;
     if (id === undefined) return;
-    this.#host.view.prefetch?.(Array.from(names(), (name) => elementKey(id, tag, name)));
+    this.#host.view.prefetch?.(
+      Array.from(names(), (name) => {
+        this.#host.onRow(0);
+        return elementKey(id, tag, name);
+      }),
+    );
   }
 
   /** Keeps the value. An argument of the command may be given as it is. */
   put(tag: number, name: RowName, value: Uint8Array): void {
     this.#host.writes++;
+    this.#host.onRow(value.length);
     this.#id ??= this.#takeId();
     this.#host.view.putRow(elementKey(this.#id, tag, name), value);
   }
@@ -117,6 +128,7 @@ export class Collection {
   delete(tag: number, name: RowName): void {
     if (this.#id === undefined) return;
     this.#host.writes++;
+    this.#host.onRow(0);
     this.#host.view.deleteRow(elementKey(this.#id, tag, name));
   }
 

@@ -27,6 +27,7 @@ import {
   typeOfValue,
   type ValueType,
 } from './head.js';
+import { MemoryGuard } from './memory-guard.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
 import { rowKeyOf } from './row-keys.js';
 import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
@@ -64,6 +65,7 @@ export class Keyspace implements CollectionHost {
   resumed: Postponed | undefined;
   readonly listener: KeyspaceListener | undefined;
   readonly settings: KeyspaceSettings;
+  #guard: MemoryGuard | undefined;
   /** The row that was asked for last. A store knows the same array again without a lookup. */
   #lastKey: Uint8Array | undefined;
   #lastDb: number;
@@ -87,6 +89,7 @@ export class Keyspace implements CollectionHost {
     this.resumed = undefined;
     this.listener = listener;
     this.settings = settings;
+    this.#guard = undefined;
     this.#lastKey = undefined;
     this.#lastDb = db;
     this.#lastRow = undefined;
@@ -263,6 +266,11 @@ export class Keyspace implements CollectionHost {
   replace(key: Uint8Array, type: CollectionType): Collection {
     const isReplacing = this.delete(key);
     return new Collection(this, this.#rowOf(key), type, undefined, isReplacing);
+  }
+
+  onRow(valueBytes: number): void {
+    this.#guard ??= new MemoryGuard(this.settings.usedMemoryShare);
+    this.#guard.onRow(valueBytes);
   }
 
   onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing = false): void {

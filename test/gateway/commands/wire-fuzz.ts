@@ -34,6 +34,9 @@ function drawCalls(random: Prng): Call[] {
   const meant = randomCommand(random);
   // Redis counts what has expired and was not looked at since.
   if (String(meant[0]) === 'DBSIZE') return [plain('TOUCH', ...KEYS), plain('DBSIZE')];
+  // SORT of Redis looks at an errno that an earlier command may have left. Reading a score clears it.
+  if (/^sort/i.test(String(meant[0])))
+    return [plain('ZADD', 'none', 'XX', '1.5', 'm'), { sent: meant, meant }];
   if (chance < 14) return [{ sent: [...wordsOf('EVAL', SCRIPT, '0'), ...meant], meant }];
   if (chance < 24)
     return [plain('MULTI'), { sent: meant, meant: [] }, { sent: wordsOf('EXEC'), meant }];

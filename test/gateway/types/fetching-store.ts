@@ -34,7 +34,12 @@ export class FetchingStore {
     for (let fetches = 0; ; fetches++) {
       this.cost = { ...noCost(), fetches };
       const changes = new Map<string, Uint8Array | undefined>();
-      const host = { view: this.#view(fetched, changes), writes: 0, onSave: () => {} };
+      const host = {
+        view: this.#view(fetched, changes),
+        writes: 0,
+        onSave: () => {},
+        onRow: () => {},
+      };
       try {
         const result = work(
           new Collection(host, KEY, 'zset', bytes && { bytes, expiresAt: NO_EXPIRY }),
