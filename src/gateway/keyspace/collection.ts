@@ -23,6 +23,7 @@ import {
   HEAD_BYTES_MAX,
   idOfValue,
 } from './head.js';
+import { ROW_BYTES } from './memory-guard.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
 
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
@@ -115,6 +116,11 @@ export class Collection {
         return elementKey(id, tag, name);
       }),
     );
+  }
+
+  /** A row has given so many elements, which take memory as rows of their own would. @throws as MemoryGuard.onRow */
+  onUnpacked(elements: number): void {
+    this.#host.onRow(elements * ROW_BYTES);
   }
 
   /** Keeps the value. An argument of the command may be given as it is. */

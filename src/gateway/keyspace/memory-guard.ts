@@ -9,7 +9,7 @@ import { RedisError } from '../reply.js';
 /** Of rows, between two measurements. Most bodies never come to the first one. */
 const STEP_BYTES = MIB;
 /** The objects around a row, about. */
-const ROW_BYTES = 256;
+export const ROW_BYTES = 256;
 /** A command may take as much again when it makes its reply. */
 const SHARE_MAX = 1 / 3;
 const TOO_LARGE = new RedisError(

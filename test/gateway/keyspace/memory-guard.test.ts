@@ -19,9 +19,12 @@ it('stops a command under which memory grows, and not one that finds it full', a
   };
   let share = 0;
   const growing = (): number => (share += 0.2);
-  expect(() => call('lpop list 49', growing)).toThrow(
-    expect.objectContaining({ text: expect.stringMatching(/^OOM /) as string }),
-  );
+  await run(backend, 0, 'RPUSH', 'tiny', ...Array<string>(20_000).fill('1'));
+  for (const line of ['lpop list 49', 'sort tiny']) {
+    expect(() => call(line, growing)).toThrow(
+      expect.objectContaining({ text: expect.stringMatching(/^OOM /) as string }),
+    );
+  }
   expect(call('lrange list 0 3', growing)).toHaveLength(4);
   expect(call('lrange list 0 -1', () => 0.9)).toHaveLength(50);
 });

@@ -84,7 +84,8 @@ function referencesIn(runs: readonly Run[]): Reference[] {
 export function readElements(collection: Collection, runs: readonly Run[]): Uint8Array[] {
   collection.prefetch(ELEMENT, () => referencesIn(runs).map(({ number }) => number));
   const elements: Uint8Array[] = [];
-  for (const { bytes, start, end } of runs) {
+  for (const { bytes, start, end, count } of runs) {
+    if (count > 1) collection.onUnpacked(count);
     const { buffer, byteOffset } = bytes;
     for (let at = start; at < end;) {
       const next = itemEnd(bytes, at);
