@@ -282,7 +282,7 @@ describe('banned names', () => {
   it.each(BANS.map((ban) => [ban.pattern.source, ban] as const))('%s', (_name, ban) => {
     const found: string[] = [];
     for (const file of files) {
-      if (!ban.where.test(file)) continue;
+      if (!ban.where.test(file) || !ban.pattern.test(read(file))) continue;
       // What a comment says is free, but for promises of later work and orders to the tools.
       const isProse = ban.where === EVERYWHERE || /ts-|eslint/.test(ban.pattern.source);
       const text = isProse || !file.endsWith('.ts') ? read(file) : codeOf(read(file));

@@ -9,7 +9,9 @@ const PIECE_BYTES = 32 * KIB;
 /** Longer arrays get memory of their own. */
 const POOLED_BYTES_MAX = 4 * KIB;
 
+// eslint-disable-next-line no-restricted-syntax -- one pool for the thread, as that of Buffer: no result depends on it
 let piece: ArrayBufferLike = new ArrayBuffer(0);
+// eslint-disable-next-line no-restricted-syntax -- as above
 let left = 0;
 
 /** Not zeroed: the caller fills all of it. */

@@ -64,7 +64,7 @@ function step({ backend, env }: Served, model: Database[], random: Prng): Promis
 }
 
 async function pass({ env, backend }: Served, model: Database[], ms: number): Promise<void> {
-  await env.clock.advance(ms);
+  env.clock.advance(ms);
   await backend.expireSome();
   for (const [db, keys] of model.entries()) {
     for (const [key, { lastMs }] of keys) if (lastMs < env.clock.nowMs()) keys.delete(key);
@@ -104,6 +104,6 @@ it('counts each database again, without rows of collections, after another progr
   await before.db.put('other', 'v');
   const { backend, env } = await serveAgain(before);
   expect([await run(backend, 0, 'DBSIZE'), await run(backend, 15, 'DBSIZE')]).toEqual(['2', '2']);
-  await env.clock.advance(200);
+  env.clock.advance(200);
   expect(await run(backend, 15, 'DBSIZE')).toBe('1');
 });
