@@ -7,6 +7,7 @@
  * what must live longer is copied (a view copies what it is given).
  */
 import { type Backend, COUNT_NONE, type Counting } from './backend.js';
+import type { Subcommands } from './commands/arguments.js';
 import type { Keyspace } from './keyspace/keyspace.js';
 import { AbortedError, RedisError, type Reply } from './reply.js';
 
@@ -48,10 +49,12 @@ export type CommandFlag =
   | 'no_multi';
 
 export interface CommandSpec {
-  /** Lower case; subcommands are the command's own business. */
+  /** Lower case. */
   readonly name: string;
   /** Number of arguments with the name; negative: at least that many. */
   readonly arity: number;
+  /** Lets MULTI and scripts refuse a bad subcommand before it runs. */
+  readonly subcommands?: Subcommands<unknown>;
   readonly flags: readonly CommandFlag[];
   /** Where the keys are, as COMMAND says it: [0, 0, 0] for none; last -1 is the last argument. */
   readonly keys: readonly [first: number, last: number, step: number];

@@ -1,5 +1,6 @@
 /** Why a client may not run or queue a command now. The checks come in the order of Redis. */
 import type { Client, Entry } from './client.js';
+import { subcommandError, subcommandFault } from './commands/arguments.js';
 import { ASTRAY, NOAUTH, shown, wrongArity } from './error-text.js';
 import { RedisError } from './reply.js';
 
@@ -17,6 +18,8 @@ export function refusalOf(
   const { command } = entry;
   const isQueued = client.transaction.isOpen;
   if (args.length < entry.argsMin || args.length > entry.argsMax) return wrongArity(entry.name);
+  const fault = isQueued ? subcommandFault(command.subcommands, args) : undefined;
+  if (fault !== undefined) return subcommandError(entry.name, fault, args);
   if (!client.isAuthenticated && !entry.isForStrangers) return NOAUTH;
   if (client.isAstray && command.kind !== 'session') return ASTRAY;
   if (entry.isForbiddenInMulti && isQueued && !entry.isAboutTransaction) {

@@ -47,6 +47,8 @@ describe('MULTI and EXEC', () => {
     ['an unknown command', 'NOPE'],
     ['an unsupported command', 'PSYNC a b'],
     ['a wrong number of arguments', 'GET'],
+    ['an unknown subcommand', 'XGROUP BUILD s g'],
+    ['a wrong number of arguments of a subcommand', 'CONFIG GET'],
     ['a command that is not allowed there', 'SAVE'],
   ])('%s among the queued ones makes EXEC refuse all', async (_name, wrong) => {
     const fixture = new GatewayFixture();

@@ -1,5 +1,5 @@
 /** Arguments of the commands of a connection, read. */
-import { NOT_AN_INTEGER, unknownSubcommand } from '../error-text.js';
+import { NOT_AN_INTEGER, unknownSubcommand, wrongArity } from '../error-text.js';
 import { RedisError, type Reply, SimpleString } from '../reply.js';
 
 /** An argument as an upper-case word. */
@@ -31,15 +31,42 @@ export function helpReply(command: string, lines: readonly string[]): Reply {
 /** Subcommands by their upper-case name: arity with both names (negative: at least), and what runs. */
 export type Subcommands<T> = Readonly<Record<string, readonly [arity: number, run: T]>>;
 
-/** @throws RedisError as Redis says it */
-export function subcommand<T>(command: string, table: Subcommands<T>, args: readonly Buffer[]): T {
+type SubcommandFault = 'unknown' | 'arity';
+
+function findSubcommand<T>(
+  table: Subcommands<T>,
+  args: readonly Buffer[],
+): Subcommands<T>[string] | SubcommandFault {
   const name = word(args[1]);
   const found = Object.hasOwn(table, name) ? table[name] : undefined;
-  if (found === undefined) throw unknownSubcommand(command, args[1]);
-  const [arity, run] = found;
-  if (arity < 0 ? args.length < -arity : args.length !== arity) {
-    const full = `${command}|${name.toLowerCase()}`;
-    throw new RedisError(`ERR wrong number of arguments for '${full}' command`);
-  }
-  return run;
+  if (found === undefined) return 'unknown';
+  const [arity] = found;
+  return (arity < 0 ? args.length < -arity : args.length !== arity) ? 'arity' : found;
+}
+
+/** Undefined for a good call, and for one without a subcommand. */
+export function subcommandFault(
+  table: Subcommands<unknown> | undefined,
+  args: readonly Buffer[],
+): SubcommandFault | undefined {
+  if (table === undefined || args.length < 2) return undefined;
+  const found = findSubcommand(table, args);
+  return typeof found === 'string' ? found : undefined;
+}
+
+export function subcommandError(
+  command: string,
+  fault: SubcommandFault,
+  args: readonly Buffer[],
+): RedisError {
+  return fault === 'unknown'
+    ? unknownSubcommand(command, args[1])
+    : wrongArity(`${command}|${word(args[1]).toLowerCase()}`);
+}
+
+/** @throws RedisError as Redis says it */
+export function subcommand<T>(command: string, table: Subcommands<T>, args: readonly Buffer[]): T {
+  const found = findSubcommand(table, args);
+  if (typeof found === 'string') throw subcommandError(command, found, args);
+  return found[1];
 }

@@ -286,13 +286,16 @@ const SUBCOMMANDS: Subcommands<Run> = {
 };
 
 export const CLIENT_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
-    'client',
-    -2,
-    ['noscript', 'loading', 'stale'],
-    'connection',
-    '2.4.0',
-    'Lists, names and ends connections.',
-    (client, args) => subcommand('client', SUBCOMMANDS, args)(client, args),
-  ),
+  {
+    ...sessionCommand(
+      'client',
+      -2,
+      ['noscript', 'loading', 'stale'],
+      'connection',
+      '2.4.0',
+      'Lists, names and ends connections.',
+      (client, args) => subcommand('client', SUBCOMMANDS, args)(client, args),
+    ),
+    subcommands: SUBCOMMANDS,
+  },
 ];

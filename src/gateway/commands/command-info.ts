@@ -165,16 +165,19 @@ const SUBCOMMANDS: Subcommands<Run> = {
 };
 
 export const COMMAND_COMMANDS: readonly SessionCommand[] = [
-  scriptableCommand(
-    'command',
-    -1,
-    ['loading', 'stale'],
-    'server',
-    '2.8.13',
-    'Lists the commands that there are.',
-    (client, args) =>
-      args.length === 1
-        ? client.server.table.entries.map(infoOf)
-        : subcommand('command', SUBCOMMANDS, args)(client, args),
-  ),
+  {
+    ...scriptableCommand(
+      'command',
+      -1,
+      ['loading', 'stale'],
+      'server',
+      '2.8.13',
+      'Lists the commands that there are.',
+      (client, args) =>
+        args.length === 1
+          ? client.server.table.entries.map(infoOf)
+          : subcommand('command', SUBCOMMANDS, args)(client, args),
+    ),
+    subcommands: SUBCOMMANDS,
+  },
 ];

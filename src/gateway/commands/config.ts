@@ -48,13 +48,16 @@ const SUBCOMMANDS: Subcommands<Run> = {
 };
 
 export const CONFIG_COMMANDS: readonly SessionCommand[] = [
-  sessionCommand(
-    'config',
-    -2,
-    ['admin', 'noscript', 'loading', 'stale'],
-    'server',
-    '2.0.0',
-    'Reads and changes settings.',
-    (client, args) => subcommand('config', SUBCOMMANDS, args)(client, args),
-  ),
+  {
+    ...sessionCommand(
+      'config',
+      -2,
+      ['admin', 'noscript', 'loading', 'stale'],
+      'server',
+      '2.0.0',
+      'Reads and changes settings.',
+      (client, args) => subcommand('config', SUBCOMMANDS, args)(client, args),
+    ),
+    subcommands: SUBCOMMANDS,
+  },
 ];

@@ -119,6 +119,7 @@ export function objectCommands(figures: () => MemoryFigures): KeyCommand[] {
       group: 'generic',
       since: '2.2.3',
       summary: 'How Redis would hold a value.',
+      subcommands: OBJECT,
       run: (keyspace, args) => subcommand('object', OBJECT, args)(keyspace, args),
     },
     {
@@ -131,6 +132,7 @@ export function objectCommands(figures: () => MemoryFigures): KeyCommand[] {
       group: 'server',
       since: '4.0.0',
       summary: 'How much a key takes.',
+      subcommands: memory,
       run: (keyspace, args) => subcommand('memory', memory, args)(keyspace, args),
     },
   ];

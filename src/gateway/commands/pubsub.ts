@@ -128,6 +128,7 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
       'Lists channels and counts subscribers.',
       askHere,
     ),
+    subcommands: SUBCOMMANDS,
     run: askEverywhere,
   },
   sessionCommand(

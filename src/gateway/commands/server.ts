@@ -252,22 +252,28 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
   server('debug', -2, [...ADMIN, 'loading', 'stale'], '1.0.0', 'For tests.', (client, args) =>
     subcommand('debug', DEBUG, args)(client, args),
   ),
-  server(
-    'slowlog',
-    -2,
-    [...ADMIN, 'loading', 'stale'],
-    '2.2.12',
-    'Commands that took long.',
-    (client, args) => subcommand('slowlog', SLOWLOG, args)(client, args),
-  ),
-  server(
-    'latency',
-    -2,
-    [...ADMIN, 'loading', 'stale'],
-    '2.8.13',
-    'How long calls of commands took; no events are recorded.',
-    (client, args) => subcommand('latency', LATENCY, args)(client, args),
-  ),
+  {
+    ...server(
+      'slowlog',
+      -2,
+      [...ADMIN, 'loading', 'stale'],
+      '2.2.12',
+      'Commands that took long.',
+      (client, args) => subcommand('slowlog', SLOWLOG, args)(client, args),
+    ),
+    subcommands: SLOWLOG,
+  },
+  {
+    ...server(
+      'latency',
+      -2,
+      [...ADMIN, 'loading', 'stale'],
+      '2.8.13',
+      'How long calls of commands took; no events are recorded.',
+      (client, args) => subcommand('latency', LATENCY, args)(client, args),
+    ),
+    subcommands: LATENCY,
+  },
   server(
     'function',
     -2,

@@ -117,15 +117,18 @@ export function scriptCommands(scripts: Scripts | undefined): DataCommand[] {
     evalCommand('evalsha', '2.6.0', 'Runs a Lua script of the cache.'),
     evalCommand('eval_ro', '7.0.0', 'Runs a Lua script that only reads.'),
     evalCommand('evalsha_ro', '7.0.0', 'Runs a Lua script of the cache that only reads.'),
-    keyCommand(
-      'scripting',
-      'script',
-      -2,
-      ['noscript'],
-      NO_KEYS,
-      '2.6.0',
-      'The cache of scripts.',
-      bound(script),
-    ),
+    {
+      ...keyCommand(
+        'scripting',
+        'script',
+        -2,
+        ['noscript'],
+        NO_KEYS,
+        '2.6.0',
+        'The cache of scripts.',
+        bound(script),
+      ),
+      subcommands: SCRIPT,
+    },
   ];
 }

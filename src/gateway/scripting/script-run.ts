@@ -2,6 +2,7 @@
 import type { Log, LogLevel } from '../../base/env.js';
 import type { Entry, Server, SessionCommand } from '../client.js';
 import { runData } from '../command.js';
+import { subcommandFault } from '../commands/arguments.js';
 import { databaseArg } from '../commands/database-argument.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../reply.js';
@@ -85,6 +86,8 @@ export class ScriptRun implements ScriptCalls {
   #refusalOf(entry: Entry | undefined, args: readonly Buffer[]): RedisError | undefined {
     if (entry === undefined) return this.#host.server.unsupported(args[0] as Buffer) ?? UNKNOWN;
     if (args.length < entry.argsMin || args.length > entry.argsMax) return WRONG_ARITY;
+    const fault = subcommandFault(entry.command.subcommands, args);
+    if (fault !== undefined) return fault === 'unknown' ? UNKNOWN : WRONG_ARITY;
     if (!entry.isForScripts) return NOT_ALLOWED;
     return this.#isReadOnly && entry.isPausedAsWrite ? READ_ONLY : undefined;
   }

@@ -66,3 +66,5 @@ return {{cmsgpack.unpack_one('\1\2')}, {cmsgpack.unpack_limit('\1\2\3', 2, 1)}, 
 return {struct.size('!bdi3'), struct.unpack('>Bc0s<ld', struct.pack('>Bc0s<ld', 2, 'ab', 'c', -2^40, 7))}
 struct.pack('i')
 struct.unpack('>', '', 3)
+local all = {} for i, name in ipairs{'xgroup', 'xinfo', 'object', 'memory', 'pubsub', 'command', 'config', 'client', 'script', 'slowlog', 'latency'} do all[i] = redis.pcall(name, 'BUILD', 's', 'g') end return all
+return {redis.pcall('xgroup', 'create', 's'), redis.pcall('object', 'encoding'), redis.pcall('pubsub', 'numpat', 'x'), redis.pcall('config', 'get'), redis.pcall('config', 'get', 'x')}

@@ -16,8 +16,8 @@ import { xadd, xdel, xlen, xrange, xrevrange, xsetid, xtrim } from './entries.js
 import { xack, xpending } from './pending.js';
 import { findStreamKeys } from './read-arguments.js';
 import { xread, xreadgroup } from './read.js';
-import { xgroup } from './xgroup.js';
-import { xinfo } from './xinfo.js';
+import { XGROUP, xgroup } from './xgroup.js';
+import { XINFO, xinfo } from './xinfo.js';
 
 const AFTER_SUBCOMMAND = [2, 2, 1] as const;
 
@@ -63,7 +63,29 @@ export const STREAM_COMMANDS: readonly KeyCommand[] = [
     findKeys: findStreamKeys,
   },
   command('xpending', -3, READ, ONE_KEY, '5.0.0', 'List the pending entries of a group', xpending),
-  command('xgroup', -2, WRITE, AFTER_SUBCOMMAND, '5.0.0', 'Manage groups and consumers', xgroup),
-  command('xinfo', -2, READ, AFTER_SUBCOMMAND, '5.0.0', 'Describe a stream or its groups', xinfo),
+  {
+    ...command(
+      'xgroup',
+      -2,
+      WRITE,
+      AFTER_SUBCOMMAND,
+      '5.0.0',
+      'Manage groups and consumers',
+      xgroup,
+    ),
+    subcommands: XGROUP,
+  },
+  {
+    ...command(
+      'xinfo',
+      -2,
+      READ,
+      AFTER_SUBCOMMAND,
+      '5.0.0',
+      'Describe a stream or its groups',
+      xinfo,
+    ),
+    subcommands: XINFO,
+  },
   ...CONSUMING.map((consuming): KeyCommand => ({ ...consuming, counting: COUNT_VALUES })),
 ];

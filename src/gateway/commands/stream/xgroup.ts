@@ -101,7 +101,7 @@ const HELP = [
   'SETID <key> <group> <id|$> [ENTRIESREAD <count>] -- Set the last id that was delivered to the group.',
 ];
 
-const XGROUP: Subcommands<KeyCommand['run']> = {
+export const XGROUP: Subcommands<KeyCommand['run']> = {
   CREATE: [-5, create],
   SETID: [-5, setId],
   DESTROY: [4, destroy],

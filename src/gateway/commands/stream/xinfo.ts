@@ -34,16 +34,14 @@ function progressOf(stream: Stream, group: Group): Facts {
 
 function describeGroups(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const stream = streamOf(keyspace, args);
-  return stream.groups
-    .all()
-    .map((group) =>
-      mapOf({
-        name: group.name,
-        consumers: group.consumers.size,
-        pending: group.pendingCount,
-        ...progressOf(stream, group),
-      }),
-    );
+  return stream.groups.all().map((group) =>
+    mapOf({
+      name: group.name,
+      consumers: group.consumers.size,
+      pending: group.pendingCount,
+      ...progressOf(stream, group),
+    }),
+  );
 }
 
 function describeConsumers(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -124,7 +122,7 @@ const HELP = [
   'STREAM <key> [FULL [COUNT <count>]] -- Describe a stream.',
 ];
 
-const XINFO: Subcommands<KeyCommand['run']> = {
+export const XINFO: Subcommands<KeyCommand['run']> = {
   STREAM: [-3, describeStream],
   GROUPS: [3, describeGroups],
   CONSUMERS: [4, describeConsumers],
