@@ -13,6 +13,7 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/
 import { startProgress, type Progress } from '../cli/progress.js';
 import { openSource, type Source } from '../cli/source.js';
 import { openRowsToWrite } from '../server/open-rows.js';
+import { refuseKnownCollections } from '../server/redis/import-check.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
 import { importLines, type ImportResult } from '../transfer/import.js';
 import type { RowStore } from '../transfer/row-store.js';
@@ -102,6 +103,7 @@ when it is not there.`;
         isSkippingBad: flags['skip-bad'],
         nowMs: () => Date.now(),
         signal: this.signal,
+        checkBatch: (operations) => refuseKnownCollections(store, operations),
         onStart: async (from) => {
           if (from.offset > 0) {
             this.note(

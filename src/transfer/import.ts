@@ -50,6 +50,8 @@ export interface ImportOptions {
   readonly signal?: AbortSignal;
   /** Awaited once, before the first byte is taken. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
+  /** Awaited before each batch is written. What it throws ends the import before that batch. */
+  readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
   /** Called now and then with the place behind what was handed over. */
   readonly onProgress?: (position: ImportPosition) => void;
   /** Called for every line that is left out; `problem` ends a sentence. */
@@ -274,6 +276,9 @@ class ImportRun {
   async #handOver(): Promise<void> {
     if (this.#linesOpen === 0) return;
     const bytes = this.#operationBytes;
+    await this.#options.checkBatch?.(this.#operations).catch((error: unknown) => {
+      this.#failure ??= { error };
+    });
     await this.#makeRoom(bytes);
     this.#throwIfFailed();
     this.#position = { ...this.#position, ordinal: this.#position.ordinal + 1 };
