@@ -1,6 +1,6 @@
 /** Arguments of the commands of a connection, read. */
 import { NOT_AN_INTEGER, unknownSubcommand, wrongArity } from '../error-text.js';
-import { RedisError, type Reply, SimpleString } from '../reply.js';
+import { type RedisError, type Reply, SimpleString } from '../reply.js';
 
 /** An argument as an upper-case word. */
 export function word(arg: Buffer | undefined): string {
