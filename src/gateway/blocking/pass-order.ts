@@ -20,7 +20,8 @@ export class PassOrder {
     return (keyspace) => {
       const isBehind = (this.#firstUnserved.get(rivalry) ?? Infinity) < position;
       if (!isBehind) this.#firstUnserved.delete(rivalry);
-      const result = waiter.tryKey(keyspace, key, isBehind);
+      // Passes over several keys race, and the order of a client's keys is their priority.
+      const result = waiter.tryKey(keyspace, waiter.preferredKey(keyspace, key), isBehind);
       const isFirst = !isBehind && result instanceof NotServed && waiter.ending === undefined;
       if (isFirst && rivalry !== undefined) this.#firstUnserved.set(rivalry, position);
       return result;

@@ -60,6 +60,15 @@ export class Waiter {
     return this.blocked.goneReply !== undefined;
   }
 
+  /** The first of its keys that has an element to pop, if `key` has one; else `key`. */
+  preferredKey(keyspace: Keyspace, key: Buffer): Buffer {
+    const { keys, type } = this.blocked;
+    keyspace.view.counting = COUNT_NONE;
+    const isReady = (one: Buffer): boolean => keyspace.facts(one)?.type === type;
+    if (keys.length === 1 || type === 'stream' || !isReady(key)) return key;
+    return keys.find(isReady) ?? key;
+  }
+
   /**
    * The body of a try for one of its keys. `isBehind`: a rival before it is still waiting.
    * @throws NotServed too, and what the command throws
