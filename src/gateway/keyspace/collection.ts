@@ -21,7 +21,7 @@ import {
   type CollectionType,
   encodeHead,
   HEAD_BYTES_MAX,
-  idOfValue,
+  idOfHead,
 } from './head.js';
 import { ROW_BYTES } from './memory-guard.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
@@ -68,7 +68,7 @@ export class Collection {
     this.#row = row;
     this.#isReplacing = isReplacing;
     this.#head = stored?.bytes;
-    this.#id = stored === undefined ? undefined : idOfValue(stored.bytes);
+    this.#id = stored === undefined ? undefined : idOfHead(stored.bytes);
     this.#expiresAt = stored?.expiresAt ?? NO_EXPIRY;
   }
 

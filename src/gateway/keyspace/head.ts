@@ -6,9 +6,9 @@
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
  * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/redis-storage.md.
  */
-import { bufferOver, copyBytes } from '../../base/bytes.js';
+import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
-import { pooledBytes, pooledCopy } from '../../base/pooled-bytes.js';
+import { pooledBytes, pooledPart } from '../../base/pooled-bytes.js';
 
 /** The position is the byte on disk, frozen. */
 const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const;
@@ -46,21 +46,17 @@ export function typeOfValue(value: Uint8Array): ValueType {
 
 /** undefined: the value has no rows. */
 export function idOfValue(value: Uint8Array): Uint8Array | undefined {
-  const length = isHead(value) ? (value[ID_LENGTH_AT] as number) : 0;
-  return length === 0 ? undefined : partOf(value, HEAD_BYTES_MIN, length);
+  return isHead(value) ? idOfHead(value) : undefined;
+}
+
+export function idOfHead(head: Uint8Array): Uint8Array | undefined {
+  const length = head[ID_LENGTH_AT] as number;
+  return length === 0 ? undefined : pooledPart(head, HEAD_BYTES_MIN, length);
 }
 
 export function bodyOfHead(head: Uint8Array): Uint8Array {
   const start = HEAD_BYTES_MIN + (head[ID_LENGTH_AT] as number);
-  return partOf(head, start, head.length - start);
-}
-
-/** To ask an array for its memory takes as long as to copy this much. */
-const COPIED_BYTES_MAX = 64;
-
-function partOf(bytes: Uint8Array, start: number, length: number): Uint8Array {
-  if (length <= COPIED_BYTES_MAX) return pooledCopy(bytes, start, length);
-  return bufferOver(bytes.buffer, bytes.byteOffset + start, length);
+  return pooledPart(head, start, head.length - start);
 }
 
 /** Copies body[0, length). */

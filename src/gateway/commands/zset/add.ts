@@ -14,6 +14,7 @@ const GT = 4;
 const LT = 8;
 const CH = 16;
 const INCR = 32;
+const FIRST_LETTER = 0x41;
 
 const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
 const NAN_SCORE = new RedisError('ERR resulting score is not a number (NaN)');
@@ -49,7 +50,9 @@ function addWith(implied: number): KeyCommand['run'] {
 /** 0: the argument is no option. */
 function optionAt(args: readonly Buffer[], at: number): number {
   const word = args[at];
-  const index = word === undefined ? -1 : OPTIONS.findIndex((option) => isWord(word, option));
+  // Most calls have a score here.
+  if (word === undefined || (word[0] ?? 0) < FIRST_LETTER) return 0;
+  const index = OPTIONS.findIndex((option) => isWord(word, option));
   return index < 0 ? 0 : 1 << index;
 }
 

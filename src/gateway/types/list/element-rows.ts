@@ -5,10 +5,10 @@
  *
  * So a search reads only the rows that are likely to match.
  */
-import { bufferOver, compareArrays, equalBytes } from '../../../base/bytes.js';
+import { compareArrays, equalBytes } from '../../../base/bytes.js';
 import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/codec.js';
 import { crc32 } from '../../../base/crc32.js';
-import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { pooledBytes, pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { BulkArray } from '../../reply.js';
 import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';
@@ -86,14 +86,13 @@ export function readElements(collection: Collection, runs: readonly Run[]): Uint
   const elements: Uint8Array[] = [];
   for (const { bytes, start, end, count } of runs) {
     if (count > 1) collection.onUnpacked(count);
-    const { buffer, byteOffset } = bytes;
     for (let at = start; at < end;) {
       const next = itemEnd(bytes, at);
       const from = payloadStart(bytes, at);
       elements.push(
         isReferenceAt(bytes, at)
           ? collection.require(ELEMENT, referenceAt(bytes, at).number)
-          : bufferOver(buffer, byteOffset + from, next - from),
+          : pooledPart(bytes, from, next - from),
       );
       at = next;
     }

@@ -10,8 +10,9 @@
  *
  * The owner keeps `size` in the body of the collection, and saves it. It keeps `bytes` and `added` if it needs them.
  */
-import { bufferOver, copyBytes } from '../../../base/bytes.js';
+import { copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { pooledBytes, pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { LONG_NAME_BYTES, refOf } from './member-ref.js';
 import { type Members, NO_VALUE, slotRange } from './members.js';
@@ -155,7 +156,7 @@ export class MemberRows implements Members {
   #append(ref: Uint8Array, name: Uint8Array, value: Uint8Array): void {
     const slot = this.size++;
     const age = this.added++;
-    const row = Buffer.allocUnsafe(varintLength(age) + ref.length);
+    const row = pooledBytes(varintLength(age) + ref.length);
     copyBytes(ref, 0, row, putVarint(row, 0, age), ref.length);
     this.#rows.put(SLOT, slot, row);
     if (isLong(ref)) this.#rows.put(LONG_NAME, ref, name);
@@ -183,7 +184,7 @@ function isLong(ref: Uint8Array): boolean {
 }
 
 function memberRow(slot: number, valueLength: number, inline: Uint8Array): Uint8Array {
-  const row = Buffer.allocUnsafe(varintLength(slot) + varintLength(valueLength) + inline.length);
+  const row = pooledBytes(varintLength(slot) + varintLength(valueLength) + inline.length);
   const at = putVarint(row, putVarint(row, 0, slot), valueLength);
   copyBytes(inline, 0, row, at, inline.length);
   return row;
@@ -208,8 +209,8 @@ function refIn(slotRow: Uint8Array): Uint8Array {
 function restOf(row: Uint8Array, start: number): Uint8Array {
   const length = row.length - start;
   if (length === 0) return NO_VALUE;
-  if (length > COPIED_BYTES_MAX) return bufferOver(row.buffer, row.byteOffset + start, length);
-  const rest = Buffer.allocUnsafe(length);
+  if (length > COPIED_BYTES_MAX) return pooledPart(row, start, length);
+  const rest = pooledBytes(length);
   copyBytes(row, start, rest, 0, length);
   return rest;
 }

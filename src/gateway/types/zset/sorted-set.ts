@@ -11,13 +11,14 @@
 import { compareArrays, copyBytes, equalBytes } from '../../../base/bytes.js';
 import { putVarint } from '../../../base/codec.js';
 import { KIB } from '../../../base/limits.js';
+import { pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
 import { MemberRows } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
-import { cellCount, cellStart, type Page, partOf, valueAt } from '../tree/page.js';
+import { cellCount, cellStart, type Page } from '../tree/page.js';
 import { Tree } from '../tree/tree.js';
 import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
 import {
@@ -70,7 +71,7 @@ export class SortedSet {
       this.#pages.next = varintAt(body, nextAt);
       rootAt = varintEnd(body, nextAt);
     }
-    this.#appliedTree = new Tree(this.#pages, partOf(body, rootAt, body.length));
+    this.#appliedTree = new Tree(this.#pages, pooledPart(body, rootAt, body.length - rootAt));
   }
 
   /** A key that is not there gives an empty set. @throws WRONG_TYPE */
@@ -299,7 +300,7 @@ function scoreInPage(leaf: Page, member: Uint8Array): number | undefined {
     // Members often begin alike, so the last byte is compared first.
     if (member.length > 0 && leaf[keyAt + keyLength - 1] !== member[member.length - 1]) continue;
     if (equalBytes(leaf, keyAt + SCORE_BYTES, member, 0, member.length)) {
-      return valueAt(leaf, i).length > 0 ? -0 : decodeScore(leaf, keyAt);
+      return cellStart(leaf, i + 1) > keyAt + keyLength ? -0 : decodeScore(leaf, keyAt);
     }
   }
   return undefined;
