@@ -1,5 +1,5 @@
 /**
- * `nokv redis` in turns with redis-server, both with appendfsync everysec. Needs redis-server and redis-benchmark, and a build.
+ * Measures `nokv redis` in turns with redis-server, both with appendfsync everysec. Needs redis-server and redis-benchmark, and a build.
  *
  *   npm run bench:redis -- [--pipeline 16] [--requests 100000] [--rounds 3] [--random KEYS] [--tests set,get]
  *   npm run bench:redis -- --elements 10000000
