@@ -55,11 +55,14 @@ export function equalBytes(
   return true;
 }
 
-/** Up to here a byte loop beats `set(subarray())`: 67 ns against 100 for 100 bytes, most of it for the view. */
-const COPY_LOOP_MAX = 128;
+/** The loop sees Buffers and plain arrays, and takes 2.7 ns a byte. `set(subarray())` takes 90 ns, most of it for the view. */
+const COPY_LOOP_MAX = 40;
 
-/** A whole array needs no view: of 100 bytes `set` copies in 30 ns, the loop in 80 to 170. */
-const COPY_WHOLE_LOOP_MAX = 24;
+/** A whole array needs no view: `set` takes 28 ns. */
+const COPY_WHOLE_LOOP_MAX = 8;
+
+/** V8 may keep an array of this size in its heap. The first view of it moves it out, which is slow. */
+const IN_HEAP_BYTES_MAX = 64;
 
 /** Copies `length` bytes; the ranges must not overlap in one buffer. */
 export function copyBytes(
@@ -73,7 +76,7 @@ export function copyBytes(
     target.set(source, targetStart);
     return;
   }
-  if (length <= COPY_LOOP_MAX) {
+  if (length <= COPY_LOOP_MAX || source.length <= IN_HEAP_BYTES_MAX) {
     for (let i = 0; i < length; i++) target[targetStart + i] = source[sourceStart + i] as number;
     return;
   }

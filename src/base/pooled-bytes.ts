@@ -9,21 +9,47 @@ const PIECE_BYTES = 32 * KIB;
 /** Longer arrays get memory of their own. */
 const POOLED_BYTES_MAX = 4 * KIB;
 /** To ask an array for its memory takes as long as to copy this much. */
-const COPIED_BYTES_MAX = 64;
+const COPIED_BYTES_MAX = 128;
 
 // eslint-disable-next-line no-restricted-syntax -- one pool for the thread, as that of Buffer: no result depends on it
 let piece: ArrayBufferLike = new ArrayBuffer(0);
+// eslint-disable-next-line no-restricted-syntax -- as above
+let pieceBytes: Uint8Array = new Uint8Array(piece);
 // eslint-disable-next-line no-restricted-syntax -- as above
 let left = 0;
 
 /** Not zeroed: the caller fills all of it. */
 export function pooledBytes(length: number): Buffer {
   if (length > POOLED_BYTES_MAX) return Buffer.allocUnsafeSlow(length);
+  take(length);
+  return bufferOver(piece, left, length);
+}
+
+function take(length: number): void {
   if (length > left) {
-    piece = Buffer.allocUnsafeSlow(PIECE_BYTES).buffer;
+    pieceBytes = Buffer.allocUnsafeSlow(PIECE_BYTES);
+    piece = pieceBytes.buffer;
     left = PIECE_BYTES;
   }
   left -= length;
+}
+
+/**
+ * A copy of `length` bytes, in which what the source has from `from` on stands at `to`. The caller fills the gaps. Requires a
+ * source and a length of at most 32 KiB.
+ */
+export function pooledShifted(
+  source: Uint8Array,
+  from: number,
+  to: number,
+  length: number,
+): Buffer {
+  take(Math.max(source.length, length));
+  pieceBytes.set(source, left);
+  if (from !== to) {
+    const moved = Math.min(source.length - from, length - to);
+    pieceBytes.copyWithin(left + to, left + from, left + from + moved);
+  }
   return bufferOver(piece, left, length);
 }
 
@@ -35,6 +61,10 @@ export function pooledCopy(source: Uint8Array, start: number, length: number): B
 
 /** A copy or a view, whichever is cheaper: for bytes that nobody alters. */
 export function pooledPart(bytes: Uint8Array, start: number, length: number): Buffer {
-  if (length <= COPIED_BYTES_MAX) return pooledCopy(bytes, start, length);
-  return bufferOver(bytes.buffer, bytes.byteOffset + start, length);
+  if (length > COPIED_BYTES_MAX) return bufferOver(bytes.buffer, bytes.byteOffset + start, length);
+  if (bytes.length > Math.min(left, COPIED_BYTES_MAX)) return pooledCopy(bytes, start, length);
+  // To copy the whole array is faster than to copy a part. What comes before the part stays free.
+  pieceBytes.set(bytes, left - bytes.length);
+  left -= bytes.length - start;
+  return bufferOver(piece, left, length);
 }

@@ -175,6 +175,7 @@ export class ReplyQueue {
 
 /** About how much memory a reply holds, bytes. */
 export function heldBytesOf(reply: Reply): number {
+  if (typeof reply === 'number') return 0;
   if (reply instanceof Uint8Array) return reply.length;
   if (typeof reply === 'string') return 2 * reply.length;
   if (reply instanceof VerbatimText) return 2 * reply.text.length;

@@ -221,38 +221,24 @@ export class RespReader {
   }
 
   /**
-   * A command of up to three arguments that is here whole, and each shorter than 1000 bytes: without places, and in an
+   * A command of up to nine arguments that is here whole, and each shorter than 1000 bytes: without places, and in an
    * array of its size, which one that grows is far beyond. undefined for any other, with nothing taken.
    */
   #short(): Buffer[] | undefined {
     const bytes = this.#bytes;
     const count = (bytes[this.#at + 1] as number) - 0x30;
-    if (!(count >= 1 && count <= 3) || bytes[this.#at + 2] !== CR) return undefined;
+    if (!(count >= 1 && count <= 9) || bytes[this.#at + 2] !== CR) return undefined;
     if (this.isStranger || this.#isGathered) return undefined;
     const first = this.#shortStart(this.#at + 4);
     if (first < 0) return undefined;
-    const firstEnd = first + this.#shortLength;
-    let end = firstEnd;
-    let args: Buffer[];
-    if (count === 1) {
-      args = [this.#nameAt(first, firstEnd)];
-    } else {
-      const second = this.#shortStart(firstEnd + 2);
-      if (second < 0) return undefined;
-      const secondLength = this.#shortLength;
-      end = second + secondLength;
-      if (count === 2) {
-        args = [this.#nameAt(first, firstEnd), this.#view(second, secondLength)];
-      } else {
-        const third = this.#shortStart(end + 2);
-        if (third < 0) return undefined;
-        end = third + this.#shortLength;
-        args = [
-          this.#nameAt(first, firstEnd),
-          this.#view(second, secondLength),
-          this.#view(third, this.#shortLength),
-        ];
-      }
+    let end = first + this.#shortLength;
+    const args = new Array<Buffer>(count);
+    args[0] = this.#nameAt(first, end);
+    for (let i = 1; i < count; i++) {
+      const start = this.#shortStart(end + 2);
+      if (start < 0) return undefined;
+      args[i] = this.#view(start, this.#shortLength);
+      end = start + this.#shortLength;
     }
     this.#at = end + 2;
     this.#start = end + 2;

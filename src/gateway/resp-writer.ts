@@ -170,13 +170,14 @@ export class RespWriter {
   }
 
   write(reply: Reply): void {
-    if (reply === OK) this.#constant(OK_BYTES);
+    if (typeof reply === 'number') this.#number(COLON, reply);
+    else if (reply === OK) this.#constant(OK_BYTES);
     else if (reply instanceof BorrowedBytes)
       this.writeBytes(reply.bytes, reply.start, reply.length);
     else if (reply instanceof Uint8Array) this.#bulk(reply);
     else if (reply === null) this.#null(NULL_BULK_BYTES);
-    else if (typeof reply === 'number') this.#number(COLON, reply);
     else if (typeof reply === 'string') this.#bulk(Buffer.from(reply));
+    else if (Array.isArray(reply)) this.#members(STAR, reply);
     else this.#other(reply);
   }
 
@@ -336,9 +337,9 @@ function writeDigits(buffer: Buffer, at: number, value: number): number {
   }
   let count = 1;
   for (let bound = 10; bound <= value; bound *= 10) count++;
-  let rest = value;
+  let rest = value | 0;
   for (let i = at + count - 1; i >= at; i--) {
-    const next = Math.floor(rest / 10);
+    const next = (rest / 10) | 0;
     buffer[i] = 0x30 + rest - 10 * next;
     rest = next;
   }

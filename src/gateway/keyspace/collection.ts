@@ -52,7 +52,8 @@ export class Collection {
   /** The key held another value, so it is not a new key. */
   readonly #isReplacing: boolean;
   #head: Uint8Array | undefined;
-  #id: Uint8Array | undefined;
+  /** null: not read from the head yet. Many commands need no row. */
+  #knownId: Uint8Array | undefined | null;
   #expiresAt: number;
 
   /** Made by Keyspace. `stored` undefined: the key exists from the first `save` on. */
@@ -68,7 +69,7 @@ export class Collection {
     this.#row = row;
     this.#isReplacing = isReplacing;
     this.#head = stored?.bytes;
-    this.#id = stored === undefined ? undefined : idOfHead(stored.bytes);
+    this.#knownId = stored === undefined ? undefined : null;
     this.#expiresAt = stored?.expiresAt ?? NO_EXPIRY;
   }
 
@@ -80,6 +81,11 @@ export class Collection {
   /** Rows are fetched from a cluster, so it pays to `prefetch` them. */
   get isRemote(): boolean {
     return this.#host.view.prefetch !== undefined;
+  }
+
+  /** As it was saved last. An altered copy may be given to `saveHead`, if no row has changed. */
+  get head(): Uint8Array | undefined {
+    return this.#head;
   }
 
   /** As it was saved last; empty when it is new. Each call makes a view. */
@@ -127,8 +133,8 @@ export class Collection {
   put(tag: number, name: RowName, value: Uint8Array): void {
     this.#host.writes++;
     this.#host.onRow(value.length);
-    this.#id ??= this.#takeId();
-    this.#host.view.putRow(elementKey(this.#id, tag, name), value);
+    this.#knownId = this.#id ?? this.#takeId();
+    this.#host.view.putRow(elementKey(this.#knownId, tag, name), value);
   }
 
   delete(tag: number, name: RowName): void {
@@ -143,7 +149,7 @@ export class Collection {
     if (this.#id === undefined) return;
     this.#host.writes++;
     giveUpRows(this.#host.view, this.#id, this.#expiresAt);
-    this.#id = undefined;
+    this.#knownId = undefined;
   }
 
   /** Writes the key, with a copy of body[0, length). Its expiry stays. */
@@ -172,6 +178,11 @@ export class Collection {
     this.#host.view.delete(this.#row);
     this.#head = undefined;
     this.#expiresAt = NO_EXPIRY;
+  }
+
+  get #id(): Uint8Array | undefined {
+    if (this.#knownId === null) this.#knownId = idOfHead(this.#head as Uint8Array);
+    return this.#knownId;
   }
 
   #takeId(): Uint8Array {

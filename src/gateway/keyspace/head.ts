@@ -54,8 +54,12 @@ export function idOfHead(head: Uint8Array): Uint8Array | undefined {
   return length === 0 ? undefined : pooledPart(head, HEAD_BYTES_MIN, length);
 }
 
+export function bodyStart(head: Uint8Array): number {
+  return HEAD_BYTES_MIN + (head[ID_LENGTH_AT] as number);
+}
+
 export function bodyOfHead(head: Uint8Array): Uint8Array {
-  const start = HEAD_BYTES_MIN + (head[ID_LENGTH_AT] as number);
+  const start = bodyStart(head);
   return pooledPart(head, start, head.length - start);
 }
 

@@ -83,6 +83,9 @@ export class EmbeddedView implements KeyspaceView {
   /** The key read last in this body, and its expiry or ABSENT: a write of it need not look again. */
   #seenKey: Uint8Array | undefined;
   #seenExpiresAt: number;
+  /** The key hashed last in this body: most writes follow a read. */
+  #hashedKey: Uint8Array | undefined;
+  #hash: number;
 
   constructor(parts: ViewParts) {
     this.nowMs = 0;
@@ -101,12 +104,28 @@ export class EmbeddedView implements KeyspaceView {
     this.#large = new LargeValues();
     this.#seenKey = undefined;
     this.#seenExpiresAt = ABSENT;
+    this.#hashedKey = undefined;
+    this.#hash = 0;
   }
 
   /** Before each body. */
   begin(nowMs: number): void {
     this.nowMs = nowMs;
     this.#seenKey = undefined;
+    this.#hashedKey = undefined;
+  }
+
+  #hashOf(key: Uint8Array): number {
+    if (key !== this.#hashedKey) {
+      this.#hashedKey = key;
+      this.#hash = this.#pending.hashOf(storedKey(key));
+    }
+    return this.#hash;
+  }
+
+  #pendingWrite(key: Uint8Array): PendingWrite | undefined {
+    if (this.#pending.isEmpty) return undefined;
+    return this.#pending.find(familyOfKey(key), storedKey(key), this.#hashOf(key));
   }
 
   /** Changes were taken back: nothing that was learned from them holds. */
@@ -127,14 +146,13 @@ export class EmbeddedView implements KeyspaceView {
 
   #get(key: Uint8Array): StoredValue | undefined {
     checkRowKey(key);
-    const pending = this.#pending;
     let value: StoredValue | undefined;
-    const write = pending.isEmpty ? undefined : pending.find(familyOfKey(key), storedKey(key));
+    const write = this.#pendingWrite(key);
     if (write !== undefined) {
       write.isFresh = false;
       value =
         write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs)
-          ? { bytes: write.value, expiresAt: write.expiresAt }
+          ? new LiveValue(write.value, write.expiresAt)
           : undefined;
     } else {
       value = this.#large.isEmpty ? this.#stored(key) : this.#storedOrLarge(key);
@@ -209,7 +227,7 @@ export class EmbeddedView implements KeyspaceView {
     const family = familyOfKey(key);
     const reader = this.#reader;
     let value: StoredValue | undefined;
-    if (this.#pending.find(family, storedKey(key)) !== undefined) value = this.#get(key);
+    if (this.#pendingWrite(key) !== undefined) value = this.#get(key);
     else if (reader.has(family, storedKey(key), this.nowMs)) {
       const { valueBytes, expiresAt } = reader;
       const mayBeHead = valueBytes >= HEAD_BYTES_MIN && valueBytes <= HEAD_BYTES_MAX;
@@ -223,7 +241,7 @@ export class EmbeddedView implements KeyspaceView {
 
   has(key: Uint8Array): boolean {
     checkRowKey(key);
-    const isThere = this.#expiryOf(key, undefined) !== ABSENT;
+    const isThere = this.#expiryOf(key) !== ABSENT;
     if (this.counting === COUNT_ALL) this.#count(isThere);
     return isThere;
   }
@@ -258,9 +276,10 @@ export class EmbeddedView implements KeyspaceView {
       return;
     }
     const own = storedKey(key);
-    const hash = this.#pending.hashOf(own);
-    const isKnown = this.#seenKey !== key && this.#known.has(key, hash);
-    const before = isKnown ? NO_EXPIRY : this.#expiryOf(key, hash);
+    const hash = this.#hashOf(key);
+    const wasRead = this.#seenKey === key;
+    const isKnown = !wasRead && this.#known.has(key, hash);
+    const before = isKnown ? NO_EXPIRY : this.#expiryOf(key);
     const after = Math.min(expiresAt, EXPIRES_AT_MAX);
     this.#pending.write(KIND_PUT, familyOfKey(key), own, value, after, hash);
     const db = databaseOf(key);
@@ -268,15 +287,15 @@ export class EmbeddedView implements KeyspaceView {
     else if (before !== NO_EXPIRY && before !== after) this.#indexOf(db).remove(before, key);
     if (after !== NO_EXPIRY && before !== after) this.#indexOf(db).add(after, key);
     if (after !== NO_EXPIRY) this.#known.remove(key, hash);
-    else if (!isKnown) this.#known.add(key, hash);
+    else if (!isKnown && !wasRead) this.#known.add(key, hash);
     this.#changed(key, after);
   }
 
   delete(key: Uint8Array): boolean {
     checkRowKey(key);
     const own = storedKey(key);
-    const hash = this.#pending.hashOf(own);
-    const before = this.#expiryOf(key, hash);
+    const hash = this.#hashOf(key);
+    const before = this.#expiryOf(key);
     if (before === ABSENT) return false;
     this.#pending.write(KIND_DELETE, familyOfKey(key), own, NOTHING, NO_EXPIRY, hash);
     const db = databaseOf(key);
@@ -384,16 +403,13 @@ export class EmbeddedView implements KeyspaceView {
   /** When a key expires, wall milliseconds or NO_EXPIRY; NO_EXPIRY also when it is not there. */
   expiryOf(key: Uint8Array): number {
     checkRowKey(key);
-    return Math.max(NO_EXPIRY, this.#expiryOf(key, undefined));
+    return Math.max(NO_EXPIRY, this.#expiryOf(key));
   }
 
-  /** As expiryOf, or ABSENT. `hash`: of the key, if it is known. */
-  #expiryOf(key: Uint8Array, hash: number | undefined): number {
+  /** As expiryOf, or ABSENT. */
+  #expiryOf(key: Uint8Array): number {
     if (this.#seenKey === key) return this.#seenExpiresAt;
-    const pending = this.#pending;
-    const write = pending.isEmpty
-      ? undefined
-      : pending.find(familyOfKey(key), storedKey(key), hash);
+    const write = this.#pendingWrite(key);
     let expiresAt = ABSENT;
     if (write !== undefined) {
       if (write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs))

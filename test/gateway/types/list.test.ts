@@ -57,6 +57,27 @@ describe('a list', () => {
     }
   });
 
+  it.each([0, 3, 70])('takes single pushes and pops of up to %i bytes at both ends', (bytesMax) => {
+    const random = new Prng(bytesMax);
+    const store = new MeteredStore();
+    const model: string[] = [];
+    // It grows, then shrinks to nothing: the counts in its head change their width on the way.
+    for (let i = 0; i < 6000; i++) {
+      const isLeft = random.chance(1, 2);
+      if (random.chance(i < 2500 ? 3 : 1, 4)) {
+        const element = String(i)
+          .padStart(70, '.')
+          .slice(70 - random.below(bytesMax + 1));
+        const length = isLeft ? model.unshift(element) : model.push(element);
+        expect(store.run(isLeft ? 'lpush' : 'rpush', 'l', element)).toBe(length);
+      } else {
+        const element = (isLeft ? model.shift() : model.pop()) ?? null;
+        expect(store.run(isLeft ? 'lpop' : 'rpop', 'l')).toBe(element);
+      }
+      if (i % 500 === 0) expect(store.run('lrange', 'l', 0, -1)).toEqual(model);
+    }
+  });
+
   it('has no rows while it is small, also with long elements', async () => {
     const store = new MeteredStore();
     store.run('rpush', 'l', 'x'.repeat(500), 'y'.repeat(300));

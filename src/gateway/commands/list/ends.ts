@@ -4,6 +4,7 @@ import { EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { NIL_ARRAY, type Reply } from '../../reply.js';
 import { List, type Side } from '../../types/list/list.js';
+import { quickPop, quickPush } from '../../types/list/quick-ends.js';
 import { arg, isWord, SYNTAX_ERROR, wrongNumberOfArguments } from '../data-arguments.js';
 import { type MultiPop, multiPopOf, popCountArg } from '../pop-arguments.js';
 import { timeoutArg } from '../timeout-argument.js';
@@ -26,9 +27,15 @@ function sideArg(args: readonly Buffer[], i: number): Side {
 export function push(side: Side, ifMissing: 'create' | 'skip'): Run {
   return (keyspace, args) => {
     const key = arg(args, 1);
-    const list = new List(keyspace.openOrCreate(key, 'list'));
-    if (ifMissing === 'skip' && list.length === 0) return 0;
-    const length = list.pushAndSave(side, args.slice(2));
+    const collection = keyspace.openOrCreate(key, 'list');
+    if (ifMissing === 'skip' && collection.isNew) return 0;
+    let length = args.length === 3 ? quickPush(collection, side, arg(args, 2)) : undefined;
+    if (length === undefined) {
+      const list = new List(collection);
+      list.push(side, args.slice(2));
+      list.save();
+      length = list.length;
+    }
     keyspace.notify(EVENT_LIST, pushEvent(side), key);
     return length;
   };
@@ -41,9 +48,15 @@ function popFrom(
   side: Side,
   count: number,
 ): Uint8Array[] | undefined {
-  const list = openList(keyspace, key);
-  if (list === undefined) return undefined;
+  const collection = keyspace.open(key, 'list');
+  if (collection === undefined) return undefined;
   if (count === 0) return [];
+  const element = count === 1 ? quickPop(collection, side) : undefined;
+  if (element !== undefined) {
+    keyspace.notify(EVENT_LIST, popEvent(side), key);
+    return [element];
+  }
+  const list = new List(collection);
   const elements = list.pop(side, count);
   saveList(keyspace, key, list, popEvent(side));
   return elements;

@@ -19,18 +19,17 @@ import {
   type ListRows,
   packedElements,
   readElements,
-  SHORT_BYTES_MAX,
   storedBytes,
   storeElements,
 } from './element-rows.js';
-import { EMPTY_RUN, itemBytes, joinRuns, putItem, Run } from './run.js';
+import { EMPTY_RUN, joinRuns, Run } from './run.js';
 
 export type Side = 'left' | 'right';
 
 /** Items up to here stay in the body of a list that has no middle. */
-const PACKED_BYTES_MAX = 880;
+export const PACKED_BYTES_MAX = 880;
 /** More than a chunk, so that pushes and pops in turn do not move one chunk back and forth. */
-const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
+export const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
 /** Walks read portions that grow between these numbers of items. */
 const PORTION_MIN = 16;
 const PORTION_MAX = 65_536;
@@ -183,44 +182,16 @@ export class List {
     this.#spill();
     const left = this.#left;
     const right = this.#right;
-    const head = this.#newHead(left.count, left.size, right.count, right.size);
+    const head = this.#newHead(left, right);
     this.#copyEnds(head, head.length - left.size - right.size);
     collection.saveHead(head);
   }
 
-  /**
-   * As `push` and `save`; returns the new length. The object is of no use afterwards. One short element, which is the usual
-   * case, goes straight into the new head.
-   */
-  pushAndSave(side: Side, elements: readonly Uint8Array[]): number {
-    const left = this.#left;
-    const right = this.#right;
-    const element = elements[0] as Uint8Array;
-    const size = itemBytes(element.length);
-    const isOneShort = elements.length === 1 && element.length <= SHORT_BYTES_MAX;
-    const room =
-      this.#middle.count === 0 ? this.#room : END_BYTES_MAX - (side === 'left' ? left : right).size;
-    if (!isOneShort || size > room) {
-      this.push(side, elements);
-      this.save();
-      return this.length;
-    }
-    const head =
-      side === 'left'
-        ? this.#newHead(left.count + 1, left.size + size, right.count, right.size)
-        : this.#newHead(left.count, left.size, right.count + 1, right.size + size);
-    const at = head.length - left.size - right.size - size;
-    this.#copyEnds(head, side === 'left' ? at + size : at);
-    putItem(head, side === 'left' ? at : head.length - size, element, false);
-    this.#rows.collection.saveHead(head);
-    return this.length + 1;
-  }
-
   /** With room for both ends behind the fields. */
-  #newHead(leftCount: number, leftSize: number, rightCount: number, rightSize: number): Uint8Array {
+  #newHead(left: Run, right: Run): Uint8Array {
     const { count, root, height } = this.#middle;
-    const fields = [this.#rows.nextNumber, count, root, height, leftCount, rightCount, leftSize];
-    let size = leftSize + rightSize;
+    const fields = [this.#rows.nextNumber, count, root, height, left.count, right.count, left.size];
+    let size = left.size + right.size;
     for (const field of fields) size += varintLength(field);
     const head = this.#rows.collection.allocateHead(size);
     let at = head.length - size;

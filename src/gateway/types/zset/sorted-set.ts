@@ -8,11 +8,11 @@
  *
  * Call `save` after changes. No score is NaN.
  */
-import { compareArrays, copyBytes, equalBytes } from '../../../base/bytes.js';
-import { putVarint } from '../../../base/codec.js';
-import { KIB } from '../../../base/limits.js';
+import { compareArrays, equalBytes } from '../../../base/bytes.js';
+import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { bodyStart, encodeHead } from '../../keyspace/head.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
 import { MemberRows } from '../table/member-rows.js';
@@ -40,8 +40,7 @@ const COMPACT = 2;
 const COMPACT_MEMBERS_MAX = 128;
 const COMPACT_BYTES_MAX = 64;
 
-/** Collection.save copies it. */
-const BODY_SCRATCH = new Uint8Array(KIB);
+const NEW_HEAD = Buffer.from(encodeHead('zset', undefined, Uint8Array.of(COMPACT), 1));
 
 export class SortedSet {
   /** Redis would hold it as a listpack. Such a set is scanned in one step, and stores -0 as 0. */
@@ -58,20 +57,20 @@ export class SortedSet {
   #members: MemberRows | undefined;
 
   constructor(collection: Collection) {
-    const { body } = collection;
-    const flags = body.length === 0 ? COMPACT : (body[0] as number);
+    const head = collection.head ?? NEW_HEAD;
+    let rootAt = bodyStart(head);
+    const flags = head[rootAt++] as number;
     this.isCompact = (flags & COMPACT) !== 0;
     this.#collection = collection;
     this.#pages = new TreeRows(collection);
-    let rootAt = Math.min(1, body.length);
     if (flags & HAS_ROWS) {
-      const bytesAt = varintEnd(body, 1);
-      const nextAt = varintEnd(body, bytesAt);
-      this.#members = new MemberRows(collection, varintAt(body, 1), varintAt(body, bytesAt));
-      this.#pages.next = varintAt(body, nextAt);
-      rootAt = varintEnd(body, nextAt);
+      const bytesAt = varintEnd(head, rootAt);
+      const nextAt = varintEnd(head, bytesAt);
+      this.#members = new MemberRows(collection, varintAt(head, rootAt), varintAt(head, bytesAt));
+      this.#pages.next = varintAt(head, nextAt);
+      rootAt = varintEnd(head, nextAt);
     }
-    this.#appliedTree = new Tree(this.#pages, pooledPart(body, rootAt, body.length - rootAt));
+    this.#appliedTree = new Tree(this.#pages, pooledPart(head, rootAt, head.length - rootAt));
   }
 
   /** A key that is not there gives an empty set. @throws WRONG_TYPE */
@@ -235,18 +234,17 @@ export class SortedSet {
     }
     this.#applyWaiting();
     this.#pages.flush();
-    const body = BODY_SCRATCH;
     const members = this.#members;
-    body[0] = (this.isCompact ? COMPACT : 0) | (members === undefined ? 0 : HAS_ROWS);
-    let at = 1;
-    if (members !== undefined) {
-      at = putVarint(body, at, members.size);
-      at = putVarint(body, at, members.bytes);
-      at = putVarint(body, at, this.#pages.next);
-    }
+    const fields = members === undefined ? [] : [members.size, members.bytes, this.#pages.next];
     const { root } = this.#tree;
-    copyBytes(root, 0, body, at, root.length);
-    this.#collection.save(body, at + root.length);
+    let length = 1 + root.length;
+    for (const field of fields) length += varintLength(field);
+    const head = this.#collection.allocateHead(length);
+    let at = head.length - length;
+    head[at++] = (this.isCompact ? COMPACT : 0) | (members === undefined ? 0 : HAS_ROWS);
+    for (const field of fields) at = putVarint(head, at, field);
+    head.set(root, at);
+    this.#collection.saveHead(head);
   }
 
   get #tree(): Tree {

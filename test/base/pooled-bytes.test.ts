@@ -1,0 +1,23 @@
+import { expect, it } from 'vitest';
+import { pooledPart, pooledShifted } from '../../src/base/pooled-bytes.js';
+import { Prng } from '../../src/base/prng.js';
+
+it('keeps pooled copies intact while later ones are made, also from pooled sources', () => {
+  const random = new Prng(1);
+  const made: { bytes: Buffer; hex: string }[] = [];
+  for (let i = 0; i < 2000; i++) {
+    const source = Buffer.from(Array.from({ length: random.below(300) }, () => random.below(256)));
+    const start = random.below(source.length + 1);
+    const end = start + random.below(source.length - start + 1);
+    const part = pooledPart(source, start, end - start);
+    made.push({ bytes: part, hex: source.toString('hex', start, end) });
+
+    const [from, to] = [random.below(part.length + 1), random.below(200)];
+    const moved = random.below(part.length - from + 1);
+    const shifted = pooledShifted(part, from, to, to + moved);
+    const kept = Math.min(from, to);
+    made.push({ bytes: shifted.subarray(0, kept), hex: part.toString('hex', 0, kept) });
+    made.push({ bytes: shifted.subarray(to), hex: part.toString('hex', from, from + moved) });
+  }
+  expect(made.map(({ bytes }) => bytes.toString('hex'))).toEqual(made.map(({ hex }) => hex));
+});
