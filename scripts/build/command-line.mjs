@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { Plugin } from '@oclif/core/config';
 import { build } from 'esbuild';
 import { filesBelow } from './files.mjs';
+import { scopeOwnChunks } from './function-scope.mjs';
 
 /** The start of the command line, and each command. */
 function entryPoints(root) {
@@ -114,6 +115,8 @@ export async function buildCommandLine(root, { plugins, ...options }) {
     logLevel: 'warning',
     ...options,
   });
+  // A source map would no longer fit.
+  if (!options.sourcemap) scopeOwnChunks(root, metafile);
   return metafile;
 }
 
