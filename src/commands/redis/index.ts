@@ -3,6 +3,7 @@ import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { amongFilesFlag, clusterFlags, keyspaceEventsFlag, optionsFlag } from '../../cli/flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format.js';
+import { inlineMore } from '../../cli/inlining.js';
 import type { HostPort, RedisNode, RedisNodeOptions } from '../../server/redis-node.js';
 
 const LISTENING = 'LISTENING';
@@ -143,6 +144,8 @@ export default class Redis extends BaseCommand<typeof Redis> {
     process.on('SIGHUP', stayOn);
     const { startRedisNode } = await import('../../server/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
+    // After the start: with a changed flag, Node compiles its own modules without their cache.
+    inlineMore();
     try {
       await this.#sayReady(node, performance.now() - startMs);
       await untilStopped(node, signal);
