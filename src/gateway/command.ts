@@ -21,6 +21,8 @@ export type CommandGroup =
   | 'set'
   | 'sorted-set'
   | 'stream'
+  | 'geo'
+  | 'hyperloglog'
   | 'pubsub'
   | 'scripting'
   | 'transactions'

@@ -332,6 +332,7 @@ function fixedSettings(given: Readonly<Record<string, string>>): [string, Settin
 const TUNING: Readonly<Record<string, number>> = {
   'hash-max-listpack-entries': 512,
   'hash-max-listpack-value': 64,
+  'hll-sparse-max-bytes': 3000,
   'list-compress-depth': 0,
   'list-max-listpack-size': -2,
   'set-max-intset-entries': 512,

@@ -21,6 +21,7 @@
  * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
  */
 import { detach } from '../base/bytes.js';
+import { formatG } from '../base/float-text.js';
 
 export type Reply =
   | Uint8Array
@@ -127,7 +128,19 @@ export class Pushes {
 }
 
 export class Double {
-  constructor(readonly value: number) {}
+  readonly #text: string | undefined;
+
+  /** `text`: for commands that spell it in another way than `%.17g`. */
+  constructor(
+    readonly value: number,
+    text?: string,
+  ) {
+    this.#text = text;
+  }
+
+  get text(): string {
+    return this.#text ?? formatG(this.value, 17);
+  }
 }
 
 export class BigNumber {

@@ -7,7 +7,6 @@
  */
 import { bufferOver, copyBytes, copyThroughViews, detach } from '../base/bytes.js';
 import { viewOf } from '../base/codec.js';
-import { formatG } from '../base/float-text.js';
 import { KIB, MIB } from '../base/limits.js';
 import {
   BigNumber,
@@ -191,7 +190,7 @@ export class RespWriter {
     else if (typeof reply === 'boolean') this.#boolean(reply);
     else if (reply instanceof ReplyMap) this.#map(reply);
     else if (reply instanceof ReplySet) this.#members(TILDE, reply.members);
-    else if (reply instanceof Double) this.#double(reply.value);
+    else if (reply instanceof Double) this.#double(reply.text);
     else if (reply instanceof VerbatimText) this.#verbatim(Buffer.from(reply.text), reply.format);
     else if (reply instanceof BigNumber) this.#bigNumber(reply.digits);
     else if (reply instanceof Pushes) this.#pushes(reply);
@@ -230,8 +229,7 @@ export class RespWriter {
     else this.#number(COLON, value ? 1 : 0);
   }
 
-  #double(value: number): void {
-    const text = formatG(value, 17);
+  #double(text: string): void {
     if (this.protocol === 3) this.#line(COMMA, text);
     else this.#bulk(Buffer.from(text));
   }

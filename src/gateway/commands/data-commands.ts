@@ -5,7 +5,9 @@ import { BIT_COMMANDS } from './bits.js';
 import { COUNTER_COMMANDS } from './counters.js';
 import { DUMP_COMMANDS } from './dump.js';
 import { EXPIRE_COMMANDS } from './expire.js';
+import { GEO_COMMANDS } from './geo/geo-commands.js';
 import { HASH_COMMANDS } from './hash/hash-commands.js';
+import { HYPERLOGLOG_COMMANDS } from './hyperloglog/hyperloglog-commands.js';
 import { KEY_COMMANDS } from './keys.js';
 import { KEYSPACE_COMMANDS } from './keyspace.js';
 import { LCS_COMMANDS } from './lcs.js';
@@ -38,4 +40,6 @@ export const DATA_COMMANDS: readonly DataCommand[] = [
   ...BITFIELD_COMMANDS,
   ...LIST_COMMANDS,
   ...STREAM_COMMANDS,
+  ...GEO_COMMANDS,
+  ...HYPERLOGLOG_COMMANDS,
 ];

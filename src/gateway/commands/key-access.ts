@@ -24,11 +24,11 @@ const NAMES_BY_FLAGS: Readonly<Record<string, string>> = {
   'OW insert': 'msetnx setnx',
   'RW access delete':
     'getdel lpop rpop lmpop blpop brpop blmpop spop zpopmin zpopmax zmpop bzpopmin bzpopmax bzmpop',
-  'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd',
+  'RW insert': 'append lpush rpush lpushx rpushx linsert hsetnx sadd pfadd',
   'RW update':
-    'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd xadd xack xclaim xsetid xgroup',
+    'setrange expire pexpire expireat pexpireat persist lset hset hmset zadd geoadd xadd xack xclaim xsetid xgroup',
   'RW access update': 'eval evalsha getset getex incr decr incrby decrby incrbyfloat setbit move',
-  'RW access update variable_flags': 'set bitfield sort',
+  'RW access update variable_flags': 'set bitfield sort georadius georadiusbymember',
   'RW delete':
     'lrem ltrim hdel srem zrem zremrangebyrank zremrangebyscore zremrangebylex xdel xtrim xautoclaim',
   'RM delete': 'del unlink',
@@ -39,6 +39,8 @@ const FLAGS_BY_NAME: ReadonlyMap<string, string> = new Map(
     names.split(' ').map((name) => [name, flags] as const),
   ),
 );
+
+const WITH_STORE_OPTION = ['sort', 'georadius', 'georadiusbymember'];
 
 const MOVES_ELEMENT = [
   ['RW access delete', 1, 1],
@@ -66,6 +68,14 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
   zrangestore: [
     ['OW update', 1, 1],
     ['RO access', 2, 2],
+  ],
+  geosearchstore: [
+    ['OW update', 1, 1],
+    ['RO access', 2, 2],
+  ],
+  pfmerge: [
+    ['RW access insert', 1, 1],
+    ['RO access', 2, -1],
   ],
   smove: [
     ['RW access delete', 1, 1],
@@ -123,8 +133,8 @@ export function keysWithFlags(
     return found;
   });
   const movable = command.findKeys?.(args).slice(fixed.length) ?? [];
-  // Keys behind a fixed one are sources, as in ZUNIONSTORE. In SORT it is the destination.
-  const behind = command.name === 'sort' ? 'OW update' : 'RO access';
+  // Keys behind a fixed one are sources, as in ZUNIONSTORE. Or it is the destination.
+  const behind = WITH_STORE_OPTION.includes(command.name) ? 'OW update' : 'RO access';
   const flags = (fixed.length > 0 ? behind : flagsOfCommand(command)).split(' ');
   return [...fixed, ...movable.map((key) => [key, flags] as const)];
 }
@@ -133,7 +143,7 @@ export function keysWithFlags(
 function flagsOfCall(name: string, args: readonly Buffer[]): readonly string[] {
   const has = (word: string, from: number): boolean =>
     args.slice(from).some((arg) => isWord(arg, word));
-  if (name === 'sort') return ['RO', 'access'];
+  if (WITH_STORE_OPTION.includes(name)) return ['RO', 'access'];
   if (name === 'set') return has('get', 3) ? ['RW', 'access', 'update'] : ['OW', 'update'];
   return has('set', 2) || has('incrby', 2) ? ['RW', 'access', 'update'] : ['RO', 'access'];
 }

@@ -49,8 +49,6 @@ const ALONE = 'it is one server of its own';
 
 /** Why a whole group is missing, as the end of a sentence. */
 const GROUP_REASONS: Readonly<Record<string, string>> = {
-  geo: 'there are no geospatial indexes',
-  hyperloglog: 'there are no HyperLogLogs',
   scripting: 'there are no functions; use EVAL',
   cluster: ALONE,
 };
@@ -63,6 +61,7 @@ const REASONS: Readonly<Record<string, string>> = {
   slaveof: `there are no replicas: ${ALONE}`,
   sync: `there are no replicas: ${ALONE}`,
   'restore-asking': 'there are no hash slots to move: use RESTORE',
+  pfselftest: 'it tests the internals of Redis',
   migrate: 'it calls no other server: use DUMP and RESTORE',
 };
 
@@ -98,6 +97,7 @@ export const PARTLY: Readonly<Record<string, string>> = {
   memory: 'USAGE estimates bytes on disk; STATS tells of the process, not of the data',
   module: 'LIST only: there are no modules',
   object: 'ENCODING goes by the value alone: APPEND makes none raw; FREQ is refused, IDLETIME is 0',
+  pfdebug: 'ENCODING, GETREG and TODENSE only',
   script: 'no DEBUG; KILL also ends a script that has written, and undoes its writes',
   shutdown: 'data is always kept; no ABORT',
   wait: 'there are no replicas: answers 0 at once',

@@ -1,5 +1,4 @@
 /** The reply of a command as a Lua value, as a client with that protocol would have read it. */
-import { formatG } from '../../base/float-text.js';
 import {
   BigNumber,
   BorrowedBytes,
@@ -68,7 +67,7 @@ function pushArray(lua: Lua, items: readonly Reply[], protocol: Protocol): void 
 
 function inResp2(reply: Resp3Reply): Reply {
   if (typeof reply === 'boolean') return Number(reply);
-  if (reply instanceof Double) return formatG(reply.value, 17);
+  if (reply instanceof Double) return reply.text;
   if (reply instanceof ReplyMap) return reply.entries.flat();
   if (reply instanceof ReplySet) return reply.members;
   return reply instanceof BigNumber ? reply.digits : reply.text;

@@ -1,5 +1,4 @@
 /** Runs commands against a backend without a server around it, and writes replies down as text, one line each. */
-import { formatG } from '../../../src/base/float-text.js';
 import { type Backend, type View } from '../../../src/gateway/backend.js';
 import { type DataCommand, runData } from '../../../src/gateway/command.js';
 import { DATA_COMMANDS } from '../../../src/gateway/commands/data-commands.js';
@@ -68,7 +67,7 @@ function answerOf(reply: Reply): Answer {
   if (reply instanceof ReplyMap) return reply.entries.flatMap((entry) => entry.map(answerOf));
   if (reply instanceof BulkArray) return answerOf(reply.toArray());
   if (reply instanceof ReplySet) return reply.members.map(answerOf);
-  if (reply instanceof Double) return Buffer.from(formatG(reply.value, 17));
+  if (reply instanceof Double) return Buffer.from(reply.text);
   if (reply === NIL_ARRAY) return null;
   if (Array.isArray(reply)) return reply.map((one) => answerOf(one as Reply));
   if (typeof reply === 'string') return Buffer.from(reply);

@@ -34,6 +34,8 @@ describe('keysWithFlags', () => {
     ['sort a by store store b store c', ['a RO access', 'c OW update']],
     ['bitfield a get u8 0', ['a RO access']],
     ['bitfield a get u8 0 incrby u8 0 1', ['a RW access update']],
+    ['georadius a 1 1 1 m store b storedist c', ['a RO access', 'c OW update']],
+    ['pfmerge a b', ['a RW access insert', 'b RO access']],
     ['watch a b', ['a RO', 'b RO']],
     ['ping', []],
   ])('%s', (call, expected) => {
