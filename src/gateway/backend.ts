@@ -39,6 +39,8 @@ export interface View {
   readonly nowMs: number;
   /** Set before each command. */
   counting?: Counting;
+  /** Called before each command, with its flags. */
+  onCommand?(flags: readonly string[]): void;
   get(key: Uint8Array): StoredValue | undefined;
   /** As `get`, of the value alone, for the reply to a command that asks for nothing else. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;

@@ -13,11 +13,14 @@ import { Postponed } from './postponed.js';
 import { Effects, type EffectsHost } from './push/effects.js';
 import { BorrowedBytes, kept, type RedisError } from './reply.js';
 import type { Protocol } from './resp-writer.js';
+import type { Tracker } from './tracking/tracker.js';
+import type { TrackedBody, Tracking } from './tracking/tracking.js';
 
 /** Whom a body runs for. */
 export interface BodyScope {
   readonly db: number;
   readonly protocol: Protocol;
+  readonly tracker?: Tracker | undefined;
 }
 
 type ServeLines = (lines: Iterable<WaitLine>) => Promise<void> | undefined;
@@ -25,6 +28,7 @@ type ServeLines = (lines: Iterable<WaitLine>) => Promise<void> | undefined;
 export interface BodiesHost extends EffectsHost {
   readonly backend: Backend;
   readonly config: KeyspaceSettings;
+  readonly tracking: Tracking;
   readonly wallMs: number;
   /** Also writes a failure of the store to the log. */
   errorReply(error: unknown): RedisError;
@@ -40,6 +44,7 @@ export class Bodies {
   #db: number;
   #protocol: Protocol;
   #work: (keyspace: Keyspace) => unknown;
+  #tracked: TrackedBody | undefined;
   readonly #body: (view: View) => unknown;
 
   constructor(host: BodiesHost, serve: ServeLines) {
@@ -50,8 +55,17 @@ export class Bodies {
     this.#db = 0;
     this.#protocol = 2;
     this.#work = () => undefined;
+    this.#tracked = undefined;
     this.#body = (view) =>
-      this.#work(new Keyspace(view, this.#db, this.#protocol, this.#effects, host.config));
+      this.#work(
+        new Keyspace(
+          this.#tracked?.record(view) ?? view,
+          this.#db,
+          this.#protocol,
+          this.#effects,
+          host.config,
+        ),
+      );
   }
 
   /** Without closures and promises. Requires a store with `updateAtOnce`. @throws what `work` throws */
@@ -60,6 +74,7 @@ export class Bodies {
     this.#db = scope.db;
     this.#protocol = scope.protocol;
     this.#work = work;
+    this.#tracked = this.#host.tracking.begin(scope.tracker);
     let result: unknown;
     try {
       result = backend.updateAtOnce?.(this.#body, wallMs);
@@ -69,6 +84,7 @@ export class Bodies {
       throw error;
     }
     const signal = backend.waitsFor;
+    this.#tracked?.finish();
     if (!this.#effects.isEmpty) {
       // Other bodies may follow before the reply is written.
       if (result instanceof BorrowedBytes) result = kept(result);
@@ -86,27 +102,37 @@ export class Bodies {
 
   /** On any store. `update` hands the body to the store. `serve`: called for the keys that it has made ready. */
   run<T, R = T>(
-    { db, protocol }: BodyScope,
+    { db, protocol, tracker }: BodyScope,
     work: (keyspace: Keyspace) => T,
     update: (body: (view: View) => T) => R | Promise<R>,
     serve = this.#serve,
   ): R | Promise<R> {
     const { backend } = this.#host;
+    const tracked = this.#host.tracking.begin(tracker);
     let last: Effects | undefined;
     let hasWritten = false;
     const outcome = update((view) => {
       const effects = new Effects(this.#host);
-      const keyspace = new Keyspace(view, db, protocol, effects, this.#host.config);
+      const keyspace = new Keyspace(
+        tracked?.record(view) ?? view,
+        db,
+        protocol,
+        effects,
+        this.#host.config,
+      );
       const result = work(keyspace);
       last = effects;
       hasWritten = keyspace.writes > 0;
       return result;
     });
     if (backend.updateAtOnce !== undefined) {
-      if (last !== undefined) void this.#release(last, backend.waitsFor, serve, false);
+      if (last === undefined) return outcome;
+      tracked?.finish();
+      void this.#release(last, backend.waitsFor, serve, false);
       return outcome;
     }
     const finish = (result: R): R | Promise<R> => {
+      if (result !== CHANGED) tracked?.finish();
       if (last === undefined || last.isEmpty || result === CHANGED) return result;
       // A write that has happened is never answered with an error.
       const mayFail = last.hasPublished && !hasWritten;

@@ -2,6 +2,7 @@
 import type { ReplyMode } from './client.js';
 import type { Subscriptions } from './push/channels.js';
 import type { Protocol } from './resp-writer.js';
+import type { Tracker } from './tracking/tracker.js';
 
 export class ClientState {
   db: number;
@@ -15,6 +16,7 @@ export class ClientState {
   /** It has selected a database that is not there: it gets no data of another one. */
   isAstray: boolean;
   subscriptions: Subscriptions | undefined;
+  tracker: Tracker | undefined;
 
   constructor() {
     this.db = 0;
@@ -27,6 +29,7 @@ export class ClientState {
     this.isNoTouch = false;
     this.isAstray = false;
     this.subscriptions = undefined;
+    this.tracker = undefined;
   }
 
   get isOnlyListening(): boolean {

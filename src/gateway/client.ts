@@ -17,6 +17,8 @@ import type { Monitors } from './push/monitors.js';
 import type { RedisError, Reply } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 import type { Slowlog } from './slowlog.js';
+import type { Tracker } from './tracking/tracker.js';
+import type { Tracking } from './tracking/tracking.js';
 import type { Transaction } from './transaction.js';
 
 export interface SessionCommand extends CommandSpec {
@@ -63,6 +65,7 @@ export interface Client extends Subscriber, WaitingClient {
   clientLibVersion: string;
   isNoEvict: boolean;
   isNoTouch: boolean;
+  tracker: Tracker | undefined;
   /** It has selected a database that is not there. */
   isAstray: boolean;
   readonly isAuthenticated: boolean;
@@ -133,6 +136,7 @@ export interface Server {
   readonly pause: ClientPause;
   readonly broker: Broker;
   readonly monitors: Monitors;
+  readonly tracking: Tracking;
   readonly blocked: BlockedClients;
   /** Makes everything acknowledged so far durable. */
   save(): Promise<void>;

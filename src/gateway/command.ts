@@ -99,6 +99,7 @@ export type DataCommand = KeyCommand | KeyspaceCommand;
 export function runData(command: DataCommand, keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const { writes } = keyspace;
   keyspace.view.counting = command.kind === 'keys' ? command.counting : COUNT_NONE;
+  keyspace.view.onCommand?.(command.flags);
   try {
     return command.run(keyspace, args);
   } catch (error) {

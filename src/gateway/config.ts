@@ -60,6 +60,8 @@ export class GatewayConfig {
   slowlogLength: number;
   bulkBytesMax: number;
   streamNodeEntries: number;
+  /** Keys that are tracked for the caches of clients; 0: any number. */
+  trackedKeysMax: number;
   /** After a script has run for so long, other clients are told BUSY; 0: never. */
   busyMs: number;
   scriptMsMax: number;
@@ -87,6 +89,7 @@ export class GatewayConfig {
     this.scriptMsMax = input.scriptMsMax ?? 20_000;
     this.bulkBytesMax = BULK_BYTES_MAX;
     this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
+    this.trackedKeysMax = 1_000_000;
     this.usedMemoryShare = input.usedMemoryShare ?? DEFAULT_SETTINGS.usedMemoryShare;
     this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
     this.pushLimit = PUSH_LIMIT_DEFAULT;
@@ -97,6 +100,7 @@ export class GatewayConfig {
     this.#settings = new Map([
       ...this.#changing(),
       number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),
+      number('tracking-table-max-keys', 0, Number.MAX_SAFE_INTEGER, this, 'trackedKeysMax'),
       ...tuningSettings(),
       ...fixedSettings(input.fixed ?? {}),
     ]);

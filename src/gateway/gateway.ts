@@ -34,6 +34,7 @@ import { Scripts } from './scripting/scripts.js';
 import { LINGER_MS, Session } from './session.js';
 import type { Drained, SessionHost } from './session-host.js';
 import { Slowlog } from './slowlog.js';
+import { Tracking } from './tracking/tracking.js';
 
 const TICK_MS = 100;
 const TICKS_PER_SECOND = 10;
@@ -76,6 +77,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly pause: ClientPause;
   readonly broker: Broker;
   readonly monitors: Monitors;
+  readonly tracking: Tracking;
   readonly waitLines: WaitLines;
   readonly bodies: Bodies;
   readonly blocked: BlockedClients;
@@ -132,6 +134,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.pause = new ClientPause(options.clock, () => this.#resumeClients());
     this.broker = new Broker(this.backend.relay, () => this.#dropSubscribers());
     this.monitors = new Monitors(options.clock);
+    this.tracking = new Tracking(this);
     this.waitLines = new WaitLines(this.backend.relay, (line) => void this.blocked.serve([line]));
     this.bodies = new Bodies(this, (lines) => this.blocked.serve(lines));
     this.blocked = new BlockedClients(this);
@@ -372,11 +375,13 @@ export class Gateway implements SessionHost, QuickGetHost {
   #onExpired(row: Uint8Array): void {
     this.broker.onExpired(row);
     this.blocked.onExpired(row);
+    this.tracking.onExpired(row);
   }
 
   #applyConfig(): void {
     this.backend.setDurability?.(this.config.appendFsync === 'always' ? 'disk' : 'os');
     this.broker.setEventFlags(this.config.eventFlags);
+    this.tracking.keys.trim(this.config.trackedKeysMax);
     this.slowlog.trim(this.config.slowlogLength);
   }
 

@@ -47,6 +47,7 @@ export class QuickGet {
     if (client.replyMode !== 'on' || client.transaction.isOpen || client.isAstray) return false;
     if (pause.mode !== 'none' || monitors.isUsed || client.isOnlyListening || client.db !== 0)
       return false;
+    if (client.tracker !== undefined) return false;
     writer.protocol = client.protocol;
     let isSome = false;
     while (writer.pendingBytes < TURN_BYTES_MAX && reader.findGet()) {

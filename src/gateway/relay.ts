@@ -13,6 +13,11 @@ export type ChannelName = Pick<Message, 'channel' | 'isShard'>;
 /** Ends the calls of a listener. */
 export type StopListening = () => void;
 
+export type KeyListener = (
+  row: Uint8Array,
+  value: { readonly bytes: Uint8Array; readonly expiresAt: number } | undefined,
+) => void;
+
 export interface Relay {
   /** Of channel and payload together. */
   readonly messageBytesMax: number;
@@ -29,6 +34,8 @@ export interface Relay {
   countElsewhere(names: readonly ChannelName[]): Promise<number[]>;
   /** Calls `onChange` after every write of a row from now on, and sometimes without one. One listener for each row. */
   watch(row: Uint8Array, onChange: () => void): StopListening;
+  /** Tells every write of a key from now on; no value is a delete. `onGap`: some writes may be lost. */
+  watchKeys(onWrite: KeyListener, onGap: () => void): StopListening;
   /** Tells the rows of keys that expire from now on. */
   watchExpiry(onExpired: (row: Uint8Array) => void): StopListening;
 }

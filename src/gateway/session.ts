@@ -186,6 +186,7 @@ export class Session
       const args = this.#postponed ?? reader.next();
       if (args === undefined) break;
       if (this.#maybePostpone(args)) break;
+      this.tracker?.beforeCommand(this.lastCommand, this.transaction.isOpen);
       this.#dispatcher.execute(args);
       this.stepReplyMode();
       if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
@@ -397,6 +398,7 @@ export class Session
   #stopListening(): void {
     this.server.broker.channels.unsubscribeAll(this);
     this.server.monitors.remove(this);
+    this.server.tracking.stop(this);
   }
 
   #maybeEnd(): void {

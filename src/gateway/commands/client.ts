@@ -1,8 +1,9 @@
 /** CLIENT: who is connected, and what they are called. */
 import type { Client, SessionCommand } from '../client.js';
 import { SYNTAX_ERROR } from '../error-text.js';
-import { OK, RedisError, type Reply, ReplyMap, ReplySet, VerbatimText } from '../reply.js';
+import { OK, RedisError, type Reply, VerbatimText } from '../reply.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
+import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
 import { sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply;
@@ -55,7 +56,7 @@ function describe(client: Client): string {
     ['events', 'r'],
     ['cmd', client.lastCommand],
     ['user', 'default'],
-    ['redir', -1],
+    ['redir', client.tracker?.redirect ?? -1],
     ['resp', client.protocol],
     ['lib-name', client.clientLib],
     ['lib-ver', client.clientLibVersion],
@@ -69,6 +70,9 @@ function flagsOf(client: Client): string {
   if (client.subscriptions !== undefined) flags += 'P';
   if (client.transaction.isOpen) flags += 'x';
   if (client.isBlocked) flags += 'b';
+  if (client.tracker !== undefined) flags += 't';
+  if (client.tracker?.isRedirectBroken === true) flags += 'R';
+  if (client.tracker?.mode === 'bcast') flags += 'B';
   return flags === '' ? 'N' : flags;
 }
 
@@ -203,16 +207,6 @@ function setInfo(client: Client, args: readonly Buffer[]): Reply {
   return OK;
 }
 
-const NOT_TRACKING = new RedisError(
-  'ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled',
-);
-
-function tracking(args: readonly Buffer[]): Reply {
-  const isOn = onOrOff(args[2]);
-  if (!isOn && args.length === 3) return OK;
-  return new RedisError('ERR CLIENT TRACKING is not supported by nokv: use keyspace events');
-}
-
 const SUBCOMMANDS: Subcommands<Run> = {
   ID: [2, (client) => client.id],
   GETNAME: [2, (client) => (client.name === '' ? null : client.name)],
@@ -251,23 +245,17 @@ const SUBCOMMANDS: Subcommands<Run> = {
     },
   ],
   UNBLOCK: [-3, unblock],
-  GETREDIR: [2, () => -1],
-  CACHING: [3, () => NOT_TRACKING],
-  TRACKING: [-3, (_client, args) => tracking(args)],
-  TRACKINGINFO: [
-    2,
-    () =>
-      new ReplyMap([
-        ['flags', new ReplySet(['off'])],
-        ['redirect', -1],
-        ['prefixes', []],
-      ]),
-  ],
+  GETREDIR: [2, (client) => client.tracker?.redirect ?? -1],
+  CACHING: [3, caching],
+  TRACKING: [-3, tracking],
+  TRACKINGINFO: [2, trackingInfo],
   HELP: [
     2,
     () =>
       helpReply('CLIENT', [
+        'CACHING (YES|NO) -- Track the keys of the next command in OPTIN mode, or not in OPTOUT mode.',
         'GETNAME -- Return the name of the current connection.',
+        'GETREDIR -- Return the ID of the client that gets the invalidations.',
         'ID -- Return the ID of the current connection.',
         'INFO -- Return information about the current client connection.',
         'KILL <ip:port> -- Kill connection made from <ip:port>.',
@@ -279,6 +267,8 @@ const SUBCOMMANDS: Subcommands<Run> = {
         'REPLY (ON|OFF|SKIP) -- Control the replies sent to the current connection.',
         'SETINFO (LIB-NAME|LIB-VER) <value> -- Say which library the client uses.',
         'SETNAME <name> -- Assign the name <name> to the current connection.',
+        'TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN|OPTOUT] [NOLOOP] -- Control client-side caching.',
+        'TRACKINGINFO -- Return the tracking options of the current connection.',
         'UNBLOCK <clientid> [TIMEOUT|ERROR] -- End the wait of a client in a blocking command.',
         'UNPAUSE -- End a pause before its time.',
       ]),
@@ -297,5 +287,6 @@ export const CLIENT_COMMANDS: readonly SessionCommand[] = [
       (client, args) => subcommand('client', SUBCOMMANDS, args)(client, args),
     ),
     subcommands: SUBCOMMANDS,
+    refuse: refuseLateTracking,
   },
 ];

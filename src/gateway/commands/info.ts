@@ -33,7 +33,7 @@ function server({ facts, runId, startedMs, clock }: Server): Fields {
   ];
 }
 
-function clients({ clients: all, config }: Server): Fields {
+function clients({ clients: all, config, tracking }: Server): Fields {
   let input = 0;
   let output = 0;
   let blocked = 0;
@@ -49,7 +49,7 @@ function clients({ clients: all, config }: Server): Fields {
     ['client_recent_max_input_buffer', input],
     ['client_recent_max_output_buffer', output],
     ['blocked_clients', blocked],
-    ['tracking_clients', 0],
+    ['tracking_clients', tracking.trackers.size],
   ];
 }
 
@@ -96,7 +96,7 @@ function persistence({ backend, config, lastSaveMs, facts }: Server): Fields {
   ];
 }
 
-function stats({ backend, broker, counters, slowlog }: Server): Fields {
+function stats({ backend, broker, counters, slowlog, tracking }: Server): Fields {
   return [
     ['total_connections_received', counters.connectionsAccepted],
     ['total_commands_processed', counters.commands],
@@ -111,6 +111,9 @@ function stats({ backend, broker, counters, slowlog }: Server): Fields {
     ['pubsub_channels', broker.channels.topics('channel').size],
     ['pubsub_patterns', broker.channels.topics('pattern').size],
     ['pubsubshard_channels', broker.channels.topics('shard').size],
+    ['tracking_total_keys', tracking.keys.size],
+    ['tracking_total_items', tracking.keys.items],
+    ['tracking_total_prefixes', tracking.prefixCount],
     ['total_error_replies', counters.errors],
     ['acl_access_denied_auth', counters.authFailures],
     ['nokv_slow_commands', counters.slowCommands],

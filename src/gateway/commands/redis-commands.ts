@@ -88,7 +88,7 @@ export function reasonOf({ name, group }: RedisCommand): string {
 export const PARTLY: Readonly<Record<string, string>> = {
   acl: 'WHOAMI and USERS only: there is one user, "default", with the password of requirepass',
   auth: 'the one user is "default"',
-  client: 'TRACKING cannot be switched on, so CACHING is refused',
+  client: 'TRACKING ON and CACHING YES are refused inside MULTI',
   command: 'no arguments in DOCS',
   config: 'few settings can change; REWRITE is refused',
   debug: 'SLEEP, RELOAD, LOADAOF, SET-ACTIVE-EXPIRE only',

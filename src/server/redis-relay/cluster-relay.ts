@@ -6,16 +6,23 @@ import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { ReachedCluster } from '../../client/reach-cluster.js';
 import { WatchCalls } from '../../client/watch-calls.js';
+import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { watchName } from '../../gateway/backend.js';
 import { DATABASES, type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
-import type { ChannelName, Message, Relay, StopListening } from '../../gateway/relay.js';
+import type {
+  ChannelName,
+  KeyListener,
+  Message,
+  Relay,
+  StopListening,
+} from '../../gateway/relay.js';
 import type { ChangedRow } from '../../rpc/changes.js';
 import { Census } from './census.js';
 import { ExpiryWatch } from './expiry-watch.js';
 import { Follower, type RelayHost } from './follower.js';
 import { decodeMessageRow, MESSAGE_ROWS } from './message-row.js';
 import { Outbox } from './outbox.js';
-import { RowWatches } from './row-watches.js';
+import { rangeOfRow, RowWatches } from './row-watches.js';
 
 const ID_WORDS = 3;
 /** The keys of all databases. Those from 1 on lie side by side. */
@@ -72,6 +79,22 @@ export class ClusterRelay implements Relay {
 
   watch(row: Uint8Array, onChange: () => void): StopListening {
     return this.#watches.add(row, onChange);
+  }
+
+  watchKeys(onWrite: KeyListener, onGap: () => void): StopListening {
+    const onRow = ({ key, value, expiresAt }: ChangedRow): void =>
+      onWrite(key, value && { bytes: value, expiresAt });
+    const emptyKey = new Uint8Array(0);
+    const followers = [
+      ...KEY_SPANS.map(
+        (span) => new Follower(this.#host, { family: FAMILY_DEFAULT, ...span }, { onRow, onGap }),
+      ),
+      new Follower(this.#host, rangeOfRow(emptyKey), {
+        onRow: (row) => onRow({ ...row, key: emptyKey }),
+        onGap,
+      }),
+    ];
+    return () => followers.forEach((follower) => follower.stop());
   }
 
   watchExpiry(onExpired: (row: Uint8Array) => void): StopListening {

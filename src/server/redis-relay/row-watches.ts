@@ -90,7 +90,7 @@ export class RowWatches {
   }
 }
 
-function rangeOfRow(row: Uint8Array): FeedRange {
+export function rangeOfRow(row: Uint8Array): FeedRange {
   const start = rowKeyIn(row);
   return { family: familyIn(row), start, end: keyAfter(start) };
 }

@@ -40,6 +40,44 @@ describe.each([
     expect(await there.connect().ask('PUBSUB NUMSUB c')).toBe('[c 0]');
   });
 
+  it.each([
+    ['GET k', 'SET k 1', '[k]'],
+    ['GET ', 'SET  1', '[]'],
+    ['SELECT 3,HGET h f', 'SELECT 3,HSET h f 1', '[h]'],
+    ['SET k 1,GET k', 'FLUSHALL', '[k]'],
+    ['MULTI,SET k 1 PX 50,GET k,EXEC', 'PING', '[k]'],
+    ['CLIENT TRACKING OFF,CLIENT TRACKING ON BCAST PREFIX z', 'MSET a 1 z1 1', '[z1]'],
+  ])('invalidate a cache: %s, then %s at the other one', async (reads, writes, keys) => {
+    const [here, there] = await gateways();
+    const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON', ...reads.split(','));
+    await there.after(...writes.split(','));
+    expect(await cache.read()).toBe(`>[invalidate ${keys}]`);
+  });
+
+  it('invalidate a read that the news of a later write has overtaken', async () => {
+    const [here, there] = await gateways();
+    const witness = await here.after('HELLO 3', 'CLIENT TRACKING ON', 'GET k');
+    const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON');
+    const { backend } = here.gateway;
+    const update = backend.update.bind(backend);
+    vi.spyOn(backend, 'update').mockImplementationOnce(async (...args) => {
+      const result = await update(...args);
+      await there.after('SET k 1');
+      await witness.read();
+      return result;
+    });
+    cache.send('GET k');
+    expect(await cache.read(2)).toBe('nil, >[invalidate [k]]');
+  });
+
+  it('do not invalidate a short string that its writer has read back', async () => {
+    const [here, there] = await gateways();
+    const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON NOLOOP');
+    await cache.ask('MULTI', 'SET k 1 EX 100', 'MGET k l', 'EXEC');
+    await there.after('SET l 1');
+    expect(await cache.read()).toBe('>[invalidate [l]]');
+  });
+
   it('deliver each message once and in order, also when its transaction runs again', async () => {
     const both = await gateways();
     const listeners = await Promise.all(both.map((peers) => peers.after('PSUBSCRIBE c?')));

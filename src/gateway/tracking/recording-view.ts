@@ -1,0 +1,153 @@
+/** A view that notes which keys one run of a body reads and writes. Bodies get it only while some client tracks keys. */
+import {
+  COUNT_NONE,
+  type Counting,
+  type CursorStore,
+  type KeyspaceView,
+  NO_EXPIRY,
+  type PassedKeys,
+  type StoredValue,
+  watchName,
+} from '../backend.js';
+import type { BoundedSpan } from '../keyspace/row-keys.js';
+import { type Fingerprint, fingerprintOf } from './recent-changes.js';
+
+export interface Read {
+  readonly seen: Fingerprint;
+  readonly ttlMs: number | undefined;
+}
+
+export class RecordingView implements KeyspaceView {
+  /** By the name of the row. True: the body had read it before. */
+  readonly writes = new Map<string, boolean>();
+  /** By read-only commands, since the last write of the row. */
+  readonly reads = new Map<string, Read>();
+  hasCleared = false;
+  readonly cursors?: CursorStore;
+  readonly prefetch?: (keys: readonly Uint8Array[]) => void;
+  readonly #view: KeyspaceView;
+  readonly #tracksReads: boolean;
+  #isReading = false;
+
+  constructor(view: KeyspaceView, tracksReads: boolean) {
+    this.#view = view;
+    this.#tracksReads = tracksReads;
+    if (view.cursors !== undefined) this.cursors = view.cursors;
+    if (view.prefetch !== undefined) this.prefetch = view.prefetch.bind(view);
+  }
+
+  get(key: Uint8Array): StoredValue | undefined {
+    const value = this.#view.get(key);
+    if (this.#isReading) this.#noteRead(key, value, fingerprintOf(key, value));
+    return value;
+  }
+
+  peek(key: Uint8Array): StoredValue | undefined {
+    const value = this.#view.peek(key);
+    if (this.#isReading) this.#noteRead(key, value, undefined);
+    return value;
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.#isReading ? this.peek(key) !== undefined : this.#view.has(key);
+  }
+
+  set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    this.#view.set(key, value, expiresAt);
+    this.#noteWrite(key);
+  }
+
+  setFresh(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    if (this.#view.setFresh === undefined) this.#view.set(key, value, expiresAt);
+    else this.#view.setFresh(key, value, expiresAt);
+    this.#noteWrite(key);
+  }
+
+  alterByte(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined {
+    const before = this.#view.alterByte?.(key, at, mask, isOn);
+    if (before !== undefined) this.#noteWrite(key);
+    return before;
+  }
+
+  delete(key: Uint8Array): boolean {
+    const wasThere = this.#view.delete(key);
+    if (wasThere) this.#noteWrite(key);
+    return wasThere;
+  }
+
+  clear(db: number): void {
+    this.#view.clear(db);
+    this.hasCleared = true;
+  }
+
+  onCommand(flags: readonly string[]): void {
+    this.#isReading = this.#tracksReads && flags.includes('readonly');
+  }
+
+  #noteRead(key: Uint8Array, value: StoredValue | undefined, seen: Fingerprint): void {
+    const expires = value !== undefined && value.expiresAt !== NO_EXPIRY;
+    this.reads.set(watchName(key), {
+      seen,
+      ttlMs: expires ? value.expiresAt - this.nowMs : undefined,
+    });
+  }
+
+  #noteWrite(key: Uint8Array): void {
+    const name = watchName(key);
+    this.writes.set(name, this.reads.delete(name) || this.writes.get(name) === true);
+  }
+
+  // The rest is passed on.
+
+  get nowMs(): number {
+    return this.#view.nowMs;
+  }
+
+  get counting(): Counting {
+    return this.#view.counting ?? COUNT_NONE;
+  }
+
+  set counting(counting: Counting) {
+    this.#view.counting = counting;
+  }
+
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    return this.#view.getRow(key);
+  }
+
+  putRow(key: Uint8Array, value: Uint8Array): void {
+    this.#view.putRow(key, value);
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.#view.deleteRow(key);
+  }
+
+  markUnused(span: BoundedSpan): void {
+    this.#view.markUnused?.(span);
+  }
+
+  random(): number {
+    return this.#view.random();
+  }
+
+  size(db: number): number {
+    return this.#view.size(db);
+  }
+
+  expiring(db: number): number {
+    return this.#view.expiring(db);
+  }
+
+  keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    return this.#view.keysAfter(db, after);
+  }
+
+  stepsAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys> {
+    return this.#view.stepsAfter?.(db, after) ?? this.keysAfter(db, after);
+  }
+
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    return this.#view.randomKey(db, random);
+  }
+}

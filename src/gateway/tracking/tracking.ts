@@ -1,0 +1,180 @@
+/**
+ * Client-side caching: tells clients when keys that they have read change. Page: docs/redis-pubsub.md.
+ *
+ * Invariant: behind every reply that has become stale, the client gets an invalidation. One too many does no harm, so
+ * messages wait for no commit. On a cluster the writes of other gateways come through the relay.
+ */
+import type { Clock } from '../../base/env.js';
+import { runSoon } from '../../base/microtask.js';
+import {
+  type Backend,
+  type KeyspaceView,
+  type StoredValue,
+  type View,
+  watchName,
+} from '../backend.js';
+import { keyOfRow } from '../keyspace/row-keys.js';
+import type { StopListening } from '../relay.js';
+import { fingerprintOf, RecentChanges } from './recent-changes.js';
+import { RecordingView } from './recording-view.js';
+import { TrackedKeys } from './tracked-keys.js';
+import type { CachingClient, Tracker } from './tracker.js';
+
+export interface TrackingHost {
+  readonly backend: Backend;
+  readonly clock: Clock;
+  readonly clients: ReadonlyMap<number, CachingClient>;
+  readonly config: { readonly trackedKeysMax: number };
+}
+
+export interface TrackedBody {
+  /** For each run of the body. */
+  record(view: View): View;
+  /** The last run has succeeded. */
+  finish(): void;
+}
+
+export class Tracking {
+  readonly trackers = new Set<Tracker>();
+  readonly keys: TrackedKeys;
+  readonly #host: TrackingHost;
+  /** Those in BCAST mode. */
+  readonly #listeners = new Set<Tracker>();
+  readonly #recent = new RecentChanges();
+  /** The names of keys; null stands for all. */
+  readonly #unsent = new Map<Tracker, Set<string> | null>();
+  #stopChanges: StopListening | undefined;
+  #stopExpiry: StopListening | undefined;
+
+  constructor(host: TrackingHost) {
+    this.#host = host;
+    this.keys = new TrackedKeys(host.clock, (tracker, name) => this.#tell(tracker, keyName(name)));
+  }
+
+  get prefixCount(): number {
+    return new Set([...this.#listeners].flatMap(({ prefixes }) => prefixes)).size;
+  }
+
+  start(tracker: Tracker): void {
+    tracker.client.tracker = tracker;
+    this.trackers.add(tracker);
+    if (tracker.mode !== 'bcast') return;
+    this.#listeners.add(tracker);
+    this.#followCluster();
+    this.#stopExpiry ??= this.#host.backend.relay?.watchExpiry((row) => this.onExpired(row));
+  }
+
+  stop(client: CachingClient): void {
+    const { tracker } = client;
+    if (tracker === undefined) return;
+    client.tracker = undefined;
+    this.keys.removeReader(tracker);
+    this.trackers.delete(tracker);
+    this.#listeners.delete(tracker);
+    if (this.#listeners.size > 0) return;
+    this.#stopExpiry?.();
+    this.#stopExpiry = undefined;
+    if (this.trackers.size > 0) return;
+    this.#stopChanges?.();
+    this.#stopChanges = undefined;
+  }
+
+  /** Before a body of any client goes to the store. undefined: there is nothing to note. */
+  begin(caller: Tracker | undefined): TrackedBody | undefined {
+    if (this.trackers.size === 0) return undefined;
+    const reader = caller?.tracksReads === true ? caller : undefined;
+    if (reader === undefined && this.keys.size + this.#listeners.size === 0) return undefined;
+    return this.#track(caller, reader);
+  }
+
+  #track(caller: Tracker | undefined, reader: Tracker | undefined): TrackedBody {
+    this.#followCluster();
+    const { seq } = this.#recent;
+    let last: RecordingView | undefined;
+    return {
+      record: (view) => (last = new RecordingView(view as KeyspaceView, reader !== undefined)),
+      finish: () => {
+        if (last === undefined) return;
+        this.#applyWrites(last, caller);
+        if (reader !== undefined && this.trackers.has(reader)) this.#applyReads(last, reader, seq);
+      },
+    };
+  }
+
+  #applyWrites({ writes, hasCleared }: RecordingView, caller: Tracker | undefined): void {
+    if (hasCleared) this.#invalidateAll();
+    const spared = caller?.isNoLoop === true ? caller : undefined;
+    for (const [name, wasRead] of writes) {
+      if (spared !== undefined) this.keys.remove(name, spared);
+      else if (wasRead && caller !== undefined) this.#tell(caller, keyName(name));
+      this.keys.invalidate(name);
+      if (this.#host.backend.relay === undefined) this.#broadcast(name, spared);
+    }
+  }
+
+  #applyReads({ reads }: RecordingView, reader: Tracker, seq: number): void {
+    for (const [name, { seen, ttlMs }] of reads) {
+      const isStale = this.#recent.mayBeStale(Buffer.from(name, 'latin1'), seq, seen);
+      if (isStale) this.#tell(reader, keyName(name));
+      else this.keys.add(name, reader, seen, ttlMs);
+    }
+    this.keys.trim(this.#host.config.trackedKeysMax);
+  }
+
+  onExpired(row: Uint8Array): void {
+    if (this.#listeners.size > 0) this.#broadcast(watchName(row), undefined);
+  }
+
+  #followCluster(): void {
+    this.#stopChanges ??= this.#host.backend.relay?.watchKeys(
+      (row, value) => this.#onClusterWrite(row, value),
+      () => {
+        this.#recent.addGap();
+        this.#invalidateAll();
+      },
+    );
+  }
+
+  #onClusterWrite(row: Uint8Array, value: StoredValue | undefined): void {
+    const name = watchName(row);
+    const current = fingerprintOf(row, value);
+    this.#recent.add(row, current);
+    this.keys.invalidate(name, current);
+    this.#broadcast(name, undefined);
+  }
+
+  #broadcast(rowName: string, spared: Tracker | undefined): void {
+    if (this.#listeners.size === 0) return;
+    const name = keyName(rowName);
+    for (const tracker of this.#listeners) {
+      const isWanted = tracker.prefixes.some((prefix) => name.startsWith(prefix));
+      if (isWanted && tracker !== spared) this.#tell(tracker, name);
+    }
+  }
+
+  #invalidateAll(): void {
+    for (const tracker of this.trackers) {
+      this.keys.removeReader(tracker);
+      this.#tell(tracker, null);
+    }
+  }
+
+  /** Sends later, because the reply of the running command must go first. */
+  #tell(tracker: Tracker, name: string | null): void {
+    if (this.#unsent.size === 0) runSoon(() => this.#send());
+    const names = this.#unsent.get(tracker);
+    if (name === null || names === null) this.#unsent.set(tracker, null);
+    else this.#unsent.set(tracker, (names ?? new Set<string>()).add(name));
+  }
+
+  #send(): void {
+    for (const [tracker, names] of this.#unsent) {
+      if (this.trackers.has(tracker)) tracker.send(names, this.#host.clients);
+    }
+    this.#unsent.clear();
+  }
+}
+
+function keyName(rowName: string): string {
+  return watchName(keyOfRow(Buffer.from(rowName, 'latin1')));
+}
