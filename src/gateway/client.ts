@@ -17,6 +17,7 @@ import type { Monitors } from './push/monitors.js';
 import type { RedisError, Reply } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 import type { Slowlog } from './slowlog.js';
+import type { MicrosecondCounter } from './time-replies.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { Tracking } from './tracking/tracking.js';
 import type { Transaction } from './transaction.js';
@@ -120,6 +121,8 @@ export interface Server {
   readonly scripts: ScriptFigures | undefined;
   readonly backend: Backend;
   readonly clock: Clock;
+  /** For TIME. Scripts count for themselves: on a cluster they have the clock of the leader. */
+  readonly microseconds: MicrosecondCounter;
   readonly random: Random;
   readonly table: CommandTable<Command>;
   readonly config: GatewayConfig;

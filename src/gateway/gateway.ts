@@ -34,6 +34,7 @@ import { Scripts } from './scripting/scripts.js';
 import { LINGER_MS, Session } from './session.js';
 import type { Drained, SessionHost } from './session-host.js';
 import { Slowlog } from './slowlog.js';
+import { MicrosecondCounter } from './time-replies.js';
 import { Tracking } from './tracking/tracking.js';
 
 const TICK_MS = 100;
@@ -72,6 +73,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly table: CommandTable<Command>;
   readonly counters: GatewayCounters;
   readonly slowlog: Slowlog;
+  readonly microseconds: MicrosecondCounter;
   readonly scripts: Scripts | undefined;
   readonly slots: SlotPool;
   readonly pause: ClientPause;
@@ -130,6 +132,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.#missing = missingCommands(this.table);
     this.counters = new GatewayCounters();
     this.slowlog = new Slowlog();
+    this.microseconds = new MicrosecondCounter(options.random);
     this.slots = new SlotPool();
     this.pause = new ClientPause(options.clock, () => this.#resumeClients());
     this.broker = new Broker(this.backend.relay, () => this.#dropSubscribers());

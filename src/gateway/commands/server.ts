@@ -3,6 +3,7 @@ import type { Client, SessionCommand } from '../client.js';
 import type { CommandFlag } from '../command.js';
 import { SYNTAX_ERROR } from '../error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, SimpleString, VerbatimText } from '../reply.js';
+import { timeReply } from '../time-replies.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
@@ -13,7 +14,7 @@ const SLOWLOG_SHOWN = 10;
 
 function time({ server }: Client): Reply {
   const nowMs = server.clock.nowMs();
-  return [Math.floor(nowMs / 1000).toString(), ((nowMs % 1000) * 1000).toString()];
+  return timeReply(nowMs, server.microseconds.next(nowMs));
 }
 
 async function save({ server }: Client): Promise<Reply> {

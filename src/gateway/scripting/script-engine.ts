@@ -3,6 +3,7 @@ import type { Log } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { AbortedError, RedisError, type Reply } from '../reply.js';
+import { MicrosecondCounter } from '../time-replies.js';
 import { Interpreter } from './interpreter.js';
 import type { Invocation } from './invocation.js';
 import { compileLua, isCrash, type LuaCode, MEMORY_BYTES_MAX, OutOfMemory } from './lua/machine.js';
@@ -30,9 +31,7 @@ export class ScriptEngine implements RunHost {
   #interpreter: Interpreter | undefined;
   /** Monotonic milliseconds; Infinity while no script runs. */
   #deadlineMs = Infinity;
-  /** What TIME has said last. */
-  #timeMs = 0;
-  #microseconds = 0;
+  readonly #microseconds: MicrosecondCounter;
 
   constructor(
     readonly server: ScriptServer,
@@ -41,6 +40,7 @@ export class ScriptEngine implements RunHost {
   ) {
     this.slow = new SlowScripts(server, log);
     this.#tools = tools;
+    this.#microseconds = new MicrosecondCounter(server.random);
   }
 
   get usedBytes(): number {
@@ -105,10 +105,7 @@ export class ScriptEngine implements RunHost {
   }
 
   nextMicroseconds(nowMs: number): number {
-    // A random start makes it unlikely that two gateways say the same.
-    if (nowMs !== this.#timeMs) this.#microseconds = this.server.random.u32() % 500;
-    this.#timeMs = nowMs;
-    return this.#microseconds++ % 1000;
+    return this.#microseconds.next(nowMs);
   }
 
   #withLimits<T>(keyspace: Keyspace, { sha }: Script, work: (interpreter: Interpreter) => T): T {

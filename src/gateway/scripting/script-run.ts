@@ -7,6 +7,7 @@ import { databaseArg } from '../commands/database-argument.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply } from '../reply.js';
 import type { Protocol } from '../resp-writer.js';
+import { timeReply } from '../time-replies.js';
 import { CopyBudget } from './copy-budget.js';
 import type { Invocation } from './invocation.js';
 import type { ScriptCalls } from './redis-library.js';
@@ -120,7 +121,7 @@ export class ScriptRun implements ScriptCalls {
   #time(): Reply {
     const { nowMs } = this.#keyspace;
     const microseconds = (this.#invocation.microseconds ??= this.#host.nextMicroseconds(nowMs));
-    return [String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000 + microseconds)];
+    return timeReply(nowMs, microseconds);
   }
 
   /** Has no earlier run come this far? */

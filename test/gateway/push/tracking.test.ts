@@ -36,7 +36,7 @@ it.each([
   ['BCAST PREFIX c PREFIX a', 'GET b', '[a][c]'],
 ])('with "%s", %s tracks %s', async (options, commands, keys) => {
   const { cache, client } = await tracked(options);
-  await cache.ask(...commands.split(','));
+  await cache.ask(...commands.split(/,(?=[A-Z])/));
   await client.ask('MSET a 1 b 1 c 1');
   expect(await heard(cache)).toBe(keys);
 });
@@ -71,7 +71,7 @@ it('an invalidation comes once, behind the stale reply', async () => {
 it.each(['NOLOOP', 'NOLOOP BCAST'])('expiry and FLUSHDB invalidate with %s', async (options) => {
   const { cache, client, env } = await tracked(options);
   await cache.ask('SET a 1 PX 500', 'EXISTS a');
-  await env.clock.sleep(1000);
+  await env.clock.run(1000);
   expect(await heard(cache)).toBe('[a]');
   await client.ask('FLUSHDB');
   expect(await heard(cache)).toBe('nil');
