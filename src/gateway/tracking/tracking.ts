@@ -81,14 +81,12 @@ export class Tracking {
 
   /** Before a body of any client goes to the store. undefined: there is nothing to note. */
   begin(caller: Tracker | undefined): TrackedBody | undefined {
-    if (this.trackers.size === 0) return undefined;
-    const reader = caller?.tracksReads === true ? caller : undefined;
-    if (reader === undefined && this.keys.size + this.#listeners.size === 0) return undefined;
-    return this.#track(caller, reader);
+    return this.trackers.size === 0 ? undefined : this.#track(caller);
   }
 
-  #track(caller: Tracker | undefined, reader: Tracker | undefined): TrackedBody {
-    this.#followCluster();
+  #track(caller: Tracker | undefined): TrackedBody {
+    const reader = caller?.tracksReads === true ? caller : undefined;
+    if (reader !== undefined) this.#followCluster();
     const { seq } = this.#recent;
     let last: RecordingView | undefined;
     return {
