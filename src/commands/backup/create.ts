@@ -9,6 +9,7 @@ import { backupWorkdir } from '../../server/backups.js';
 /** The result, as --json prints it. */
 interface Summary extends ReportedBackup {
   new_files: number;
+  replaced_files: number;
   copied_bytes: number;
   linked_bytes: number;
   elapsed_ms: number;
@@ -17,7 +18,8 @@ interface Summary extends ReportedBackup {
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   static override summary = 'Add a backup of a database, also while a process writes to it.';
   static override description = `The backup has one moment, and every write that was acknowledged before the command began. Files that an
-earlier backup in DIR has are not copied again; on the disk of the database the others get a second name (hard
+earlier backup in DIR has are checked, and copied again only when they are damaged.
+On the disk of the database new files get a second name (hard
 link) in place of a copy. What is new is read back and checked. Stopped or killed, it leaves the earlier backups whole, and the next
 one goes on with what was copied. Put DIR on another disk: links do not outlive the disk of the database.
 
@@ -40,6 +42,11 @@ full, 10 for a replica of a cluster.`;
       env: 'NOKV_COPY',
       default: false,
     }),
+    quick: boolean({
+      description: 'do not read the files of earlier backups; damage in them is not found',
+      env: 'NOKV_QUICK',
+      default: false,
+    }),
   };
 
   override async run(): Promise<Summary> {
@@ -52,11 +59,12 @@ full, 10 for a replica of a cluster.`;
     });
     try {
       const onProgress = (done: number): void => progress.update(done);
-      const options = { signal, onProgress, link: !flags.copy };
+      const options = { signal, onProgress, link: !flags.copy, quick: flags.quick };
       const made = await backupWorkdir(flags.workdir, flags.to, options);
       const summary = {
         ...reportedBackup(made),
         new_files: made.newFiles,
+        replaced_files: made.replacedFiles,
         copied_bytes: made.copiedBytes,
         linked_bytes: made.linkedBytes,
         elapsed_ms: Math.round(performance.now() - startMs),
@@ -66,6 +74,11 @@ full, 10 for a replica of a cluster.`;
         `backup ${made.id}: ${formatBytes(made.bytes)} in ${formatCountOf(made.files, 'file')}, ${made.newFiles} new ` +
           `(${formatBytes(made.copiedBytes)} copied, ${formatBytes(made.linkedBytes)} linked), ${formatDuration(summary.elapsed_ms)}`,
       );
+      if (made.replacedFiles > 0) {
+        this.note(
+          `replaced ${formatCountOf(made.replacedFiles, 'damaged file')} of earlier backups; check the disk, and run "nokv backup verify"`,
+        );
+      }
       return summary;
     } finally {
       progress.stop();

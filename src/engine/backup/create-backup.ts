@@ -3,7 +3,7 @@
  *
  *   1. what is in memory goes to tables, as far as the disk lets it; then the moment is taken, and held
  *   2. what came to memory since is written to tables of the backup's own
- *   3. each file that no earlier backup has is linked or copied, read back and checked
+ *   3. files of earlier backups are checked and shared; each other file is linked or copied, read back and checked
  *   4. the record appears under its name: from here on the backup is there
  *   5. files that nobody needs any more go
  *
@@ -36,6 +36,8 @@ export interface BackupOptions {
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
   /** False: every file is a copy, also where the file system could give it a second name. Default true. */
   readonly link?: boolean | undefined;
+  /** True: files of earlier backups are shared without reading them, so damage in them is not found. Default false. */
+  readonly quick?: boolean | undefined;
 }
 
 export interface BackupResult extends BackupInfo {
@@ -43,9 +45,11 @@ export interface BackupResult extends BackupInfo {
   readonly newFiles: number;
   readonly copiedBytes: number;
   readonly linkedBytes: number;
+  /** New files that an earlier backup had, too, but with a wrong checksum or unreadable. */
+  readonly replacedFiles: number;
 }
 
-const OPTION_NAMES = new Set(['signal', 'onProgress', 'link']);
+const OPTION_NAMES = new Set(['signal', 'onProgress', 'link', 'quick']);
 
 /** `refresh`: of a database that is open read-only. @throws as Db.backup */
 export async function createBackup(
@@ -126,7 +130,7 @@ class BackupRun {
       this.#parts,
       this.#backups,
       moment,
-      this.#options.link !== false,
+      { mayLink: this.#options.link !== false, isQuick: this.#options.quick === true },
       this.#cancel,
     );
     this.#taker = taker;
@@ -146,8 +150,8 @@ class BackupRun {
     this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));
     if (this.#backups.wasCutOff) this.#backups.removeUnused();
     this.#backups.finish();
-    const { newFiles, copiedBytes, linkedBytes } = taker;
-    return { ...infoOf(head), newFiles, copiedBytes, linkedBytes };
+    const { newFiles, copiedBytes, linkedBytes, replacedFiles } = taker;
+    return { ...infoOf(head), newFiles, copiedBytes, linkedBytes, replacedFiles };
   }
 
   async #takeAll(sources: readonly Source[], taker: FileTaker): Promise<void> {
@@ -169,7 +173,7 @@ class BackupRun {
     for (const logged of moment.memtables) {
       const { logNumber: fileNumber, memtable } = logged;
       const identity = contentIdentity(logged, seq);
-      const known = taker.shareTable(fileNumber, identity);
+      const known = await taker.shareTable(fileNumber, identity);
       if (known !== undefined) {
         metas.push(known);
         continue;

@@ -1,11 +1,12 @@
 /**
  * Puts the files of a moment into a directory of backups: those that are there already are shared, others linked or copied.
+ * A file is read before it is shared. A damaged one is replaced by a rename, never in place: it may be a link to the database.
  *
  * A segment that is still written to grows from backup to backup: the pieces that earlier ones have are compared with it,
  * and only what came since is copied. When it is sealed, it is taken as a whole.
  */
 import type { Env, Fs, FsFile, OpenMode } from '../../base/env.js';
-import { ClosedError, CorruptionError } from '../../base/errors.js';
+import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
 import type { DbParts } from '../parts.js';
 import { TableReader } from '../sst/table-reader.js';
@@ -35,6 +36,7 @@ export class FileTaker {
   /** Of this backup. */
   readonly files: Map<string, StoredFile>;
   newFiles: number;
+  replacedFiles: number;
   copiedBytes: number;
   linkedBytes: number;
   readonly #parts: DbParts;
@@ -42,9 +44,10 @@ export class FileTaker {
   readonly #backups: BackupDirectory;
   readonly #moment: Moment;
   readonly #mayLink: boolean;
+  readonly #isQuick: boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
-  /** What earlier backups have, or one that was cut off. */
-  readonly #known: Map<string, StoredFile>;
+  /** What earlier backups have, or one that was cut off. Several of one key: a replacement got another checksum. */
+  readonly #known: Map<string, StoredFile[]>;
   readonly #pieces: StoredFile[];
   /** Names that nobody needed before. */
   readonly #created: string[];
@@ -54,11 +57,12 @@ export class FileTaker {
     parts: DbParts,
     backups: BackupDirectory,
     moment: Moment,
-    mayLink: boolean,
+    { mayLink, isQuick }: { readonly mayLink: boolean; readonly isQuick: boolean },
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
     this.files = new Map();
     this.newFiles = 0;
+    this.replacedFiles = 0;
     this.copiedBytes = 0;
     this.linkedBytes = 0;
     this.#parts = parts;
@@ -66,13 +70,14 @@ export class FileTaker {
     this.#backups = backups;
     this.#moment = moment;
     this.#mayLink = mayLink;
+    this.#isQuick = isQuick;
     this.#cancel = cancel;
     this.#known = new Map();
     this.#pieces = [];
     this.#created = [];
     for (const stored of backups.stored()) {
       if (stored.kind === 'part') this.#pieces.push(stored);
-      else this.#known.set(keyOf(stored), stored);
+      else this.#known.set(keyOf(stored), [...this.#knownAs(stored), stored]);
     }
   }
 
@@ -82,9 +87,14 @@ export class FileTaker {
   }
 
   /** A table that is there already is part of this backup, too; undefined when it is not. */
-  shareTable(fileNumber: number, identity: string): TableMeta | undefined {
-    const stored = this.#known.get(keyOf({ kind: 'sst', fileNumber, identity }));
-    if (stored === undefined) return undefined;
+  async shareTable(fileNumber: number, identity: string): Promise<TableMeta | undefined> {
+    const table = { kind: 'sst', fileNumber, identity } as const;
+    const stored = await this.#firstSound(this.#knownAs(table));
+    if (stored === undefined) {
+      // `take` follows, and need not read them again.
+      this.#known.delete(keyOf(table));
+      return undefined;
+    }
     const path = this.#backups.pathOf(storedName(stored));
     const reader = TableReader.openAlone(this.#env.fs, path, new BlockCache(0));
     reader.close();
@@ -95,9 +105,47 @@ export class FileTaker {
   /** @throws CorruptionError when the file is damaged; IoError, ClosedError */
   async take(source: Source): Promise<void> {
     if (source.kind === 'part') return this.#takePieces(source);
-    const known = this.#known.get(keyOf(source));
-    if (known?.bytes === source.bytes) this.#share(known);
-    else await this.#store(source, 0);
+    const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
+    await this.#shareOrStore(known, source, 0);
+  }
+
+  #knownAs(file: Parameters<typeof keyOf>[0]): readonly StoredFile[] {
+    return this.#known.get(keyOf(file)) ?? [];
+  }
+
+  async #shareOrStore(known: readonly StoredFile[], source: Source, start: number): Promise<void> {
+    const sound = await this.#firstSound(known);
+    if (sound === undefined) await this.#store(source, start);
+    else this.#share(sound);
+  }
+
+  /** Of the copies of one file. undefined: the caller takes the file from the database. */
+  async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
+    const [first] = copies;
+    if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
+    for (const copy of copies) if (await this.#isSound(copy)) return copy;
+    const file = this.#backups.pathOf(storedName(first));
+    this.#env.log.write('warn', 'file of an earlier backup is damaged', { file });
+    this.replacedFiles++;
+    return undefined;
+  }
+
+  async #isSound(stored: StoredFile): Promise<boolean> {
+    try {
+      const { crc32 } = await this.#run({
+        kind: 'backup',
+        from: this.#backups.pathOf(storedName(stored)),
+        to: undefined,
+        start: 0,
+        bytes: stored.bytes,
+        mayLink: false,
+        cancel: this.#cancel.buffer,
+      });
+      return crc32 === stored.crc32;
+    } catch (error) {
+      if (error instanceof IoError || error instanceof CorruptionError) return false;
+      throw error;
+    }
   }
 
   async #takePieces(source: Source): Promise<void> {
@@ -118,7 +166,13 @@ export class FileTaker {
       end += next.bytes;
     }
     if (shared.length >= PIECES_MAX) [shared.length, end] = [0, 0];
-    for (const piece of shared) this.#share(piece);
+    for (const piece of shared) {
+      await this.#shareOrStore(
+        [piece],
+        { ...source, bytes: piece.start + piece.bytes },
+        piece.start,
+      );
+    }
     if (end < source.bytes) await this.#store(source, end);
   }
 
@@ -158,7 +212,7 @@ export class FileTaker {
     };
     const name = storedName(stored);
     const path = this.#backups.pathOf(name);
-    // One that lost its length may be needed by others.
+    // A damaged one of this name may be needed by others.
     if (fs.stat(path) === undefined) this.#created.push(name);
     fs.rename(job.to as string, path);
     this.#share(stored);
@@ -183,8 +237,8 @@ export class FileTaker {
     };
   }
 
-  /** In a worker; of a database that is open read-only here, where its files are open. */
-  async #run(job: BackupFileJob, source: Source): Promise<BackupFileResult> {
+  /** In a worker; of a database that is open read-only here, where its files are open. No `source`: a file of the backups. */
+  async #run(job: BackupFileJob, source?: Source): Promise<BackupFileResult> {
     this.#moment.mustBeHeld();
     try {
       const { tree, options } = this.#parts;
@@ -192,7 +246,10 @@ export class FileTaker {
       if (!options.readOnly) {
         return (await tree.runJob(() => executor.run(BACKUP_LANE, job))) as BackupFileResult;
       }
-      const open = withOpenFile(fs, job, () => this.#moment.fileOf(source.fileNumber));
+      const open =
+        source === undefined
+          ? fs
+          : withOpenFile(fs, job, () => this.#moment.fileOf(source.fileNumber));
       return await this.inSteps(runBackupFile(job, open));
     } catch (error) {
       // The name may be another file's by now: what is open is the right one.

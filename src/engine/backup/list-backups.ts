@@ -142,7 +142,7 @@ export function damaged(file: string, expected: number, actual: number): Corrupt
 }
 
 export const DAMAGE_HINT =
-  'Restore another backup; when you remove the file, the next backup writes it again, if the database still has it';
+  'Restore another backup; the next backup replaces the file, if the database still has it';
 
 export interface PruneResult {
   readonly kept: readonly number[];

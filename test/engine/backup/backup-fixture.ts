@@ -54,3 +54,12 @@ export async function restoredRows(fs: MemFs, id?: number, directory = BACKUPS):
   await db.close();
   return rows;
 }
+
+export function flip(fs: MemFs, path: string, at: number): void {
+  const file = fs.open(path, 'update');
+  const byte = new Uint8Array(1);
+  file.read(byte, 0, 1, at);
+  byte[0] = (byte[0] as number) ^ 1;
+  file.write(byte, 0, 1, at);
+  file.close();
+}

@@ -6,20 +6,10 @@ import { listWith, pruneWith, verifyWith } from '../../../src/engine/backup/list
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { writeMode } from '../../../src/engine/mode-file.js';
 import { randomSteps } from '../../../src/env/inline-executor.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
 import { SMALL } from '../../crash/simulation.js';
-import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
+import { BACKUPS, envOn, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const value = (i: number, bytes: number): string => `${i}.`.repeat(bytes).slice(0, bytes);
-
-function flip(fs: MemFs, path: string, at: number): void {
-  const file = fs.open(path, 'update');
-  const byte = new Uint8Array(1);
-  file.read(byte, 0, 1, at);
-  byte[0] = (byte[0] as number) ^ 1;
-  file.write(byte, 0, 1, at);
-  file.close();
-}
 
 describe('a backup', () => {
   it('has every write that was acknowledged before it, and none after', async () => {
