@@ -1,4 +1,4 @@
-/** The whole terminal for a live view. The terminal is restored by `close`, and when the process exits. */
+/** The whole terminal for a live view. The terminal is restored by `close`, and when the process exits or a signal ends it. */
 import { harmless } from '../base-command.js';
 
 /** The alternate screen, no cursor, no wrapping: the terminal cuts long lines, however wide their characters are. */
@@ -8,6 +8,8 @@ const HOME = '\x1b[H';
 const CLEAR_LINE = '\x1b[2K';
 /** With Ctrl-C and Ctrl-D, which are plain keys in raw mode. */
 const QUIT_KEYS = ['q', 'Q', '\x03', '\x04'];
+/** They end a process without its exit event. The command handles SIGINT and SIGTERM. */
+const FATAL_SIGNALS = ['SIGHUP', 'SIGQUIT'] as const;
 
 /** Is standard output a terminal that can show it? */
 export function hasScreen(): boolean {
@@ -24,6 +26,7 @@ export class Screen {
       if (QUIT_KEYS.some((key) => keys.includes(key))) onQuit();
     };
     process.on('exit', this.close);
+    for (const signal of FATAL_SIGNALS) process.on(signal, this.#onFatalSignal);
     if (process.stdin.isTTY) process.stdin.setRawMode(true).on('data', this.#onKeys);
     process.stdout.on('resize', this.#draw).write(ENTER);
   }
@@ -36,8 +39,18 @@ export class Screen {
 
   readonly close = (): void => {
     process.off('exit', this.close);
+    for (const signal of FATAL_SIGNALS) process.off(signal, this.#onFatalSignal);
     process.stdout.off('resize', this.#draw).write(LEAVE);
     if (process.stdin.isTTY) process.stdin.setRawMode(false).off('data', this.#onKeys).pause();
+  };
+
+  readonly #onFatalSignal = (signal: NodeJS.Signals): void => {
+    try {
+      this.close();
+    } finally {
+      // Also when the terminal is gone, and `close` fails.
+      process.kill(process.pid, signal);
+    }
   };
 
   readonly #draw = (): void => {
