@@ -9,6 +9,7 @@ import { salvageError, salvageLines } from '../cli/salvage-text.js';
 import { pastFlag } from '../cli/moment.js';
 import { openRowsToRead, workdirOf } from '../server/open-rows.js';
 import { salvageRows, type SalvageReport } from '../server/salvage.js';
+import { exportedPages } from '../transfer/redis-empty-key.js';
 import { encodeRow } from '../transfer/row-line.js';
 import type { RowPages } from '../transfer/row-store.js';
 
@@ -55,7 +56,7 @@ offset and keys of the rest, and the status is 6. "nokv repair" writes the same 
     if (this.flags['skip-damaged']) return this.#salvage(out);
     const store = await openRowsToRead(this.flags);
     try {
-      return await this.#export(store.scan(keyRangeOf(this.flags)), out);
+      return await this.#export(exportedPages(store, keyRangeOf(this.flags)), out);
     } finally {
       await store.close();
     }

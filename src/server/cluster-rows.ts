@@ -2,6 +2,7 @@
 import { TimeoutError } from '../base/errors.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { AsOf } from '../client/options.js';
+import type { ClusterTransaction } from '../client/transaction.js';
 import {
   type DeleteOptions,
   NOTES_FAMILY,
@@ -25,6 +26,8 @@ export class ClusterRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #client: ClusterClient;
   readonly #past: AsOf;
+  /** Answers the reads after `holdMoment`. */
+  #view: ClusterTransaction | undefined;
   /** The last batch. */
   #last: Promise<void>;
 
@@ -47,14 +50,23 @@ export class ClusterRows implements RowStore {
     this.#last = Promise.resolve();
   }
 
+  holdMoment(): void {
+    if (this.#past.asOf === undefined) this.#view ??= this.#client.begin({ readOnly: true });
+  }
+
   get(
     key: Uint8Array,
     options: Pick<ReadOptions, 'columnFamily'> = {},
   ): Promise<StoredRow | undefined> {
-    return this.#client.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
+    const reader = this.#view ?? this.#client;
+    return reader.scan({ ...options, ...this.#past, gte: key, lte: key, limit: 1 }).next();
   }
 
   async *scan(range: RowRange): AsyncGenerator<readonly StoredRow[], void, void> {
+    if (this.#view !== undefined) {
+      for await (const row of this.#view.scan(range)) yield [row];
+      return;
+    }
     const scan = this.#client.scan({ ...range, ...this.#past });
     try {
       for (;;) {
@@ -95,6 +107,7 @@ export class ClusterRows implements RowStore {
   }
 
   close(): Promise<void> {
+    this.#view?.rollback();
     return this.#client.close();
   }
 }

@@ -3,6 +3,7 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { type Db, openDb } from '../engine/db.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { withBadSectors } from '../engine/inspect/bad-sectors.js';
@@ -10,8 +11,9 @@ import { openInspection } from '../engine/inspect/open-inspection.js';
 import { Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
 import { readMode, STANDALONE, wrongMode } from '../engine/mode-file.js';
 import type { FamilyName } from '../engine/options.js';
-import { type BatchInput, familyOf, rangeOf } from '../engine/requests.js';
+import { type BatchInput, familyOf, rangeOf, SYSTEM_FAMILY } from '../engine/requests.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { asRedisRow, coversEmptyKey } from '../transfer/redis-empty-key.js';
 import type { RowRange, StoredRow } from '../transfer/row-store.js';
 
 /** What could not be read, and what that means for the rest. */
@@ -53,12 +55,22 @@ const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
 export function salvageRows(workdir: string, range: RowRange, keepDoubtful: boolean): SalvagedRows {
   const opened = openSalvage(workdir, keepDoubtful);
   const { limit = Infinity } = range;
-  const rows = opened.salvage.read(rangeOf(familyOf(range), range));
   return {
-    pages: pagesOf(rows, limit),
+    pages: pagesOf(exportedRows(opened.salvage, range), limit),
     report: () => reportOf(opened.salvage),
     close: opened.close,
   };
+}
+
+function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow> {
+  if (coversEmptyKey(range)) yield* redisEmptyKey(salvage).map(asRedisRow);
+  yield* salvage.read(rangeOf(familyOf(range), range));
+}
+
+/** One row, or none. */
+function redisEmptyKey(salvage: Salvage): SalvagedRow[] {
+  const family = familyOf({ columnFamily: SYSTEM_FAMILY });
+  return [...salvage.read(rangeOf(family, { gte: REDIS_EMPTY_KEY, lte: REDIS_EMPTY_KEY }))];
 }
 
 /**
@@ -100,6 +112,7 @@ async function writeRows(
       onProgress(salvage.rows);
     }
   }
+  for (const row of redisEmptyKey(salvage)) await db.batch([putOf(row, SYSTEM_FAMILY)]);
   await db.flush();
 }
 

@@ -69,6 +69,13 @@ function takeLine(
       },
     );
   }
+  if (row.isRedis === true) {
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot build tables: line ${line} of ${source} is the empty key of Redis`,
+      { hint: 'Take the line out, and write it with "nokv import"', details: { source, line } },
+    );
+  }
   const { key, value, expiresAt } = row;
   if (expiresAt > 0 && expiresAt <= nowMs()) return false;
   try {

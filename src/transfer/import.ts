@@ -9,6 +9,7 @@ import { crc32Of } from '../base/crc32.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { textChunks } from '../base/text.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import type { WriteOptions } from '../engine/requests.js';
 import type { Durability, FamilyName } from '../engine/options.js';
 import {
@@ -241,8 +242,15 @@ class ImportRun {
     this.#position = { ordinal, offset, line, rows, bad, expired, crc };
   }
 
-  #takeRow({ key, value, expiresAt }: ParsedRow): void {
-    const { columnFamily, nowMs } = this.#options;
+  #takeRow(row: ParsedRow): void {
+    const { notes } = this.#store;
+    if (row.isRedis !== true) this.#put(row, this.#options.columnFamily);
+    else if (notes === undefined) this.#leaveOut('this store cannot hold the empty key of Redis');
+    else this.#put({ ...row, key: REDIS_EMPTY_KEY }, notes.columnFamily);
+  }
+
+  #put({ key, value, expiresAt }: ParsedRow, columnFamily: FamilyName): void {
+    const { nowMs } = this.#options;
     if (expiresAt > 0 && expiresAt <= nowMs()) {
       this.#expired++;
       return;

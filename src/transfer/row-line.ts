@@ -5,6 +5,7 @@
  *   {"key":"user:42","value":"Ada"}
  *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are no UTF-8
  *   {"key":"session:7","value":"x","expires_at":1766031554000}
+ *   {"key":"","value":"x","redis":true}             the empty key of Redis database 0
  *
  * `encodeRow` writes the canonical form: key first, no spaces, JSON.stringify's escapes, base64 only where
  * it must be, and for large values that escapes would make longer than base64. Import takes any JSON object with
@@ -23,11 +24,14 @@ export interface ParsedRow {
   readonly value: string | Uint8Array;
   /** Wall milliseconds at which it is gone; 0: never. */
   readonly expiresAt: number;
+  /** It is the empty key of Redis. */
+  readonly isRedis?: true;
 }
 
 /** A row to print; without `expiresAt`, or with 0, it never expires. */
 export interface PrintedRow extends Row {
   readonly expiresAt?: number;
+  readonly isRedis?: true;
 }
 
 /** What `nokv export --json` prints last: {"end":true,...}, without a field of a row. It is no row. */
@@ -41,6 +45,7 @@ const FIELDS: readonly string[] = [
   'expires_at',
   'key_utf8',
   'value_utf8',
+  'redis',
 ];
 /** In 1973: a time before it was given in seconds. */
 const EXPIRES_AT_MIN = 100_000_000_000;
@@ -84,9 +89,11 @@ export function parseRow(line: string): ParsedRow | typeof TRAILER | { readonly 
   if (!isExpiry(expiresAt)) {
     return { problem: '"expires_at" is no time in milliseconds since 1970' };
   }
-  return isFieldTwice(line, given)
-    ? { problem: 'it has a field twice' }
-    : { key, value, expiresAt };
+  if (isFieldTwice(line, given)) return { problem: 'it has a field twice' };
+  if (given['redis'] === undefined) return { key, value, expiresAt };
+  return given['redis'] === true && key.length === 0
+    ? { key, value, expiresAt, isRedis: true }
+    : { problem: '"redis" must be true, and its key empty' };
 }
 
 function isExpiry(time: unknown): time is number {
@@ -94,7 +101,7 @@ function isExpiry(time: unknown): time is number {
 }
 
 /**
- * Whether a field occurs twice, of which JSON.parse shows the last only. Requires that all are strings but the time of expiry.
+ * Whether a field occurs twice, of which JSON.parse shows the last only. Requires that all are strings but expires_at and redis.
  * What is sure is found out first: a line is as long as it must be, or names no field twice.
  */
 function isFieldTwice(line: string, given: Readonly<Record<string, unknown>>): boolean {
@@ -113,6 +120,7 @@ function isFieldTwice(line: string, given: Readonly<Record<string, unknown>>): b
     hasTwice(line, 'key') ||
     hasTwice(line, 'value') ||
     (given['expires_at'] !== undefined && hasTwice(line, 'expires_at')) ||
+    (given['redis'] !== undefined && hasTwice(line, 'redis')) ||
     line.includes('u00');
   return isSuspect && quotesOf(line) !== quotes;
 }
@@ -136,12 +144,12 @@ function quotesOf(line: string): number {
  * The line of a row, without line end.
  * @throws NokvError NOKV_INVALID when it would be longer than import reads
  */
-export function encodeRow({ key, value, expiresAt = 0 }: PrintedRow): string {
+export function encodeRow({ key, value, expiresAt = 0, isRedis }: PrintedRow): string {
   const keyField = isUtf8(key) ? `"key":${jsonText(key)}` : `"key_base64":"${base64(key)}"`;
   const isText = value.length > WEIGHED_ABOVE ? isTextOfLarge(key, value) : isUtf8(value);
   const valueField = isText ? `"value":${jsonText(value)}` : `"value_base64":"${base64(value)}"`;
   const expiry = expiresAt === 0 ? '' : `,"expires_at":${expiresAt}`;
-  return `{${keyField},${valueField}${expiry}}`;
+  return `{${keyField},${valueField}${expiry}${isRedis ? ',"redis":true' : ''}}`;
 }
 
 /** Whether a large value goes out as text: when it is some, and its escapes make it no longer than base64. */

@@ -39,6 +39,9 @@ export interface RowStore {
    */
   scan(range: RowRange): RowPages;
 
+  /** All later reads are of one moment. Absent: writes of others do not show anyway. */
+  holdMoment?(): void;
+
   put(key: Uint8Array, value: Uint8Array, options?: Omit<PutOptions, 'version'>): Promise<void>;
 
   /** Fine when the key is not there. */

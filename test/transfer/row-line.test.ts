@@ -55,6 +55,13 @@ describe('encodeRow', () => {
 });
 
 describe('parseRow', () => {
+  it.each(['"key":"a","redis":true', '"key":"","redis":1', '"key":"","redis":false,"redis":true'])(
+    'refuses %s',
+    (fields) => {
+      expect(parseRow(`{${fields},"value":""}`)).toHaveProperty('problem');
+    },
+  );
+
   it('gives back what encodeRow was given, and encodeRow the same line again', () => {
     for (const seed of [1, 2, 3]) {
       const random = new Prng(seed);

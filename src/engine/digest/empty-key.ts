@@ -8,11 +8,11 @@ import type { EntryReader } from '../entry-reader.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 
-const KEY = new TextEncoder().encode('redis/empty');
+export const REDIS_EMPTY_KEY = new TextEncoder().encode('redis/empty');
 /** Where it may lie, one of them at a time: in a cluster, and in a database of its own. */
 export const EMPTY_KEY_PLACES = [
-  { family: FAMILY_NOTES, key: KEY },
-  { family: FAMILY_SYSTEM, key: KEY },
+  { family: FAMILY_NOTES, key: REDIS_EMPTY_KEY },
+  { family: FAMILY_SYSTEM, key: REDIS_EMPTY_KEY },
 ] as const;
 
 const ENCODED = Uint8Array.of(FAMILY_DEFAULT, KEY_TERMINATOR);

@@ -1,0 +1,42 @@
+/**
+ * The empty key of Redis database 0 in an export. No scan shows it: it lies among the notes of a store (docs/redis-storage.md).
+ * It is not the plain empty key, and a database may have both.
+ */
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
+import type { RowRange, RowStore, StoredRow } from './row-store.js';
+
+/** Does an ascending scan of this range begin at the empty key of the default family? */
+export function coversEmptyKey(range: RowRange): boolean {
+  const { columnFamily = 'default', limit } = range;
+  const keys = keyRangeOf(range);
+  return columnFamily === 'default' && limit !== 0 && !keys.start?.length && !isEmptyRange(keys);
+}
+
+/** The stored row as an export shows it. */
+export function asRedisRow<R extends StoredRow>(row: R): R & { readonly isRedis: true } {
+  return { ...row, key: new Uint8Array(0), isRedis: true };
+}
+
+/** The rows of a range in ascending order, after the empty key of Redis. */
+export async function* exportedPages(
+  store: RowStore,
+  range: RowRange,
+): AsyncGenerator<readonly StoredRow[], void, void> {
+  const row = coversEmptyKey(range) ? await readRedisRow(store) : undefined;
+  if (row === undefined) {
+    yield* store.scan(range);
+    return;
+  }
+  yield [asRedisRow(row)];
+  yield* store.scan({ ...range, limit: (range.limit ?? Infinity) - 1 });
+}
+
+async function readRedisRow(store: RowStore): Promise<StoredRow | undefined> {
+  if (store.notes === undefined) return undefined;
+  const { columnFamily } = store.notes;
+  if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) return undefined;
+  // It may be the head of a collection, which must match the rows that the scan finds.
+  store.holdMoment?.();
+  return store.get(REDIS_EMPTY_KEY, { columnFamily });
+}

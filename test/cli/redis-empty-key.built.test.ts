@@ -1,0 +1,55 @@
+/** The empty key of a Redis client lies apart from all other rows. Commands that copy a database take it along. */
+import { join } from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import { connect } from '../../src/client/index.js';
+import { openDb } from '../../src/engine/db.js';
+import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { EMPTY_KEY } from '../../src/server/redis/layout.js';
+import { shellHome } from './in-shell.js';
+import { startSmallCluster } from './small-cluster.js';
+
+const { home, run } = shellHome();
+const { address } = await startSmallCluster();
+const REDIS = '{"key":"","value":"of Redis","expires_at":9000000000000,"redis":true}\n';
+const PLAIN = '{"key":"","value":"plain"}\n';
+const OTHER = '{"key":"a","value":"1"}\n';
+const ALL = REDIS + PLAIN + OTHER;
+
+beforeAll(async () => {
+  const db = await openDb(createNodeEnv(), join(home, 'db'), {});
+  await db.put(EMPTY_KEY, 'of Redis', { columnFamily: SYSTEM_FAMILY, expiresAt: 9e12 });
+  await db.put('', 'plain');
+  await db.put('a', '1');
+  await db.close();
+});
+
+it('travels from a workdir to a cluster and back, beside the plain empty key', async () => {
+  const { stdout } = await run(`nokv export --workdir db | nokv import - --cluster ${address} >&2
+    nokv export --cluster ${address} | nokv import - --workdir back >&2
+    nokv export --workdir back`);
+  expect(stdout).toBe(ALL);
+  const client = await connect(address);
+  expect(await client.has(EMPTY_KEY, { columnFamily: NOTES_FAMILY })).toBe(true);
+  await client.close();
+});
+
+it.each([
+  ['--to a', REDIS + PLAIN],
+  ['--limit 1', REDIS],
+  ['--prefix a', OTHER],
+  ['--column-family lock', ''],
+  ['--skip-damaged --limit 2', REDIS + PLAIN],
+])('export %s', async (flags, stdout) => {
+  expect(await run(`nokv export --workdir db ${flags}`)).toMatchObject({ status: 0, stdout });
+});
+
+it('outlives a repair', async () => {
+  const line = 'nokv repair --workdir db --out new >&2 && nokv export --workdir new';
+  expect((await run(line)).stdout).toBe(ALL);
+});
+
+it('is refused by sst build, whose tables cannot hold it', async () => {
+  const { stderr } = await run(`echo '${REDIS}' | nokv sst build - --out tables`);
+  expect(stderr).toContain('empty key of Redis');
+});
