@@ -70,8 +70,17 @@ export interface ClusterSurvey {
   readonly controlPlane: 'up' | 'down' | 'none';
   /** Why it is down. */
   readonly controlPlaneError: string;
+  /** Empty when it is down, or a node is too old to tell. */
+  readonly controlPlaneMembers: readonly ControlPlaneMember[];
   /** What the control plane should do and cannot, in words. */
   readonly blockedMoves: readonly string[];
   /** What `nokv regions explain` says. Each call looks at all regions. */
   explain(regionId: number): readonly string[];
+}
+
+/** As the leader of the control plane sees it. */
+export interface ControlPlaneMember {
+  readonly id: number;
+  readonly address: string;
+  readonly isUp: boolean;
 }

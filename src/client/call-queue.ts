@@ -17,7 +17,7 @@ import {
 import { MIB } from '../base/limits.js';
 import type { Answer, Call, Failure, Result } from '../rpc/calls.js';
 import type { ClientConnection } from '../rpc/client-connection.js';
-import { VERSION_OF_CHANGES } from '../rpc/format.js';
+import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../rpc/format.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteName } from './pending-call.js';
 
@@ -178,9 +178,10 @@ export class CallQueue implements CallOwner {
       this.#idle.push(pending);
       return;
     }
-    if (pending.call.kind === 'changes' && connection.caller.node.version < VERSION_OF_CHANGES) {
+    const refusal = tooOld(connection, pending.call);
+    if (refusal !== undefined) {
       this.#settle(pending);
-      pending.reject(tooOld(connection));
+      pending.reject(refusal);
       return;
     }
     pending.isSent = false;
@@ -317,9 +318,19 @@ function outcomeOf({ isWrite, write }: PendingCall): Outcome {
   return isWrite && write.isInDoubt ? 'unknown' : 'none';
 }
 
-function tooOld({ caller }: ClientConnection): NokvError {
-  const { storeId } = caller.node;
-  const message = `Cannot watch: store ${storeId} runs a version of nokv that cannot tell changes`;
+/** Calls that older nodes do not know. */
+const LATER_CALLS = {
+  changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'tell changes' },
+  estimate: { since: VERSION_OF_ESTIMATES, name: 'estimate', ability: 'estimate ranges' },
+};
+
+/** undefined: the node knows the call. */
+function tooOld({ caller }: ClientConnection, { kind }: Call): NokvError | undefined {
+  if (kind !== 'changes' && kind !== 'estimate') return undefined;
+  const { since, name, ability } = LATER_CALLS[kind];
+  const { storeId, version } = caller.node;
+  if (version >= since) return undefined;
+  const message = `Cannot ${name}: store ${storeId} runs a version of nokv that cannot ${ability}`;
   return new NokvError('NOKV_REFUSED', message, { hint: 'Update the nodes of the cluster' });
 }
 

@@ -144,7 +144,12 @@ export class ClusterCalls {
   }
 
   async #run(name: string, call: Call, bytes: number, endMs: number): Promise<Result> {
-    if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'write') {
+    if (
+      call.kind !== 'get' &&
+      call.kind !== 'scan' &&
+      call.kind !== 'write' &&
+      call.kind !== 'estimate'
+    ) {
       return this.#queue.run(name, call, bytes, 0, endMs);
     }
     const sent = new WriteName();
@@ -152,6 +157,10 @@ export class ClusterCalls {
       try {
         if (call.kind === 'get') return await this.#get(name, call, bytes, endMs);
         if (call.kind === 'scan') return await this.#scan(name, call, endMs);
+        if (call.kind === 'estimate') {
+          const route = await this.#routeOf(name, call.start, endMs);
+          return await this.#ask(name, call, 0, route?.regionId ?? 0, endMs);
+        }
         return await this.#write(name, call, bytes, endMs, sent);
       } catch (error) {
         const isFree = 'at' in call && call.at === undefined;

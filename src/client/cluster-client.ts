@@ -36,15 +36,20 @@ import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import type {
   AsOf,
   ClusterBatchInput,
+  ClusterCountOptions,
+  ClusterCountRange,
   ClusterDeleteOptions,
   ClusterPutOptions,
+  ClusterRange,
   ClusterReadOptions,
   ClusterScanOptions,
 } from './options.js';
 import { ClusterScan, ownValue } from './cluster-scan.js';
 import { ClusterWatch, type ClusterWatchOptions } from './cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
+import type { RangeEstimate } from '../engine/range-estimate.js';
 import type { Nodes } from './nodes.js';
+import { clearRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
@@ -60,6 +65,8 @@ export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 're
 const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 const READ_NAMES = names('columnFamily asOf staleMs');
 const SCAN_NAMES = names('columnFamily gte gt lte lt prefix reverse limit keysOnly asOf staleMs');
+const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix asOf staleMs');
+const COUNT_NAMES = names('signal');
 const PUT_NAMES = names('durability ttlMs expiresAt columnFamily ifAbsent ifValue');
 const DELETE_NAMES = names('durability columnFamily ifAbsent ifValue');
 const WRITE_NAMES = names('durability');
@@ -190,6 +197,26 @@ export class ClusterClient {
       plan,
       this.#momentOf(options),
     );
+  }
+
+  /** How many rows a range has, exactly, as of one moment. It reads all their keys. */
+  async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
+    checkNames(range, COUNT_RANGE_NAMES);
+    checkNames(options, COUNT_NAMES);
+    return countRows(this.scan({ ...range, keysOnly: true }), options.signal);
+  }
+
+  /** About how many rows and bytes a range has. No row is read. @throws (rejects) NokvError NOKV_REFUSED when a node is too old */
+  estimate(range: ClusterRange = {}): Promise<RangeEstimate> {
+    return estimateRows(this.#calls, range);
+  }
+
+  /**
+   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps beyond. docs/client.md
+   * @throws (rejects) TypeError, RangeError for a bad range; as put, with `outcome` unknown when a part is deleted
+   */
+  clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
+    return clearRange(this.#calls, range, options);
   }
 
   /**

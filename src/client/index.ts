@@ -75,11 +75,15 @@ export type { ConnectOptions };
 export type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
 export type {
   ClusterBatchInput,
+  ClusterCountOptions,
+  ClusterCountRange,
   ClusterDeleteOptions,
   ClusterPutOptions,
+  ClusterRange,
   ClusterReadOptions,
   ClusterScanOptions,
 } from './options.js';
+export type { RangeEstimate } from '../engine/range-estimate.js';
 export type { ClusterSavepoint } from './own-writes.js';
 export type {
   ClusterBeginOptions,

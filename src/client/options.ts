@@ -1,4 +1,5 @@
 /** What calls on a cluster take: as in the embedded database, less what a cluster does not have. */
+import type { RangeOptions } from '../engine/key-range.js';
 import type {
   BatchInput,
   DeleteOptions,
@@ -19,6 +20,12 @@ export interface AsOf {
 
 export type ClusterReadOptions = Omit<ReadOptions, 'snapshot' | 'version'> & AsOf;
 export type ClusterScanOptions = Omit<ScanOptions, 'snapshot' | 'version'> & AsOf;
+export type ClusterRange = RangeOptions;
+export type ClusterCountRange = RangeOptions & AsOf;
+export interface ClusterCountOptions {
+  /** Rejects with its reason when it is aborted. */
+  readonly signal?: AbortSignal;
+}
 export type ClusterPutOptions = Omit<PutOptions, 'version'>;
 export type ClusterDeleteOptions = Omit<DeleteOptions, 'version'>;
 /** Puts and deletes: a cluster has no range deletes. */

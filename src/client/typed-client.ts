@@ -14,16 +14,26 @@ import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, Range, TypedEncodings } from '../encoding/types.js';
+import { mustBeMeant } from '../engine/key-range.js';
+import type { RangeEstimate } from '../engine/range-estimate.js';
 import { checkNames, type WriteOptions } from '../engine/requests.js';
 import { checkBody } from '../engine/txn/attempts.js';
 import type { NodeStatus } from '../rpc/calls.js';
 import type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
 import type { ClusterWatchOptions } from './cluster-watch.js';
-import type { ClusterBatchInput, ClusterDeleteOptions, ClusterPutOptions } from './options.js';
+import type {
+  ClusterBatchInput,
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterPutOptions,
+  ClusterRange,
+} from './options.js';
 import type { ClusterBeginOptions, ClusterTransaction } from './transaction.js';
 import { TypedReads, withoutEncodings } from './typed-reads.js';
 import { TypedTransaction } from './typed-transaction.js';
 
+type WithKeys<O, K> = Omit<O, keyof Range> & Range<K>;
 type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> };
 type Operation<K, V> = { readonly key: Given<K> } & (
   | ({ readonly type: 'put'; readonly value: Given<V> } & Omit<
@@ -61,8 +71,28 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     await this.rows.batch(stored as ClusterBatchInput[], options);
   }
 
-  watch(options: Omit<ClusterWatchOptions, keyof Range> & Range<K> = {}): Watch<RowChange<K, V>> {
-    const watch = this.rows.watch(rangeOptions(this.format, withoutEncodings(options)));
+  async count(
+    range: WithKeys<ClusterCountRange, K> = {},
+    options?: ClusterCountOptions,
+  ): Promise<number> {
+    return this.rows.count(this.#stored(range), options);
+  }
+
+  async estimate(range: WithKeys<ClusterRange, K> = {}): Promise<RangeEstimate> {
+    return this.rows.estimate(this.#stored(range));
+  }
+
+  async clear(range: WithKeys<ClusterRange, K> = {}, options?: WriteOptions): Promise<void> {
+    mustBeMeant(range);
+    await this.rows.clear(this.#stored(range), options);
+  }
+
+  #stored(range: object): object {
+    return rangeOptions(this.format, withoutEncodings(range));
+  }
+
+  watch(options: WithKeys<ClusterWatchOptions, K> = {}): Watch<RowChange<K, V>> {
+    const watch = this.rows.watch(this.#stored(options));
     return new DecodedWatch(watch, this.format) as Watch<RowChange<K, V>>;
   }
 

@@ -12,6 +12,7 @@ import { healthFigures } from './health-figures.js';
 import { Ids } from './ids.js';
 import { OldestReads } from './oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
+import { MEMBERS_VIEW } from './pd-region.js';
 import {
   IDS_ROW,
   type PdRow,
@@ -169,6 +170,7 @@ export class Leadership {
 
   /** As JSON. @throws NokvError NOKV_NOT_FOUND for a name that is none */
   view(name: string): string {
+    if (name === MEMBERS_VIEW) return JSON.stringify(this.#region.members());
     const { clock } = this.#env;
     const nowMs = clock.monotonicMs();
     if (name === CLUSTER_VIEW) {

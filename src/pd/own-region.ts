@@ -5,12 +5,13 @@
 import { unreachable } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+import type { ControlPlaneMember } from '../base/survey.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import type { OpenedStore } from '../raft/store/open-store.js';
 import type { Peer } from '../raft/store/peer.js';
 import { RegionReader, TIME_UNKNOWN } from '../raft/store/region-reader.js';
 import type { Call, CommandId, RowOperation } from '../rpc/calls.js';
-import { PD_REGION } from './pd-region.js';
+import { PD_REGION, pdMemberOf } from './pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
 /** A quorum that takes longer is none. */
@@ -78,6 +79,16 @@ export class OwnRegion {
   get leaderStore(): number {
     const peer = this.#peer;
     return peer?.row.stores.get(peer.leader) ?? 0;
+  }
+
+  /** All members, and whether this one reaches them. */
+  members(): ControlPlaneMember[] {
+    const { book, options } = this.#opened.store;
+    return Array.from(new Set(this.#peer?.row.stores.values()), (storeId) => ({
+      id: pdMemberOf(storeId),
+      address: book.addressOf(storeId),
+      isUp: storeId === options.storeId || book.isConnected(storeId),
+    }));
   }
 
   /** This member leads in that term, after this call. @throws (rejects) NokvError when it does not, or no quorum says so */

@@ -12,6 +12,11 @@ export const PD_REGION = PD_ID_BASE;
 /** Of a member, by its number, from 1. */
 export const pdStoreId = (member: number): number => PD_ID_BASE + member;
 
+export const pdMemberOf = (storeId: number): number => storeId - PD_ID_BASE;
+
+/** The name of the view that lists the members. */
+export const MEMBERS_VIEW = 'members';
+
 export const isPdStore = (storeId: number): boolean => storeId > PD_ID_BASE;
 
 /** `members`: store ids. */

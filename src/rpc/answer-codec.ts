@@ -26,6 +26,7 @@ const RESULT_REPORT = 9;
 const RESULT_STORES = 10;
 const RESULT_VIEW = 11;
 const RESULT_CHANGES = 12;
+const RESULT_ESTIMATE = 13;
 
 const NO_FAILURE: Failure = {
   code: 'NOKV_IO',
@@ -83,6 +84,12 @@ function writeResult(writer: FrameWriter, result: Result): void {
         writeFound(writer, row);
       }
       return;
+    case 'estimate':
+      writer.u8(RESULT_ESTIMATE);
+      writer.varint(result.rows);
+      writer.varint(result.bytes);
+      writer.optional(result.next);
+      return;
     case 'changes':
       writer.u8(RESULT_CHANGES);
       writeChanges(writer, result);
@@ -108,6 +115,15 @@ function writeResult(writer: FrameWriter, result: Result): void {
       writer.u8(TRANSACTION_STATES.indexOf(result.state));
       writer.varint(result.version);
       return;
+    default:
+      writePdResult(writer, result);
+  }
+}
+
+type PdResult = Extract<Result, { readonly kind: 'numbers' | 'report' | 'stores' | 'view' }>;
+
+function writePdResult(writer: FrameWriter, result: PdResult): void {
+  switch (result.kind) {
     case 'numbers':
       writer.u8(RESULT_NUMBERS);
       writer.varint(result.first);
@@ -192,6 +208,13 @@ function readResult(reader: FieldReader, kind: number): Result {
         nowMs: reader.read(),
         isEnd: reader.bool(),
         rows: reader.list(readRow),
+      };
+    case RESULT_ESTIMATE:
+      return {
+        kind: 'estimate',
+        rows: reader.read(),
+        bytes: reader.read(),
+        next: reader.optional(),
       };
     case RESULT_CHANGES:
       return readChanges(reader);

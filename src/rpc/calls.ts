@@ -10,6 +10,7 @@ import type { Details, NokvErrorCode } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
 import type { DigestTotals } from './digest-totals.js';
+import type { EstimateCall, EstimateResult } from './estimate.js';
 import type { StoresCall, StoresReport } from './stores-report.js';
 import type { PeerNote } from './peer-notes.js';
 
@@ -210,7 +211,7 @@ export interface ReportCall {
   readonly oldest: number;
 }
 
-/** What the page of the control plane shows, by its name there. Only the control plane answers. */
+/** What the page of the control plane shows, by its name there. Any store passes it on to the control plane. */
 export interface ViewCall {
   readonly kind: 'view';
   readonly name: string;
@@ -300,6 +301,7 @@ export type Call =
   | WriteCall
   | GetCall
   | ScanCall
+  | EstimateCall
   | ChangesCall
   | StatusCall
   | LeadCall
@@ -382,6 +384,7 @@ export type Result =
       readonly nowMs: number;
     }
   | ChangesResult
+  | EstimateResult
   | { readonly kind: 'status'; readonly status: NodeStatus }
   | {
       readonly kind: 'digest';
@@ -591,4 +594,6 @@ export interface Pd {
   report(status: NodeStatus, oldest: number): Promise<SafePoints>;
   /** @throws (rejects) likewise */
   stores(call: StoresCall): Promise<StoresReport>;
+  /** JSON. @throws (rejects) likewise */
+  view(name: string): Promise<string>;
 }

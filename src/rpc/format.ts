@@ -6,9 +6,13 @@ import { KIB, MIB } from '../base/limits.js';
 export const MAGIC = Uint8Array.from('NoKV-RPC', (letter) => letter.charCodeAt(0));
 /** The versions that this build speaks. */
 export const VERSION_MIN = 1;
-export const VERSION_MAX = 2;
+export const VERSION_MAX = 3;
 /** From this version on a node tells changes. */
 export const VERSION_OF_CHANGES = 2;
+/** From this version on a store estimates ranges, */
+export const VERSION_OF_ESTIMATES = 3;
+/** and passes views on to the control plane. */
+export const VERSION_OF_RELAYED_VIEWS = 3;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

@@ -55,6 +55,7 @@ const CALL_STORES = 19;
 const CALL_JOIN_FROM = 20;
 const CALL_VIEW = 21;
 const CALL_CHANGES = 22;
+const CALL_ESTIMATE = 23;
 /** By their numbers on the wire. */
 const SETTLE_STEPS: readonly SettleStep[] = ['commit', 'roll-back', 'ask', 'extend'];
 const STORES_STEPS: readonly StoresStep[] = ['look', 'drain', 'return', 'remove'];
@@ -98,14 +99,16 @@ function writeCall(writer: FrameWriter, call: Call): void {
       return;
     case 'scan':
       writer.u8(CALL_SCAN);
-      writer.u8(call.family);
-      writer.optional(call.start);
-      writer.optional(call.end);
+      writeRange(writer, call);
       writer.bool(call.isReverse);
       writer.bool(call.isKeysOnly);
       writer.varint(call.rowsMax);
       writer.varint(call.bytesMax);
       writeOptionalMoment(writer, call.at);
+      return;
+    case 'estimate':
+      writer.u8(CALL_ESTIMATE);
+      writeRange(writer, call);
       return;
     case 'changes':
       writer.u8(CALL_CHANGES);
@@ -120,9 +123,7 @@ function writeCall(writer: FrameWriter, call: Call): void {
       return;
     case 'digest':
       writer.u8(CALL_DIGEST);
-      writer.u8(call.family);
-      writer.optional(call.start);
-      writer.optional(call.end);
+      writeRange(writer, call);
       writer.varint(call.rowsMax);
       writer.varint(call.applied);
       writeMoment(writer, call.at);
@@ -149,6 +150,12 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'view':
       writePdCall(writer, call);
   }
+}
+
+function writeRange(writer: FrameWriter, { family, start, end }: RowRange): void {
+  writer.u8(family);
+  writer.optional(start);
+  writer.optional(end);
 }
 
 /** Of the beginning, the members and the end of a region. */
@@ -418,6 +425,13 @@ function readCall(reader: FieldReader): Call {
       };
     case CALL_DROP_HISTORY:
       return { kind: 'drop-history' };
+    case CALL_ESTIMATE:
+      return {
+        kind: 'estimate',
+        family: reader.u8(),
+        start: reader.optional(),
+        end: reader.optional(),
+      };
     case CALL_CHANGES:
       return readChangesCall(reader);
     default:

@@ -4,16 +4,22 @@ import { CallQueue } from '../../src/client/call-queue.js';
 import type { Nodes } from '../../src/client/nodes.js';
 import { createSimEnv } from '../../src/env/sim-env.js';
 
-it('asks no node for changes that cannot tell them, and says what to do', async () => {
-  const asked: unknown[] = [];
-  const caller = { node: { version: 1, storeId: 3 } };
-  const connection = { caller, ask: (one: unknown) => asked.push(one) };
-  const queue = new CallQueue(createSimEnv(1), 1000);
-  queue.attach({ connection: () => connection } as unknown as Nodes);
-  const range = { family: 16, start: undefined, end: undefined, after: undefined };
-  const call = { kind: 'changes', ...range, sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 0 } as const;
-  const error = await queue.run('watch', call, 0).catch((reason: unknown) => reason);
-  expect(String(error)).toContain('store 3 runs a version of nokv that cannot tell changes');
-  expect(hasCode(error, 'NOKV_REFUSED')).toBe(true);
-  expect(asked).toEqual([]);
-});
+it.each([
+  ['changes', 1, 'tell changes'],
+  ['estimate', 2, 'estimate ranges'],
+] as const)(
+  'does not send %s to a node of version %i, and says why',
+  async (kind, version, ability) => {
+    const asked: unknown[] = [];
+    const caller = { node: { version, storeId: 3 } };
+    const connection = { caller, ask: (one: unknown) => asked.push(one) };
+    const queue = new CallQueue(createSimEnv(1), 1000);
+    queue.attach({ connection: () => connection } as unknown as Nodes);
+    const range = { family: 16, start: undefined, end: undefined, after: undefined };
+    const call = { kind, ...range, sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 0 } as const;
+    const error = await queue.run('watch', call, 0).catch((reason: unknown) => reason);
+    expect(String(error)).toContain(`store 3 runs a version of nokv that cannot ${ability}`);
+    expect(hasCode(error, 'NOKV_REFUSED')).toBe(true);
+    expect(asked).toEqual([]);
+  },
+);

@@ -151,7 +151,14 @@ export class RandomMessages {
     const primary = { family: this.#random.below(256), key: this.#bytes() };
     const transaction = { start: this.#int(), primary };
     const version = this.#int();
-    switch (this.#random.below(12)) {
+    switch (this.#random.below(13)) {
+      case 12:
+        return {
+          kind: 'estimate',
+          family: primary.family,
+          start: this.#maybe(() => this.#bytes()),
+          end: this.#maybe(() => this.#bytes()),
+        };
       case 11:
         return this.#changesCall();
       case 10:
@@ -321,7 +328,14 @@ export class RandomMessages {
 
   #result(): Result {
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
-    switch (this.#random.below(12)) {
+    switch (this.#random.below(13)) {
+      case 12:
+        return {
+          kind: 'estimate',
+          rows: this.#int(),
+          bytes: this.#int(),
+          next: this.#maybe(() => this.#bytes()),
+        };
       case 11:
         return this.#changes();
       case 10:

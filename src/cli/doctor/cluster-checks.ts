@@ -89,6 +89,16 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       commands: [],
     },
     {
+      id: 'control-plane-member-down',
+      severity: 'warning',
+      summary: 'Members of the control plane are down. One more failure may stop it.',
+      evidence: survey.controlPlaneMembers
+        .filter(({ isUp }) => !isUp)
+        .map(({ id, address }) => `member ${id} at ${address}`),
+      advice: `Check the network, or start their "nokv pd" processes again. ${LOCAL_START}`,
+      commands: [],
+    },
+    {
       id: 'keys-unserved',
       severity: 'error',
       summary: 'No store that answers has these keys.',

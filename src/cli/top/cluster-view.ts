@@ -71,7 +71,8 @@ function byUrgency(a: RegionSurvey, b: RegionSurvey): number {
   );
 }
 
-function stateOf({ stores, regions, controlPlane, gaps }: ClusterSurvey): string {
+function stateOf(survey: ClusterSurvey): string {
+  const { stores, regions, controlPlane, controlPlaneMembers, gaps } = survey;
   const some = ({ length }: readonly unknown[], one: string, what: string): string[] =>
     length === 0 ? [] : [`${formatCountOf(length, one)} ${what}`];
   const problems = [
@@ -91,6 +92,11 @@ function stateOf({ stores, regions, controlPlane, gaps }: ClusterSurvey): string
       'degraded',
     ),
     ...some(gaps, 'key range', 'unserved'),
+    ...some(
+      controlPlaneMembers.filter(({ isUp }) => !isUp),
+      'control plane member',
+      'down',
+    ),
     ...(controlPlane === 'down' ? ['control plane down'] : []),
   ];
   return problems.join(', ') || 'ok';

@@ -23,7 +23,8 @@ export function findPeer(
 
 function firstKeyOf(call: Call): Uint8Array | undefined {
   if (call.kind === 'get') return call.keys[0];
-  if (call.kind === 'scan' || call.kind === 'changes') return call.start ?? new Uint8Array(0);
+  if (call.kind === 'scan' || call.kind === 'changes' || call.kind === 'estimate')
+    return call.start ?? new Uint8Array(0);
   if (call.kind === 'settle') return call.key;
   if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
   return call.operations[0]?.key ?? call.conditions[0]?.key;

@@ -16,7 +16,7 @@ export function mustHoldKey(row: RegionRow, key: Uint8Array): void {
   if (!holdsKey(row, key)) throw elsewhere();
 }
 
-function holds(row: Range, { start, end }: Range): boolean {
+export function holds(row: Range, { start, end }: Range): boolean {
   const isBefore = row.start !== undefined && (start === undefined || isLess(start, row.start));
   const isBehind = row.end !== undefined && (end === undefined || isLess(row.end, end));
   return !isBefore && !isBehind;

@@ -3,7 +3,14 @@
  * answer, nobody waits for it: who asks is told so at once, and somebody goes on trying.
  */
 import type { Clock } from '../../base/env.js';
-import type { IdsCall, NodeStatus, Pd, SafePoints, TimestampCall } from '../../rpc/calls.js';
+import type {
+  IdsCall,
+  NodeStatus,
+  Pd,
+  SafePoints,
+  TimestampCall,
+  ViewCall,
+} from '../../rpc/calls.js';
 import type { StoresCall, StoresReport } from '../../rpc/stores-report.js';
 import { found, refused, refusedFor, type Reply } from './answers.js';
 import type { TimeSource } from './region-clock.js';
@@ -44,7 +51,7 @@ export async function giveNumbers(
 /** Of an operator. */
 export async function passOn(
   timestamps: StoreTimestamps | undefined,
-  call: StoresCall,
+  call: StoresCall | ViewCall,
 ): Promise<Reply> {
   if (timestamps === undefined) {
     return refused('NOKV_INVALID', 'Cannot look after stores: there is no control plane', {
@@ -52,6 +59,8 @@ export async function passOn(
     });
   }
   try {
+    if (call.kind === 'view')
+      return found({ kind: 'view', json: await timestamps.view(call.name) });
     return found({ kind: 'stores', ...(await timestamps.stores(call)) });
   } catch (error) {
     return refusedFor(error);
@@ -144,6 +153,11 @@ export class StoreTimestamps {
   /** @throws (rejects) when nobody answers; what the control plane refuses */
   stores(call: StoresCall): Promise<StoresReport> {
     return this.#pd.stores(call);
+  }
+
+  /** @throws (rejects) as `stores` */
+  view(name: string): Promise<string> {
+    return this.#pd.view(name);
   }
 
   async #tryAgain(): Promise<void> {

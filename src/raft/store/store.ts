@@ -54,6 +54,7 @@ import { Orders } from './orders.js';
 import { LEADERS_SAY, type Peer } from './peer.js';
 import type { PendingRequest } from './region-writes.js';
 import { digestPage } from './region-digest.js';
+import { estimateRegion } from './region-estimate.js';
 import type { Regions } from './regions.js';
 import type { StoreOptions } from './store-options.js';
 import { UnownedRows } from './unowned-rows.js';
@@ -319,7 +320,7 @@ export class Store implements StoreService {
           ? this.#orders.enter(call, regionId || WHOLE_REGION)
           : call.kind === 'timestamp' || call.kind === 'ids'
             ? giveNumbers(this.#regions.timestamps, call)
-            : call.kind === 'stores'
+            : call.kind === 'stores' || call.kind === 'view'
               ? passOn(this.#regions.timestamps, call)
               : this.#refusalOf(request, peer);
       if (early !== undefined) {
@@ -350,11 +351,11 @@ export class Store implements StoreService {
       this.#wakeFor(peer);
       return this.#orders.take(peer, call, rangeVersion);
     }
+    if (call.kind === 'estimate') return estimateRegion(this.#db, peer, call);
     if (call.kind === 'digest') {
-      const { clock } = this.#env;
       return this.#installer.replaces(peer)
         ? OVERLOADED
-        : digestPage(clock, this.#db, peer, call, rangeVersion);
+        : digestPage(this.#env.clock, this.#db, peer, call, rangeVersion);
     }
     return this.#stuckSinceMs === undefined && !this.syncer.isSilent ? undefined : OVERLOADED;
   }

@@ -1,6 +1,12 @@
 /** The facts about a cluster for `nokv doctor` and `nokv top`, from the answers of its nodes and its control plane. Pure. */
 import { readableKey } from '../../base/escaped-text.js';
-import type { ClusterSurvey, RegionSurvey, RegionTrouble, StoreSurvey } from '../../base/survey.js';
+import type {
+  ClusterSurvey,
+  ControlPlaneMember,
+  RegionSurvey,
+  RegionTrouble,
+  StoreSurvey,
+} from '../../base/survey.js';
 import { reserveFor } from '../../engine/disk-room.js';
 import { LATE } from '../../raft/region/first-start.js';
 import { wallMsOf } from '../../raft/region/timestamp.js';
@@ -22,6 +28,7 @@ export function clusterSurvey(
   statuses: Statuses,
   answer: ControlPlaneAnswer,
   nowMs: number,
+  controlPlaneMembers: readonly ControlPlaneMember[] = [],
 ): ClusterSurvey {
   const report = answer instanceof Error ? undefined : answer;
   const operators = report?.operators ?? [];
@@ -37,6 +44,7 @@ export function clusterSurvey(
     gaps: regions.length === 0 || [...statuses.values()].includes(undefined) ? gapsOf(regions) : [],
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? answer.message : '',
+    controlPlaneMembers,
     blockedMoves: operators
       .filter(({ state }) => state === 'refused')
       .map(({ regionId, reason }) => `region ${regionId}: ${reason}`),

@@ -5,6 +5,7 @@ import { sharedSecretOf } from '../../env/shared-secret.js';
 import { addressOf } from '../../rpc/address.js';
 import type { Answer, Call } from '../../rpc/calls.js';
 import { ClientConnection } from '../../rpc/client-connection.js';
+import { VERSION_OF_RELAYED_VIEWS } from '../../rpc/format.js';
 import { TurnOutbox } from '../../rpc/turn-outbox.js';
 import type { Credentials } from '../connect-to.js';
 
@@ -45,6 +46,9 @@ export class NodeLink {
    */
   async ask(call: Call, regionId = 0, timeoutMs = TIMEOUT_MS, rangeVersion = 0): Promise<Answer> {
     const connection = this.#connection?.isOpen === true ? this.#connection : await this.#open();
+    if (call.kind === 'view' && connection.caller.node.version < VERSION_OF_RELAYED_VIEWS) {
+      throw new NokvError('NOKV_REFUSED', `Cannot ask ${this.address}: its version is too old`);
+    }
     const request = {
       regionId,
       rangeVersion,

@@ -15,6 +15,7 @@ async function reportsWith(regions: number): Promise<number> {
       reports++;
       return Promise.resolve({ safePoint: 0, released: 0 });
     },
+    view: () => Promise.resolve('{}'),
     stores: () => Promise.resolve({ stores: [], operators: [] }),
   };
   const list = Array.from({ length: regions }, (_, i) => regionOf(i + 1, '', ''));

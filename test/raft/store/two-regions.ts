@@ -41,6 +41,10 @@ export class TestPd implements Pd {
     return first;
   }
 
+  view(): Promise<string> {
+    return Promise.resolve('{}');
+  }
+
   stores(): Promise<StoresReport> {
     return Promise.resolve({ stores: [], operators: [] });
   }

@@ -77,7 +77,7 @@ function forgetfulPd(env: SimEnv): Pd {
     return { safePoint, released: safePoint };
   };
   const stores = (): Promise<StoresReport> => Promise.resolve({ stores: [], operators: [] });
-  return { timestamps: give, ids: give, report, stores };
+  return { timestamps: give, ids: give, report, stores, view: () => Promise.resolve('{}') };
 }
 
 /** From then on the control plane says which versions may go. */
