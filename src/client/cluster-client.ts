@@ -31,6 +31,7 @@ import {
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../rpc/calls.js';
+import type { RangeEstimate } from '../rpc/estimate.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import type {
@@ -47,7 +48,6 @@ import type {
 import { ClusterScan, ownValue } from './cluster-scan.js';
 import { ClusterWatch, type ClusterWatchOptions } from './cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
 import type { Nodes } from './nodes.js';
 import { clearRange, countRows, estimateRows } from './ranges.js';
 import {

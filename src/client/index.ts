@@ -83,7 +83,7 @@ export type {
   ClusterReadOptions,
   ClusterScanOptions,
 } from './options.js';
-export type { RangeEstimate } from '../engine/range-estimate.js';
+export type { RangeEstimate } from '../rpc/estimate.js';
 export type { ClusterSavepoint } from './own-writes.js';
 export type {
   ClusterBeginOptions,

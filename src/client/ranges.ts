@@ -9,7 +9,6 @@ import {
   type RangeOptions,
   rangeToClear,
 } from '../engine/key-range.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
 import {
   checkNames,
   durabilityOf,
@@ -18,6 +17,7 @@ import {
   type WriteOptions,
 } from '../engine/requests.js';
 import type { RowRange } from '../rpc/calls.js';
+import type { RangeEstimate } from '../rpc/estimate.js';
 import { type ClusterCalls, resultOf } from './cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 

@@ -15,10 +15,10 @@ import type { Given } from '../encoding/encoding.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, Range, TypedEncodings } from '../encoding/types.js';
 import { mustBeMeant } from '../engine/key-range.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
 import { checkNames, type WriteOptions } from '../engine/requests.js';
 import { checkBody } from '../engine/txn/attempts.js';
 import type { NodeStatus } from '../rpc/calls.js';
+import type { RangeEstimate } from '../rpc/estimate.js';
 import type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
 import type { ClusterWatchOptions } from './cluster-watch.js';
 import type {

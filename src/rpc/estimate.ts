@@ -10,10 +10,14 @@ export interface EstimateCall {
   readonly end: Uint8Array | undefined;
 }
 
-export interface EstimateResult {
-  readonly kind: 'estimate';
+export interface RangeEstimate {
   readonly rows: number;
+  /** Of keys and values. */
   readonly bytes: number;
+}
+
+export interface EstimateResult extends RangeEstimate {
+  readonly kind: 'estimate';
   /** Where the range goes on in the next region; undefined: that was all. */
   readonly next: Uint8Array | undefined;
 }
