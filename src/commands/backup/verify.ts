@@ -17,7 +17,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override summary = 'Read every file of the backups, and compare it with its checksum.';
   static override description =
     'Changes nothing and takes no lock. Status 6 when a file is damaged or missing: it is named, with the backups that need it. ' +
-    'When you remove a damaged file, the next backup writes it again, if the database still has it, and the older ones are whole again.';
+    'The next backup without --quick replaces a damaged file, if the database still has it. That repairs the older ones, too.';
   static override examples = [
     '<%= config.bin %> backup verify --from /mnt/backups/shop',
     '<%= config.bin %> backup verify --from /mnt/backups/shop --id 12 --json',
@@ -49,7 +49,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
       const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
       this.failWith(
         new NokvError('NOKV_CORRUPTION', `Damage found in ${first.file}: ${first.what}${more}`, {
-          hint: 'Restore a backup that is not named; remove the file, and the next backup writes it again, if the database has it',
+          hint: 'Restore a backup that is not named; the next backup without --quick replaces the file, if the database has it',
           details: { file: first.file, what: first.what, findings: damage.length },
         }),
       );

@@ -115,7 +115,8 @@ export class FileTaker {
 
   async #shareOrStore(known: readonly StoredFile[], source: Source, start: number): Promise<void> {
     const sound = await this.#firstSound(known);
-    if (sound === undefined) await this.#store(source, start);
+    // A replacement is a copy: earlier backups must not come to depend on the files of the database.
+    if (sound === undefined) await this.#store(source, start, known.length === 0);
     else this.#share(sound);
   }
 
@@ -193,10 +194,10 @@ export class FileTaker {
   }
 
   /** Links or copies a file from `start` on, and gives it its name. */
-  async #store(source: Source, start: number): Promise<void> {
+  async #store(source: Source, start: number, isNew = true): Promise<void> {
     const { kind, fileNumber, identity } = source;
     const { fs } = this.#env;
-    const job = this.#jobOf(source, start);
+    const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
     const { crc32, isLinked, soundBytes } = await this.#run(job, source);
     if (job.segment !== undefined && soundBytes < job.bytes) {
       const { tables } = this.#moment;

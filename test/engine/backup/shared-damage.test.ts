@@ -26,7 +26,7 @@ it.each([
 ])('replaces a damaged .%s file, for earlier backups too (reader: %s)', async (kind, readOnly) => {
   const { db, env, file } = await backedUp(kind, { readOnly });
   flip(env.fs, file, 100);
-  expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1 });
+  expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 1, replacedFiles: 1, linkedBytes: 0 });
   expect(await verifyWith(env, BACKUPS)).toMatchObject({ isSound: true });
   expect(await restoredRows(env.fs)).toEqual(rowsOf(db));
   expect(await db.backup(BACKUPS)).toMatchObject({ newFiles: 0, replacedFiles: 0 });
