@@ -22,13 +22,13 @@ export function settlePlace(parsed: Parsed, known: object, other = ''): void {
   if (other === 'expvar') refuseSecondPlace(parsed);
   if (!('cluster' in known) || isElsewhere(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
+  if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingProcess(known);
   if (!hasCluster && !('workdir' in known)) {
     throw new NokvError('NOKV_INVALID', 'Missing required flag cluster', {
       hint: 'Give --cluster HOST:PORT, or set NOKV_CLUSTER',
     });
   }
   if (!hasWorkdir && !hasCluster) {
-    if (other === 'expvar') throw missingProcess(known);
     throw new NokvError('NOKV_INVALID', 'Missing required flag workdir', {
       hint: 'Give --workdir DIR, or --cluster HOST:PORT',
     });

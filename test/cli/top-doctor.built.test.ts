@@ -30,6 +30,10 @@ describe('nokv top', () => {
     ]);
   });
 
+  it('offers --expvar when no address is given', async () => {
+    expect((await run('nokv top')).stderr).toContain('--expvar');
+  });
+
   it('refuses an interval that is too short', async () => {
     expect((await run(`nokv top --cluster ${address} -i 1ms`)).status).toBe(2);
   });
