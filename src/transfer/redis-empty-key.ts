@@ -4,6 +4,7 @@
  */
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
+import { NOTES_FAMILY } from '../engine/requests.js';
 import type { RowRange, RowStore, StoredRow } from './row-store.js';
 
 /** Does an ascending scan of this range begin at the empty key of the default family? */
@@ -34,9 +35,12 @@ export async function* exportedPages(
 
 async function readRedisRow(store: RowStore): Promise<StoredRow | undefined> {
   if (store.notes === undefined) return undefined;
-  const { columnFamily } = store.notes;
-  if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) return undefined;
-  // It may be the head of a collection, which must match the rows that the scan finds.
-  store.holdMoment?.();
-  return store.get(REDIS_EMPTY_KEY, { columnFamily });
+  // The workdir of a node has it where the cluster has.
+  for (const columnFamily of new Set([store.notes.columnFamily, NOTES_FAMILY])) {
+    if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) continue;
+    // It may be the head of a collection, which must match the rows that the scan finds.
+    store.holdMoment?.();
+    return store.get(REDIS_EMPTY_KEY, { columnFamily });
+  }
+  return undefined;
 }

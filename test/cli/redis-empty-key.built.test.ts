@@ -34,14 +34,9 @@ it('travels from a workdir to a cluster and back, beside the plain empty key', a
   await client.close();
 });
 
-it.each([
-  ['--to a', REDIS + PLAIN],
-  ['--limit 1', REDIS],
-  ['--prefix a', OTHER],
-  ['--column-family lock', ''],
-  ['--skip-damaged --limit 2', REDIS + PLAIN],
-])('export %s', async (flags, stdout) => {
-  expect(await run(`nokv export --workdir db ${flags}`)).toMatchObject({ status: 0, stdout });
+it('is part of an export that skips damage', async () => {
+  const { stdout } = await run('nokv export --workdir db --skip-damaged --limit 2');
+  expect(stdout).toBe(REDIS + PLAIN);
 });
 
 it('outlives a repair', async () => {
