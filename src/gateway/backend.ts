@@ -41,6 +41,8 @@ export interface View {
   counting?: Counting;
   /** Called before each command, with its flags. */
   onCommand?(flags: readonly string[]): void;
+  /** The rows that one body may change, where the store has such a limit. */
+  readonly writeRowsMax?: number;
   get(key: Uint8Array): StoredValue | undefined;
   /** As `get`, of the value alone, for the reply to a command that asks for nothing else. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;

@@ -25,6 +25,7 @@ import {
 } from './head.js';
 import { ROW_BYTES } from './memory-guard.js';
 import { giveUpRows, moveDue, setOwner } from './ownership.js';
+import { canWrite, expectWrites } from './write-limit.js';
 
 /** Bytes of any length, or a safe integer from 0 on. The rows of one tag use one of the two. */
 export type RowName = Uint8Array | number;
@@ -127,6 +128,16 @@ export class Collection {
   /** A row has given so many elements, which take memory as rows of their own would. @throws as MemoryGuard.onRow */
   onUnpacked(elements: number): void {
     this.#host.onRow(elements * ROW_BYTES);
+  }
+
+  /** Does one write of the store take so many rows? */
+  canWrite(rows: number): boolean {
+    return canWrite(this.#host.view, rows);
+  }
+
+  /** The command will change at least so many rows. @throws TOO_MANY_ROWS */
+  expectWrites(rows: number): void {
+    expectWrites(this.#host.view, rows);
   }
 
   /** Keeps the value. An argument of the command may be given as it is. */

@@ -76,6 +76,8 @@ export class ClusterReader {
 
   async #get(keys: readonly Named[], reads: MomentReads, needed: number): Promise<void> {
     const family = keys[0]?.[0] === '' ? FAMILY_NOTES : FAMILY_DEFAULT;
+    // A command that needs more than a batch may read runs again after each fetch. Doubling keeps its cost linear.
+    const bytesMax = reads.bytes < this.batchBytes ? 0 : 2 * reads.bytes;
     let done = 0;
     do {
       const page = pageOf(keys, done);
@@ -85,7 +87,10 @@ export class ClusterReader {
       if (result.kind !== 'get') throw new TypeError('cluster reader: another answer');
       this.#hear(result, reads);
       for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
-    } while (done < keys.length && (done < needed || reads.bytes < this.batchBytes));
+    } while (
+      done < keys.length &&
+      (done < needed || reads.bytes < Math.max(bytesMax, this.batchBytes))
+    );
   }
 
   #hear({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {

@@ -22,6 +22,7 @@ import {
   databaseOf,
   hasDatabase,
 } from '../../gateway/keyspace/row-keys.js';
+import { checkChanges, WRITE_ROWS_MAX } from './body-limits.js';
 import { type Change, Changes } from './changes.js';
 import { MISSING, type MomentReads, type Wants } from './moment-reads.js';
 
@@ -62,6 +63,7 @@ export interface ViewParts {
 
 export class ClusterView implements KeyspaceView {
   counting: Counting;
+  readonly writeRowsMax = WRITE_ROWS_MAX;
   readonly cursors: CursorStore;
   readonly #reads: MomentReads;
   readonly #wants: Wants;
@@ -125,10 +127,12 @@ export class ClusterView implements KeyspaceView {
 
   putRow(key: Uint8Array, bytes: Uint8Array): void {
     this.changes.set(watchName(key), key, { bytes, expiresAt: NO_EXPIRY });
+    checkChanges(this.changes);
   }
 
   deleteRow(key: Uint8Array): void {
     this.changes.set(watchName(key), key, undefined);
+    checkChanges(this.changes);
   }
 
   /** They come along when anything is missing. */

@@ -7,8 +7,7 @@ import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { CHANGED, type CursorStore, type Stamp } from '../../gateway/backend.js';
 import { databaseOf, hasDatabase } from '../../gateway/keyspace/row-keys.js';
 import { Postponed } from '../../gateway/postponed.js';
-import { RedisError } from '../../gateway/reply.js';
-import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/calls.js';
+import { canRead, checkWrite, TOO_MUCH_READ } from './body-limits.js';
 import { Changes } from './changes.js';
 import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
@@ -20,6 +19,8 @@ const BATCH_BYTES = 4 * 1024 * 1024;
 const BATCH_CHANGES = 10_000;
 /** Bodies behind one that misses a row run to say what they want, until so many in a row have wanted nothing new. */
 const IDLE_LOOKS_MAX = 16;
+/** A batch fetches up to so many rows ahead, so they hardly count against the limit of another job. */
+const LOOK_ROWS_MAX = 100_000;
 /** A body that has missed rows so often is let go on past them (ViewParts.guesses). */
 const MISSES_BEFORE_GUESSING = 3;
 const GUESSES_MAX = 65_536;
@@ -50,6 +51,8 @@ export class Decision {
   readonly #jobs: readonly Job[];
   /** How often the next job has missed something. */
   #misses: number;
+  /** The job at this position wants too many rows to fetch them ahead of its turn. */
+  #looksBefore: number;
 
   constructor(host: DecisionHost, jobs: readonly Job[], reads: MomentReads) {
     this.outcomes = [];
@@ -60,6 +63,7 @@ export class Decision {
     this.#host = host;
     this.#jobs = jobs;
     this.#misses = 0;
+    this.#looksBefore = jobs.length;
   }
 
   /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing, or the first job is postponed. */
@@ -79,6 +83,13 @@ export class Decision {
       );
       if (job.postponed !== undefined) return outcomes.length > 0;
       if (outcome === undefined) {
+        if (!canRead(this.reads.rows.size + wants.keys.size, this.reads.bytes)) {
+          // A later job gets another try, as the first of a batch.
+          if (outcomes.length === 0)
+            this.#add({ job, view: undefined, result: undefined, error: TOO_MUCH_READ });
+          wants.keys.clear();
+          return true;
+        }
         this.#misses++;
         this.#lookAhead(wants);
         return false;
@@ -113,11 +124,17 @@ export class Decision {
   #lookAhead(wants: Wants): void {
     // In the first round nothing is read yet, and each body ends at its first key.
     const idleMax = this.reads.rows.size === 0 ? Infinity : IDLE_LOOKS_MAX;
+    const roomForRows = LOOK_ROWS_MAX - this.reads.rows.size;
     let idle = 0;
-    for (let i = this.outcomes.length + 1; i < this.#jobs.length && idle < idleMax; i++) {
+    for (let i = this.outcomes.length + 1; i < this.#looksBefore && idle < idleMax; i++) {
       const wanted = wants.keys.size;
       const job = this.#jobs[i] as Job;
       this.#run(job, wants, 0);
+      if (wants.keys.size > Math.max(wanted, roomForRows)) {
+        for (const name of [...wants.keys.keys()].slice(wanted)) wants.keys.delete(name);
+        this.#looksBefore = i;
+        return;
+      }
       if (job.postponed !== undefined) return;
       idle = wants.keys.size > wanted ? 0 : idle + 1;
     }
@@ -136,7 +153,7 @@ export class Decision {
     const view = new ClusterView({ reads, wants, before, cursors, random, guesses });
     try {
       const result = job.body(view);
-      mustFit(view);
+      checkWrite(view.changes, view.dependencies.rows);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {
       // It changes nothing; what it says may come from what it has read.
@@ -172,20 +189,4 @@ function hasTouched(changes: Changes, watched: ReadonlyMap<string, Stamp>): bool
     if (hasDatabase(changes.cleared, databaseOf(Buffer.from(name, 'latin1')))) return true;
   }
   return false;
-}
-
-/** @throws RedisError for a command that changes more than goes into one write */
-function mustFit({ changes, dependencies }: ClusterView): void {
-  if (changes.isEmpty) return;
-  let { bytes } = changes;
-  for (const key of dependencies.rows.values()) bytes += key.length;
-  if (bytes > WRITE_BYTES_MAX) {
-    throw new RedisError(
-      `ERR too large for a cluster: ${bytes} bytes of keys and values exceed the ${WRITE_BYTES_MAX} of one write`,
-    );
-  }
-  const count = changes.byName.size + dependencies.rows.size;
-  if (count > WRITE_OPERATIONS_MAX - 100) {
-    throw new RedisError('ERR too many keys or elements for a cluster: one write takes 50,000');
-  }
 }

@@ -38,6 +38,20 @@ describe.each([
     return [first, ...(await Promise.all(others))];
   }
 
+  it('refuses a body at the first row that does not fit, and serves those beside it', async () => {
+    const backend = await cluster.serve();
+    let rows = 0;
+    const large = backend.update([bytes('a')], (view) => {
+      increment(view, 'a');
+      for (rows = 0; rows < 200_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
+    });
+    const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
+    await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
+    expect(rows).toBeLessThan(100_000);
+    expect(await beside).toBe(1);
+    expect(await keysOf(backend)).toEqual(['a']);
+  });
+
   it('1,000 increments by three gateways at once end at 1,000, each answer once', async () => {
     const all = await gateways(3);
     const answers = await Promise.all(

@@ -6,13 +6,14 @@ import { EVENT_GENERIC } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError, type Reply, ReplySet } from '../../reply.js';
 import { inIntsetOrder, MemberTable } from '../../types/table/member-table.js';
-import { difference, intersection, union } from '../../types/table/set-algebra.js';
+import { difference, intersection, LEAST_SIZES, union } from '../../types/table/set-algebra.js';
 import { ALL_ARGUMENTS, GROW, keyCommand, NO_KEYS, READ } from '../command-specs.js';
 import { arg, clamp, integerArg, isWord, SYNTAX_ERROR } from '../data-arguments.js';
 import { collectNames } from '../table/reply-size.js';
 import { saveTable } from '../table/table-changes.js';
 
-type Operation = (sets: readonly MemberTable[]) => Iterable<Uint8Array>;
+const OPERATIONS = { intersection, union, difference };
+type Operation = keyof typeof OPERATIONS;
 
 const NO_KEY_COUNT = new RedisError('ERR numkeys should be greater than 0');
 const BAD_LIMIT = new RedisError("ERR LIMIT can't be negative");
@@ -32,10 +33,19 @@ function store(
   keyspace.view.counting = COUNT_NONE;
   const existed = keyspace.has(key);
   const target = new MemberTable(keyspace.replace(key, 'set'));
-  for (const member of operation(sets)) target.add(member);
+  target.expectChanges(LEAST_SIZES[operation](sets.map(({ size }) => size)));
+  const members = OPERATIONS[operation](sets);
+  for (const member of target.isRemote ? readAhead(members, target) : members) target.add(member);
   if (target.size > 0) saveTable(keyspace, key, target, event);
   else if (existed) keyspace.notify(EVENT_GENERIC, 'del', key);
   return target.size;
+}
+
+/** On a cluster each fetch runs the command again, so writes before the last one are wasted. */
+function readAhead(members: Iterable<Uint8Array>, target: MemberTable): Uint8Array[] {
+  const all: Uint8Array[] = [];
+  for (const member of members) target.expectChanges(all.push(member));
+  return all;
 }
 
 function sintercard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
@@ -58,13 +68,15 @@ function sintercard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
 }
 
 /** A command and its STORE form. */
-function bothForms(name: string, what: string, operation: Operation): KeyCommand[] {
+function bothForms(name: string, operation: Operation): KeyCommand[] {
   const stored = `${name}store`;
   const get: KeyCommand['run'] = (keyspace, args) =>
-    new ReplySet(inIntsetOrder(collectNames(operation(setsOf(keyspace, args.slice(1))))));
+    new ReplySet(
+      inIntsetOrder(collectNames(OPERATIONS[operation](setsOf(keyspace, args.slice(1))))),
+    );
   const put: KeyCommand['run'] = (keyspace, args) => store(keyspace, args, operation, stored);
   return [
-    keyCommand('set', name, -2, READ, ALL_ARGUMENTS, '1.0.0', `Get the ${what} of sets`, get),
+    keyCommand('set', name, -2, READ, ALL_ARGUMENTS, '1.0.0', `Get the ${operation} of sets`, get),
     {
       ...keyCommand(
         'set',
@@ -73,7 +85,7 @@ function bothForms(name: string, what: string, operation: Operation): KeyCommand
         GROW,
         ALL_ARGUMENTS,
         '1.0.0',
-        `Store the ${what} of sets`,
+        `Store the ${operation} of sets`,
         put,
       ),
       counting: COUNT_VALUES,
@@ -82,9 +94,9 @@ function bothForms(name: string, what: string, operation: Operation): KeyCommand
 }
 
 export const SET_ALGEBRA_COMMANDS: readonly KeyCommand[] = [
-  ...bothForms('sinter', 'intersection', intersection),
-  ...bothForms('sunion', 'union', union),
-  ...bothForms('sdiff', 'difference', difference),
+  ...bothForms('sinter', 'intersection'),
+  ...bothForms('sunion', 'union'),
+  ...bothForms('sdiff', 'difference'),
   {
     ...keyCommand(
       'set',

@@ -73,6 +73,7 @@ function popSeveral(keyspace: Keyspace, args: readonly Buffer[]): Uint8Array[] {
     members = allNames(set);
     set.clear();
   } else {
+    set.expectChanges(count);
     members = randomMembers(keyspace, set.size, count, (slots) => set.namesAt(() => slots));
     set.delete(members);
   }

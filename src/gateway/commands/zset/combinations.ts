@@ -3,6 +3,7 @@ import type { KeyCommand } from '../../command.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { RedisError, type Reply } from '../../reply.js';
 import { MemberTable } from '../../types/table/member-table.js';
+import { LEAST_SIZES, type LeastSize } from '../../types/table/set-algebra.js';
 import {
   type Aggregate,
   AGGREGATES,
@@ -24,15 +25,15 @@ import {
   positionArg,
   SYNTAX_ERROR,
 } from '../data-arguments.js';
-import { membersReply, storeSet } from './results.js';
+import { expectStore, membersReply, storeSet } from './results.js';
 
 type Name = 'zunion' | 'zinter' | 'zdiff';
 type Option = 'weights' | 'aggregate' | 'withscores' | 'limit';
 
-const OPERATIONS: Readonly<Record<Name, readonly [Operation, readonly Option[]]>> = {
-  zunion: [union, ['weights', 'aggregate']],
-  zinter: [intersection, ['weights', 'aggregate']],
-  zdiff: [difference, []],
+const OPERATIONS: Readonly<Record<Name, readonly [Operation, readonly Option[], LeastSize]>> = {
+  zunion: [union, ['weights', 'aggregate'], LEAST_SIZES.union],
+  zinter: [intersection, ['weights', 'aggregate'], LEAST_SIZES.intersection],
+  zdiff: [difference, [], LEAST_SIZES.difference],
 };
 
 const BAD_WEIGHT = new RedisError('ERR weight value is not a float');
@@ -58,10 +59,11 @@ export function combine(name: Name): KeyCommand['run'] {
 }
 
 export function combineAndStore(name: Name): KeyCommand['run'] {
-  const [operation, options] = OPERATIONS[name];
+  const [operation, options, leastSize] = OPERATIONS[name];
   return (keyspace, args) => {
     const { operands, aggregate } = requestOf(keyspace, args, 2, `${name}store`, options);
-    const entries = sorted(operation(operands, aggregate));
+    expectStore(keyspace, leastSize(operands.map(({ source }) => source.size)));
+    const entries = sorted(operation(operands, aggregate), (size) => expectStore(keyspace, size));
     return storeSet(keyspace, arg(args, 1), entries, entries.length, `${name}store`);
   };
 }

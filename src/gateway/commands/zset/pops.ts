@@ -65,6 +65,7 @@ function take(keyspace: Keyspace, key: Buffer, side: Side, count: number): Score
   const set = new SortedSet(collection);
   const length = Math.min(count, set.size);
   const from = side === 'min' ? 0 : set.size - length;
+  set.expectRemoval(length);
   const entries = set.slice(from, from + length);
   set.deleteRanks(from, from + length, entries);
   saveSet(keyspace, key, set, side === 'min' ? 'zpopmin' : 'zpopmax');

@@ -5,7 +5,7 @@ import { RedisError, type Reply } from '../../reply.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
 import { arg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { rangeArg, type RangeBy, type Ranks } from './bounds.js';
-import { membersReply, saveSet, storeSet } from './results.js';
+import { expectStore, membersReply, saveSet, storeSet } from './results.js';
 
 type Run = KeyCommand['run'];
 
@@ -43,6 +43,7 @@ export function readRange(form: Form): Run {
 
 export function zrangestore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const [set, [from, to]] = select(keyspace, args, 2, optionsOf(args, 5, { isStore: true }));
+  expectStore(keyspace, to - from);
   return storeSet(keyspace, arg(args, 1), set.entries(from, to), to - from, 'zrangestore');
 }
 

@@ -1,7 +1,9 @@
 /** How the commands of sorted sets end: they reply members, save a change, or store a new set. */
 import { EVENT_GENERIC, EVENT_ZSET } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
+import { expectWrites } from '../../keyspace/write-limit.js';
 import { Double, type Reply } from '../../reply.js';
+import { ROWS_PER_MEMBER } from '../../types/table/member-rows.js';
 import type { ScoredMember } from '../../types/zset/score-key.js';
 import { SortedSet } from '../../types/zset/sorted-set.js';
 
@@ -35,6 +37,11 @@ export function saveSet(keyspace: Keyspace, key: Buffer, set: SortedSet, event: 
   set.save();
   keyspace.notify(EVENT_ZSET, event, key);
   if (set.size === 0) keyspace.notify(EVENT_GENERIC, 'del', key);
+}
+
+/** Before the members for `storeSet` are read. @throws as expectWrites */
+export function expectStore(keyspace: Keyspace, count: number): void {
+  expectWrites(keyspace.view, ROWS_PER_MEMBER * count);
 }
 
 /** Replaces a key of any type by `count` members, given in their order. Returns the count. */

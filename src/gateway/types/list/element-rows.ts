@@ -129,6 +129,11 @@ export function storedBytes(runs: readonly Run[]): number {
   return referencesIn(runs).reduce((sum, { length }) => sum + length, inRuns);
 }
 
+/** The rows of these chunks and of their long elements. Reads no row. */
+export function storedRows(runs: readonly Run[]): number {
+  return runs.length + referencesIn(runs).length;
+}
+
 interface Candidate {
   readonly index: number;
   /** The row that has yet to be compared. */

@@ -6,8 +6,10 @@ export const LIST_KIND: CollectionKind = {
   encoding: () => 'quicklist',
   bytes: (collection) => new List(collection).estimateBytes(),
   copy(from, to) {
+    const source = new List(from);
+    to.expectWrites(source.rowsToWrite(0, source.length));
     const copy = new List(to);
-    for (const portion of new List(from).portions()) copy.push('right', portion);
+    for (const portion of source.portions()) copy.push('right', portion);
     copy.save();
   },
 };

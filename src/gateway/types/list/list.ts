@@ -12,6 +12,7 @@ import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
 import { MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { BulkArray } from '../../reply.js';
+import { portionsOf } from '../portions.js';
 import { CHUNK_BYTES_MAX, ChunkTree, type RunEdit } from './chunk-tree.js';
 import {
   deleteElements,
@@ -20,6 +21,7 @@ import {
   packedElements,
   readElements,
   storedBytes,
+  storedRows,
   storeElements,
 } from './element-rows.js';
 import { EMPTY_RUN, joinRuns, Run } from './run.js';
@@ -30,9 +32,6 @@ export type Side = 'left' | 'right';
 export const PACKED_BYTES_MAX = 880;
 /** More than a chunk, so that pushes and pops in turn do not move one chunk back and forth. */
 export const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
-/** Walks read portions that grow between these numbers of items. */
-const PORTION_MIN = 16;
-const PORTION_MAX = 65_536;
 /** A trim that removes so many elements, and keeps fewer, copies those it keeps and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
@@ -80,7 +79,7 @@ export class List {
 
   /** All elements from the left, some at a time. */
   *portions(): Generator<Uint8Array[]> {
-    for (const [from, to] of portionsOf(this.length)) yield this.range(from, to);
+    for (const [from, to] of this.#portionsOf(0, this.length)) yield this.range(from, to);
   }
 
   *[Symbol.iterator](): Generator<Uint8Array> {
@@ -91,7 +90,7 @@ export class List {
   find(element: Uint8Array, side: Side, limit: number, depth = Infinity): number[] {
     const search = new ElementSearch(this.#rows.collection, element);
     const positions: number[] = [];
-    for (const [near, far] of portionsOf(Math.min(depth, this.length))) {
+    for (const [near, far] of this.#portionsOf(0, Math.min(depth, this.length))) {
       const from = side === 'left' ? near : this.length - far;
       const runs = this.#read(from, from + far - near);
       for (const index of search.matches(runs, side === 'right', limit - positions.length)) {
@@ -100,6 +99,21 @@ export class List {
       if (positions.length === limit) break;
     }
     return positions;
+  }
+
+  /**
+   * For Collection.expectWrites: the rows that a copy or a delete of the elements [from, to) changes. It stops counting
+   * above the limit, and gives 0 for elements that are too few to reach it.
+   */
+  rowsToWrite(from: number, to: number): number {
+    const { collection } = this.#rows;
+    if (collection.canWrite(2 * (to - from))) return 0;
+    let rows = 0;
+    for (const [near, far] of this.#portionsOf(from, to)) {
+      rows += storedRows(this.#read(near, far));
+      if (!collection.canWrite(rows)) break;
+    }
+    return rows;
   }
 
   /** Pushes one after another: the last element becomes the outermost. */
@@ -116,6 +130,10 @@ export class List {
   /** Removes up to `countMax` elements. Returns them, the outermost first. */
   pop(side: Side, countMax: number): Uint8Array[] {
     const count = Math.min(countMax, this.length);
+    if (count > 1 && count < this.length) {
+      const from = side === 'left' ? 0 : this.length - count;
+      this.#rows.collection.expectWrites(this.rowsToWrite(from, from + count));
+    }
     const runs = this.#outerRuns(side, count);
     const elements = readElements(this.#rows.collection, runs);
     this.#removeOuter(side, count, runs);
@@ -125,15 +143,14 @@ export class List {
   /** Keeps the elements [from, to). Requires 0 <= from <= to <= length. */
   trim(from: number, to: number): void {
     const atRight = this.length - to;
-    if (from === to || from + atRight >= Math.max(REBUILD_REMOVED_MIN, 2 * (to - from))) {
-      const kept = this.#read(from, to);
-      if (storedBytes(kept) <= REBUILD_BYTES_MAX) {
-        const elements = readElements(this.#rows.collection, kept);
-        this.#clear();
-        this.push('right', elements);
-        return;
-      }
-    }
+    const isMostRemoved =
+      from === to || from + atRight >= Math.max(REBUILD_REMOVED_MIN, 2 * (to - from));
+    if (isMostRemoved && this.#maybeRebuild(from, to)) return;
+    const { collection } = this.#rows;
+    const deletes = this.rowsToWrite(0, from) + this.rowsToWrite(to, this.length);
+    // Where the deletes do not fit one write, a copy is the only way.
+    if (!isMostRemoved && !collection.canWrite(deletes) && this.#maybeRebuild(from, to)) return;
+    collection.expectWrites(deletes);
     if (from > 0) this.#removeOuter('left', from, this.#outerRuns('left', from));
     if (atRight > 0) this.#removeOuter('right', atRight, this.#outerRuns('right', atRight));
   }
@@ -258,6 +275,22 @@ export class List {
     else this.#rewrite(kept, this.length, (run, start) => run.slice(0, kept - start));
   }
 
+  /** Keeps a copy of the elements [from, to). false: they are too many, and nothing was changed. */
+  #maybeRebuild(from: number, to: number): boolean {
+    const { collection } = this.#rows;
+    if (!collection.canWrite(this.rowsToWrite(from, to))) return false;
+    const kept = this.#read(from, to);
+    if (storedBytes(kept) > REBUILD_BYTES_MAX) return false;
+    const elements = readElements(collection, kept);
+    this.#clear();
+    this.push('right', elements);
+    return true;
+  }
+
+  #portionsOf(from: number, to: number): Iterable<[from: number, to: number]> {
+    return portionsOf(from, to, this.#rows.collection.isRemote);
+  }
+
   #clear(): void {
     this.#rows.collection.dropRows();
     this.#left = EMPTY_RUN;
@@ -282,13 +315,5 @@ export class List {
       this.#middle.push(false, right.slice(0, right.count - kept.count));
       this.#right = kept;
     }
-  }
-}
-
-/** Ranges of growing size that cover [0, count). */
-function* portionsOf(count: number): Generator<[from: number, to: number]> {
-  for (let from = 0, size = PORTION_MIN; from < count; size = Math.min(4 * size, PORTION_MAX)) {
-    yield [from, Math.min(from + size, count)];
-    from += size;
   }
 }

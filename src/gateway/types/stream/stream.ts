@@ -9,6 +9,7 @@ import { assert } from '../../../base/assert.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { DEFAULT_SETTINGS } from '../../keyspace/settings.js';
+import { portionsOf } from '../portions.js';
 import { type TreeEntry, TreeRows } from '../tree/tree-rows.js';
 import { decodeFields, encodeFields } from './entry-fields.js';
 import { EntryIndex } from './entry-index.js';
@@ -21,7 +22,8 @@ const NODE_BYTES_MAX = 4 * KIB;
 /** A trim that removes so many entries, and keeps far less, copies what it keeps and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
-const PORTION_MAX = 65_536;
+/** An entry and its share of the pages of the index, at most about. */
+const ROWS_PER_ENTRY = 1.1;
 
 export interface StreamEntry {
   readonly id: StreamId;
@@ -153,6 +155,7 @@ export class Stream {
 
   /** Gives a new stream the entries, nodes and counters of another. */
   copyEntries(source: Stream): void {
+    this.#rows.collection.expectWrites(source.length);
     for (const [indexed, row] of source.#storedEntries(0)) this.#append(indexed, row);
     this.lastId = source.lastId;
     this.maxDeletedId = source.maxDeletedId;
@@ -199,6 +202,7 @@ export class Stream {
   /** Removes the first `count` entries. Group objects from before must not be used afterwards. */
   trim(count: number): void {
     if (count < REBUILD_REMOVED_MIN || !this.#maybeRebuildFrom(count)) {
+      this.#rows.collection.expectWrites(count);
       for (const { key } of this.#index.slice(0, count)) this.#rows.collection.delete(ENTRY, key);
       this.#index.deleteFirst(count);
     }
@@ -207,8 +211,11 @@ export class Stream {
 
   /** false: too much would have to be copied, and nothing was changed. */
   #maybeRebuildFrom(rank: number): boolean {
-    let budget = rank / 4 - (this.length - rank) - this.#groups.size;
-    if (budget < 0) return false;
+    const { collection } = this.#rows;
+    // Where the deletes do not fit one write, a copy is the only way.
+    const copiedMax = collection.canWrite(ROWS_PER_ENTRY * rank) ? rank / 4 : rank;
+    let budget = copiedMax - (this.length - rank) - this.#groups.size;
+    if (budget < 0 || !collection.canWrite(this.length - rank)) return false;
     const groups = this.#groups.all();
     for (const group of groups) budget -= group.pendingCount + group.consumers.size;
     if (budget < 0) return false;
@@ -220,7 +227,7 @@ export class Stream {
       kept.push(stored);
     }
     const groupData = groups.map((group) => group.toData());
-    this.#rows.collection.dropRows();
+    collection.dropRows();
     this.#index = new EntryIndex(this.#rows);
     this.#groups = new Groups(this.#rows, 0);
     for (const [indexed, row] of kept) this.#append(indexed, row);
@@ -236,11 +243,10 @@ export class Stream {
   /** From a rank on, read in growing portions. */
   *#storedEntries(rank: number): Generator<[indexed: TreeEntry, row: Uint8Array]> {
     const { collection } = this.#rows;
-    for (let from = rank, size = 16; from < this.length; size = Math.min(4 * size, PORTION_MAX)) {
-      const portion = this.#index.slice(from, from + size);
+    for (const [from, to] of portionsOf(rank, this.length, collection.isRemote)) {
+      const portion = this.#index.slice(from, to);
       collection.prefetch(ENTRY, () => portion.map(({ key }) => key));
       for (const indexed of portion) yield [indexed, collection.require(ENTRY, indexed.key)];
-      from += size;
     }
   }
 

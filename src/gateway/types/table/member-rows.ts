@@ -25,6 +25,9 @@ const LONG_NAME = 0x6e;
 const LONG_VALUE = 0x76;
 const LONG_VALUE_BYTES = 1000;
 
+/** Adding or deleting a member changes at least so many rows. */
+export const ROWS_PER_MEMBER = 2;
+
 /** The keys and numbers in the two rows of a member, about. */
 const MEMBER_OVERHEAD_BYTES = 32;
 /** A view gives a short row an ArrayBuffer of its own, which costs more than a copy. */
@@ -96,6 +99,11 @@ export class MemberRows implements Members {
     if (hasLongValue(row)) rows.delete(LONG_VALUE, ref);
     this.bytes -= MEMBER_OVERHEAD_BYTES + ref.length + name.length + valueLengthOf(row);
     return true;
+  }
+
+  /** Requires a member. */
+  slotOf(name: Uint8Array): number {
+    return varintAt(this.#rows.require(MEMBER, refOf(name)), 0);
   }
 
   nameAt(slot: number): Uint8Array {

@@ -13,7 +13,7 @@ import { parseInteger } from '../../commands/data-arguments.js';
 import type { Collection } from '../../keyspace/collection.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
-import { MemberRows } from './member-rows.js';
+import { MemberRows, ROWS_PER_MEMBER } from './member-rows.js';
 import { NO_VALUE, slotRange } from './members.js';
 import { PackedMembers } from './packed-members.js';
 import { varintAt, varintEnd } from './varint-at.js';
@@ -61,6 +61,11 @@ export class MemberTable {
     return this.#members.bytes;
   }
 
+  /** As Collection.isRemote. */
+  get isRemote(): boolean {
+    return this.#collection.isRemote;
+  }
+
   /** For prefetching. undefined: the table is packed. */
   get rows(): MemberRows | undefined {
     return this.#members instanceof MemberRows ? this.#members : undefined;
@@ -76,6 +81,11 @@ export class MemberTable {
 
   valueLength(name: Uint8Array): number | undefined {
     return this.#members.valueLength(name);
+  }
+
+  /** At least so many members will be added or deleted. @throws as Collection.expectWrites */
+  expectChanges(members: number): void {
+    this.#collection.expectWrites(ROWS_PER_MEMBER * members);
   }
 
   /** Is the member new? */
@@ -203,6 +213,7 @@ export const TABLE_KIND: CollectionKind = {
   copy(from, to) {
     const source = new MemberTable(from);
     const target = new MemberTable(to);
+    target.expectChanges(source.size);
     for (const [name, value] of source.entries()) target.set(name, value);
     target.isCompact = source.isCompact;
     target.save();

@@ -1,4 +1,5 @@
 /** Intersection, union and difference of one or more sets. Each gives its members once, and reads as it goes. */
+import { portionsOf } from '../portions.js';
 import { NameSet } from './member-ref.js';
 import type { MemberTable } from './member-table.js';
 import { slotRange } from './members.js';
@@ -6,6 +7,15 @@ import { slotRange } from './members.js';
 const FIRST_PORTION = 512;
 /** With up to so many sets, members are looked up in each of them. With more, they are remembered in memory. */
 const FEW_SETS = 4;
+
+/** The least size of a result, from the sizes of the sets. */
+export type LeastSize = (sizes: readonly number[]) => number;
+
+export const LEAST_SIZES = {
+  intersection: (sizes) => (sizes.length === 1 ? (sizes[0] as number) : 0),
+  union: (sizes) => sizes.reduce((most, size) => Math.max(most, size)),
+  difference: (sizes) => sizes.reduce((rest, size) => Math.max(0, rest - size)),
+} satisfies Record<string, LeastSize>;
 
 export function intersection(sets: readonly MemberTable[]): Iterable<Uint8Array> {
   const [smallest, ...others] = [...sets].sort((a, b) => a.size - b.size);
@@ -33,17 +43,18 @@ export function* difference(sets: readonly MemberTable[]): Generator<Uint8Array>
   for (const name of filtered(first, lookedUp, false)) if (!excluded.has(name)) yield name;
 }
 
-/** The members of `set` that are in all `others`, or in none. Portions grow, because the caller may stop early. */
+/** The members of `set` that are in all `others`, or in none. */
 function* filtered(
   set: MemberTable,
   others: readonly MemberTable[],
   isInOthers: boolean,
 ): Generator<Uint8Array> {
-  for (let start = 0, end = FIRST_PORTION; start < set.size; start = end, end *= 8) {
-    const portion = (): Iterable<Uint8Array> =>
-      set.namesAt(() => slotRange(start, Math.min(end, set.size)));
-    for (const other of others) other.rows?.prefetch(portion);
-    for (const name of portion()) {
+  for (const [start, end] of portionsOf(0, set.size, set.isRemote, FIRST_PORTION)) {
+    const names = set.namesAt(() => slotRange(start, end));
+    // Only a cluster reads the portion more than once.
+    const portion = set.isRemote ? [...names] : names;
+    for (const other of others) other.rows?.prefetch(() => portion);
+    for (const name of portion) {
       if (others.every((other) => other.has(name) === isInOthers)) yield name;
     }
   }

@@ -4,6 +4,7 @@
  */
 import { watchName } from '../../backend.js';
 import { RedisError } from '../../reply.js';
+import { portionsOf } from '../portions.js';
 import { NameSet, refOf } from '../table/member-ref.js';
 import type { MemberTable } from '../table/member-table.js';
 import { slotRange } from '../table/members.js';
@@ -11,12 +12,11 @@ import type { ScoredMember } from './score-key.js';
 import { compareScored, type SortedSet } from './sorted-set.js';
 
 const PORTION_FIRST = 128;
-const PORTION_MAX = 65_536;
 /** A result is sorted in memory. */
 const RESULT_MEMBERS_MAX = 5_000_000;
 const TOO_LARGE = new RedisError(`ERR the result has more than ${RESULT_MEMBERS_MAX} members`);
 
-export type Source = Pick<SortedSet, 'size' | 'slice' | 'score' | 'prefetchScores'>;
+export type Source = Pick<SortedSet, 'size' | 'isRemote' | 'slice' | 'score' | 'prefetchScores'>;
 
 export interface Operand {
   readonly source: Source;
@@ -39,6 +39,7 @@ export const AGGREGATES = {
 export function sourceOfSet(set: MemberTable): Source {
   return {
     size: set.size,
+    isRemote: set.isRemote,
     slice: (from, to) =>
       Array.from(
         set.namesAt(() => slotRange(from, to)),
@@ -110,19 +111,22 @@ export function* difference(operands: readonly Operand[]): Generator<ScoredMembe
   }
 }
 
-/** A result in the order of a sorted set. @throws RedisError when it is too large */
-export function sorted(result: Iterable<ScoredMember>): ScoredMember[] {
+/** A result in the order of a sorted set. `checkSize` is called as it grows. @throws RedisError when it is too large */
+export function sorted(
+  result: Iterable<ScoredMember>,
+  checkSize?: (size: number) => void,
+): ScoredMember[] {
   const entries: ScoredMember[] = [];
-  for (const entry of result) if (entries.push(entry) > RESULT_MEMBERS_MAX) throw TOO_LARGE;
+  for (const entry of result) {
+    if (entries.push(entry) > RESULT_MEMBERS_MAX) throw TOO_LARGE;
+    checkSize?.(entries.length);
+  }
   return entries.sort(compareScored);
 }
 
-/** Portions grow, because the caller may stop early. */
 function* portions(source: Source): Generator<ScoredMember[]> {
-  for (let from = 0, count = PORTION_FIRST; from < source.size;) {
-    yield source.slice(from, Math.min(from + count, source.size));
-    from += count;
-    count = Math.min(8 * count, PORTION_MAX);
+  for (const [from, to] of portionsOf(0, source.size, source.isRemote, PORTION_FIRST)) {
+    yield source.slice(from, to);
   }
 }
 

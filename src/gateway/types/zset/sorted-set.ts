@@ -10,12 +10,13 @@
  */
 import { compareArrays, equalBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
+import { MIB } from '../../../base/limits.js';
 import { pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart, encodeHead } from '../../keyspace/head.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
-import { MemberRows } from '../table/member-rows.js';
+import { MemberRows, ROWS_PER_MEMBER } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
 import { cellCount, cellStart, type Page } from '../tree/page.js';
@@ -41,6 +42,10 @@ const COMPACT_MEMBERS_MAX = 128;
 const COMPACT_BYTES_MAX = 64;
 
 const NEW_HEAD = Buffer.from(encodeHead('zset', undefined, Uint8Array.of(COMPACT), 1));
+/** A delete of so many ranks, and of half the set or more, copies the other members and drops all rows at once. */
+const REBUILD_REMOVED_MIN = 1024;
+/** Of the copied members. Each is stored three times. */
+const REBUILD_BYTES_MAX = 3 * MIB;
 
 export class SortedSet {
   /** Redis would hold it as a listpack. Such a set is scanned in one step, and stores -0 as 0. */
@@ -85,6 +90,11 @@ export class SortedSet {
   /** Stored bytes, about. Member rows hold each member twice, the tree once. */
   get bytes(): number {
     return this.#tree.root.length + Math.ceil(1.5 * (this.#members?.bytes ?? 0));
+  }
+
+  /** As Collection.isRemote. */
+  get isRemote(): boolean {
+    return this.#collection.isRemote;
   }
 
   /** The members have slots, for a scan in steps. */
@@ -208,15 +218,21 @@ export class SortedSet {
     return before - this.size;
   }
 
+  /** Before so many members are read for `deleteRanks`. @throws as Collection.expectWrites */
+  expectRemoval(count: number): void {
+    this.#collection.expectWrites(ROWS_PER_MEMBER * Math.min(count, this.size - count));
+  }
+
   /** Deletes the ranks [from, to) of the set. `entries`: what they hold, if the caller has read it. */
   deleteRanks(from: number, to: number, entries?: Iterable<ScoredMember>): void {
     if (to - from === this.size) {
-      this.#collection.dropRows();
-      this.#members = undefined;
-      this.#waiting = [];
-      this.#pages = new TreeRows(this.#collection);
-      this.#appliedTree = new Tree(this.#pages);
+      this.#clear();
       return;
+    }
+    if (to - from >= REBUILD_REMOVED_MIN) {
+      this.expectRemoval(to - from);
+      if (2 * (to - from) >= this.size && this.#maybeRebuildWithout(from, to)) return;
+      this.#collection.expectWrites(ROWS_PER_MEMBER * (to - from));
     }
     if (this.#members !== undefined) {
       const members: Uint8Array[] = [];
@@ -260,6 +276,38 @@ export class SortedSet {
       else this.#appliedTree.put(key, value);
     }
     this.#waiting = [];
+  }
+
+  #clear(): void {
+    this.#collection.dropRows();
+    this.#members = undefined;
+    this.#waiting = [];
+    this.#pages = new TreeRows(this.#collection);
+    this.#appliedTree = new Tree(this.#pages);
+  }
+
+  /** Requires member rows. false: too much would have to be copied, and nothing was changed. */
+  #maybeRebuildWithout(from: number, to: number): boolean {
+    const kept: ScoredMember[] = [];
+    let bytes = 0;
+    for (const side of [this.#tree.entries(0, from), this.#tree.entries(to)]) {
+      for (const entry of scoredMembers(side)) {
+        bytes += entry.member.length;
+        if (bytes > REBUILD_BYTES_MAX) return false;
+        kept.push(entry);
+      }
+    }
+    const before = this.#members as MemberRows;
+    before.prefetch(() => kept.map(({ member }) => member));
+    // No member may move to a higher slot: a scan that is under way would miss it.
+    const bySlot = kept
+      .map((entry) => ({ entry, slot: before.slotOf(entry.member) }))
+      .sort((a, b) => a.slot - b.slot);
+    this.#clear();
+    this.#members = new MemberRows(this.#collection);
+    for (const { entry } of bySlot) this.#members.add(entry.member, encodeScore(entry.score));
+    this.#tree.build(kept.map(treeEntryOf));
+    return true;
   }
 
   /** The tree keys of those that are members. */
@@ -310,10 +358,14 @@ function* scoredMembers(entries: Iterable<TreeEntry>): Generator<ScoredMember> {
 
 /** Adds each member to the rows, and gives its entry for the tree. */
 function* addedTo(rows: MemberRows, entries: Iterable<ScoredMember>): Generator<TreeEntry> {
-  for (const { member, score } of entries) {
-    rows.add(member, encodeScore(score));
-    yield { key: scoreKey(score, member), value: scoreValue(score) };
+  for (const entry of entries) {
+    rows.add(entry.member, encodeScore(entry.score));
+    yield treeEntryOf(entry);
   }
+}
+
+function treeEntryOf({ member, score }: ScoredMember): TreeEntry {
+  return { key: scoreKey(score, member), value: scoreValue(score) };
 }
 
 /** The order of a sorted set. */
@@ -327,6 +379,7 @@ export const SORTED_SET_KIND: CollectionKind = {
   bytes: (collection) => new SortedSet(collection).bytes,
   copy(from, to) {
     const source = new SortedSet(from);
+    to.expectWrites(ROWS_PER_MEMBER * source.size);
     const target = new SortedSet(to);
     target.isCompact = source.isCompact;
     target.fill(source.entries(), source.size);
