@@ -115,7 +115,13 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
         regionRows: options.regionRows ?? REGION_ROWS,
       });
     }
-    return { ...opened, server, close: closerOf(opened, server, close) };
+    const closeAll = closerOf(opened, server, close);
+    const stop = (): Promise<void> => {
+      // It reads the database, which closes before the links do.
+      splitter?.close();
+      return closeAll();
+    };
+    return { ...opened, server, close: stop };
   } catch (error) {
     close();
     await opened?.close().catch(() => undefined);

@@ -1,8 +1,19 @@
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../src/engine/cluster-db.js';
 import type { Store } from '../../src/raft/store/store.js';
 import { RegionSplitter } from '../../src/server/region-splitter.js';
+import { SplitWorld } from '../client/split-world.js';
 import { SimulatedWorld } from '../simulated-world.js';
+
+it('a node that is slow to stop does not ask its closed database for sizes', async () => {
+  const world = await new SplitWorld(1).start();
+  const node = world.nodes.get(1)!;
+  const sizes = vi.spyOn(node.db, 'sizes');
+  vi.spyOn(node.server, 'close').mockReturnValue(new Promise(() => undefined));
+  void node.close();
+  await world.world.run(15_000);
+  expect(sizes).not.toHaveBeenCalled();
+});
 
 it('RegionSplitter goes on with other regions when one cannot be split', async () => {
   const world = new SimulatedWorld(1);
