@@ -39,7 +39,7 @@ export interface View {
   readonly nowMs: number;
   /** Set before each command. */
   counting?: Counting;
-  /** Called before each command, with its flags. */
+  /** Called before each command, with its flags. Only a view that notes reads for client tracking has it. */
   onCommand?(flags: readonly string[]): void;
   /** The rows that one body may change, where the store has such a limit. */
   readonly writeRowsMax?: number;

@@ -77,7 +77,7 @@ export class ScriptEngine implements RunHost {
     const { script } = invocation;
     const { clock } = this.server;
     const { db, protocol } = keyspace;
-    const run = new ScriptRun(this, keyspace, invocation, isReadOnly);
+    const run = new ScriptRun(this, keyspace, invocation, keys, isReadOnly);
     let startMs = clock.monotonicMs();
     keyspace.isInScript = true;
     try {

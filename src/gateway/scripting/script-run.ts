@@ -1,7 +1,8 @@
 /** One run of a script, outside the interpreter: the commands that it calls, and their statistics. */
 import type { Log, LogLevel } from '../../base/env.js';
+import { COUNT_NONE } from '../backend.js';
 import type { Entry, Server, SessionCommand } from '../client.js';
-import { runData } from '../command.js';
+import { type CommandSpec, runData } from '../command.js';
 import { subcommandFault } from '../commands/arguments.js';
 import { databaseArg } from '../commands/database-argument.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -42,15 +43,23 @@ export class ScriptRun implements ScriptCalls {
   readonly #isReadOnly: boolean;
   /** Writes stay in memory until the script ends. */
   readonly #written = new CopyBudget();
+  #untrackedKeys: readonly Buffer[];
   #reports = 0;
   #logLines = 0;
   /** Not counted yet: if it becomes the reply of the script, the session counts it. */
   #lastError: RedisError | undefined;
 
-  constructor(host: RunHost, keyspace: Keyspace, invocation: Invocation, isReadOnly: boolean) {
+  constructor(
+    host: RunHost,
+    keyspace: Keyspace,
+    invocation: Invocation,
+    keys: readonly Buffer[],
+    isReadOnly: boolean,
+  ) {
     this.#host = host;
     this.#keyspace = keyspace;
     this.#invocation = invocation;
+    this.#untrackedKeys = keys;
     this.#isReadOnly = isReadOnly;
   }
 
@@ -100,11 +109,22 @@ export class ScriptRun implements ScriptCalls {
     if (isWrite) this.#written.take(args.reduce(addLength, WRITE_BYTES));
     try {
       if (command.kind === 'session') return this.#runSession(command, args);
+      if (!isWrite) this.#trackDeclaredKeys(command);
       return runData(command, keyspace, args);
     } catch (error) {
       if (error instanceof RedisError) return error;
       throw error;
     }
+  }
+
+  /** As in Redis, the first read of a script counts as a read of all declared keys: clients cache its result under them. */
+  #trackDeclaredKeys({ flags }: CommandSpec): void {
+    const { view } = this.#keyspace;
+    if (view.onCommand === undefined || !flags.includes('readonly')) return;
+    view.onCommand(flags);
+    view.counting = COUNT_NONE;
+    for (const key of this.#untrackedKeys) this.#keyspace.has(key);
+    this.#untrackedKeys = [];
   }
 
   #runSession(command: SessionCommand, args: readonly Buffer[]): Reply {

@@ -24,7 +24,7 @@ async function heard(cache: Peer): Promise<string> {
 
 it.each([
   ['', 'GET a,EXISTS b,INCR c', '[a][b]'],
-  ['', "EVAL redis.call('ttl','b') 1 a", '[b]'],
+  ['', "EVAL redis.call('ttl','b') 1 a", '[a][b]'],
   ['', 'GET a,CLIENT TRACKING OFF', ''],
   ['', 'BITFIELD_RO a GET u8 0,SORT_RO b,SINTER c', '[a][b][c]'],
   ['', 'GET a,RESET', ''],
