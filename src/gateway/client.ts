@@ -70,6 +70,8 @@ export interface Client extends Subscriber, WaitingClient {
   /** It has selected a database that is not there. */
   isAstray: boolean;
   readonly isAuthenticated: boolean;
+  /** Its connection is closing: nothing more is pushed to it. */
+  readonly isEnding: boolean;
   /** It waits in a blocking command, or for the end of a pause. */
   readonly isBlocked: boolean;
   /** It is subscribed in RESP2, where messages look like replies: few commands are allowed. */

@@ -122,6 +122,10 @@ export class Session
     return (this.#holds & HOLD_PAUSE) !== 0 || this.server.blocked.has(this);
   }
 
+  get isEnding(): boolean {
+    return (this.#holds & HOLD_END) !== 0;
+  }
+
   get isAuthenticated(): boolean {
     return !this.#reader.isStranger || this.server.config.password.length === 0;
   }

@@ -7,6 +7,7 @@ const FRAME_BYTES = 64;
 
 export interface CachingClient extends Subscriber {
   readonly protocol: Protocol;
+  readonly isEnding: boolean;
   tracker: Tracker | undefined;
 }
 
@@ -38,7 +39,7 @@ export class Tracker {
   /** `names`: of keys; null stands for all. */
   send(names: ReadonlySet<string> | null, clients: ReadonlyMap<number, CachingClient>): void {
     const target = this.redirect === 0 ? this.client : clients.get(this.redirect);
-    if (target === undefined) {
+    if (target === undefined || target.isEnding) {
       this.isRedirectBroken = true;
       if (this.client.protocol === 3)
         this.client.push(['tracking-redir-broken', this.redirect], FRAME_BYTES, undefined);

@@ -82,7 +82,7 @@ it('a RESP2 subscriber gets redirected messages, and its loss is reported', asyn
   await client.ask('SUBSCRIBE __redis__:invalidate');
   await cache.ask('MGET a b', 'SET a 1');
   expect(await client.read()).toBe('[message __redis__:invalidate [a]]');
-  await cache.ask('CLIENT KILL ID 1');
+  await client.ask('QUIT');
   await cache.ask('SET b 1');
   expect(await cache.read()).toBe('>[tracking-redir-broken 1]');
 });
