@@ -17,7 +17,10 @@ export interface Read {
   readonly ttlMs: number | undefined;
 }
 
-export class RecordingView implements KeyspaceView {
+/** A new optional member of a view must be passed on, too. Without `borrow`, commands use `get`. */
+type WholeView = KeyspaceView & Required<Omit<KeyspaceView, 'borrow' | 'cursors' | 'prefetch'>>;
+
+export class RecordingView implements WholeView {
   /** By the name of the row. True: the body had read it before. */
   readonly writes = new Map<string, boolean>();
   /** By read-only commands, since the last write of the row. */
@@ -101,6 +104,10 @@ export class RecordingView implements KeyspaceView {
 
   get nowMs(): number {
     return this.#view.nowMs;
+  }
+
+  get writeRowsMax(): number {
+    return this.#view.writeRowsMax ?? Infinity;
   }
 
   get counting(): Counting {
