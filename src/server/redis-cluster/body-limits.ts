@@ -8,7 +8,7 @@ import type { Changes } from './changes.js';
 export const WRITE_ROWS_MAX = WRITE_OPERATIONS_MAX - 100;
 /** Fetched rows stay in memory between the runs of a body, where MemoryGuard does not see them. */
 const READ_ROWS_MAX = 2_500_000;
-const READ_BYTES_MAX = 1024 * MIB;
+export const READ_BYTES_MAX = 1024 * MIB;
 
 const TOO_MANY_BYTES = tooLargeForCluster(
   `keys and values exceed the ${WRITE_BYTES_MAX / MIB} MiB of one write`,

@@ -8,6 +8,7 @@ import { NO_EXPIRY } from '../../gateway/backend.js';
 import { type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
 import type { FoundRow, FoundValue, Result, ScanCall } from '../../rpc/calls.js';
 import { EMPTY_KEY } from '../redis/layout.js';
+import { READ_BYTES_MAX } from './body-limits.js';
 import { drawKey } from './draw-key.js';
 import { MomentReads, type RunStart, type Wants } from './moment-reads.js';
 
@@ -77,7 +78,7 @@ export class ClusterReader {
   async #get(keys: readonly Named[], reads: MomentReads, needed: number): Promise<void> {
     const family = keys[0]?.[0] === '' ? FAMILY_NOTES : FAMILY_DEFAULT;
     // A command that needs more than a batch may read runs again after each fetch. Doubling keeps its cost linear.
-    const bytesMax = reads.bytes < this.batchBytes ? 0 : 2 * reads.bytes;
+    const bytesMax = reads.bytes < this.batchBytes ? 0 : Math.min(2 * reads.bytes, READ_BYTES_MAX);
     let done = 0;
     do {
       const page = pageOf(keys, done);
