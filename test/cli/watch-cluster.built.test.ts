@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { type ClusterClient, connect } from '../../src/client/index.js';
 import { writeClusterFile } from './cluster-at-own-ports.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
@@ -75,9 +75,13 @@ it('tells every write once and in order while leaders are killed', async () => {
       values.push(`${i}`);
     }
   };
+  // Just after the start, the node that answers may not know the leader.
+  const leaderStore = await vi.waitUntil(async () => (await db.status()).regions[0]?.leaderStore, {
+    timeout: 30_000,
+  });
+  const leader = nodes().find(({ name }) => name === `node-${leaderStore}`) as Node;
   const writing = Promise.all(['a', 'b', 'n', 'p'].map(write));
-  const { regions } = await db.status();
-  const leader = nodes().find(({ name }) => name === `node-${regions[0]?.leaderStore}`) as Node;
+  await vi.waitUntil(() => told.size > 0, { interval: 1, timeout: 30_000 });
   process.kill(leader.pid, 'SIGKILL');
   await writing;
   nokv('cluster', 'start', '--home', home);
