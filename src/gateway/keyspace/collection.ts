@@ -89,7 +89,7 @@ export class Collection {
     return this.#head;
   }
 
-  /** As it was saved last; empty when it is new. Each call makes a view. */
+  /** As it was saved last; empty when it is new. Each call makes a view or a copy. */
   get body(): Uint8Array {
     return this.#head === undefined ? NO_BODY : bodyOfHead(this.#head);
   }
