@@ -40,12 +40,14 @@ describe.each([
     expect(await there.connect().ask('PUBSUB NUMSUB c')).toBe('[c 0]');
   });
 
+  // Each test of a cache has keys of its own. A gateway may hear of writes from just before its first tracked read,
+  // such as the deletion of the keys of the previous test.
   it.each([
-    ['GET k', 'SET k 1', '[k]'],
+    ['GET k1', 'SET k1 1', '[k1]'],
     ['GET ', 'SET  1', '[]'],
     ['SELECT 3,HGET h f', 'SELECT 3,HSET h f 1', '[h]'],
-    ['SET k 1,GET k', 'FLUSHALL', '[k]'],
-    ['MULTI,SET k 1 PX 50,GET k,EXEC', 'PING', '[k]'],
+    ['SET k2 1,GET k2', 'FLUSHALL', '[k2]'],
+    ['MULTI,SET k3 1 PX 50,GET k3,EXEC', 'PING', '[k3]'],
     ['CLIENT TRACKING OFF,CLIENT TRACKING ON BCAST PREFIX z', 'MSET a 1 z1 1', '[z1]'],
   ])('invalidate a cache: %s, then %s at the other one', async (reads, writes, keys) => {
     const [here, there] = await gateways();
@@ -56,24 +58,24 @@ describe.each([
 
   it('invalidate a read that the news of a later write has overtaken', async () => {
     const [here, there] = await gateways();
-    const witness = await here.after('HELLO 3', 'CLIENT TRACKING ON', 'GET k');
+    const witness = await here.after('HELLO 3', 'CLIENT TRACKING ON', 'GET k4');
     const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON');
     const { backend } = here.gateway;
     const update = backend.update.bind(backend);
     vi.spyOn(backend, 'update').mockImplementationOnce(async (...args) => {
       const result = await update(...args);
-      await there.after('SET k 1');
+      await there.after('SET k4 1');
       await witness.read();
       return result;
     });
-    cache.send('GET k');
-    expect(await cache.read(2)).toBe('nil, >[invalidate [k]]');
+    cache.send('GET k4');
+    expect(await cache.read(2)).toBe('nil, >[invalidate [k4]]');
   });
 
   it('do not invalidate a short string that its writer has read back', async () => {
     const [here, there] = await gateways();
     const cache = await here.after('HELLO 3', 'CLIENT TRACKING ON NOLOOP');
-    await cache.ask('MULTI', 'SET k 1 EX 100', 'MGET k l', 'EXEC');
+    await cache.ask('MULTI', 'SET k5 1 EX 100', 'MGET k5 l', 'EXEC');
     await there.after('SET l 1');
     expect(await cache.read()).toBe('>[invalidate [l]]');
   });
