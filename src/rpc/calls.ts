@@ -579,6 +579,7 @@ export interface Transport {
   send(toStore: number, note: PeerNote): void;
   /** Can messages to this store be expected to arrive? */
   isConnected(toStore: number): boolean;
+  versionOf?(toStore: number): number | undefined; // of the protocol, at the last connection
 }
 
 /** What a store needs of the control plane. */

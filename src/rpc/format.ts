@@ -13,6 +13,8 @@ export const VERSION_OF_CHANGES = 2;
 export const VERSION_OF_ESTIMATES = 3;
 /** and passes views on to the control plane. */
 export const VERSION_OF_RELAYED_VIEWS = 3;
+/** From this version on every store can apply a write of the empty key. */
+export const VERSION_OF_EMPTY_KEY = 3;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

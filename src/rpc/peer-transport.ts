@@ -73,6 +73,10 @@ export class PeerTransport implements Transport {
     return this.#links.get(toStore)?.isOpen ?? false;
   }
 
+  versionOf(toStore: number): number | undefined {
+    return this.#links.get(toStore)?.version;
+  }
+
   /** What was sent in this turn is lost. Idempotent. */
   close(): void {
     this.#isClosed = true;
@@ -83,6 +87,8 @@ export class PeerTransport implements Transport {
 class PeerLink implements CallerHost {
   /** Raft is always waiting for the others. */
   readonly isWaiting = true;
+  /** Of the protocol, at the last connection. */
+  version: number | undefined;
   readonly #env: Env;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
@@ -102,6 +108,7 @@ class PeerLink implements CallerHost {
     address: ListenAddress,
     identity: () => CallerIdentity,
   ) {
+    this.version = undefined;
     this.#env = env;
     this.#clock = env.clock;
     this.#outbox = outbox;
@@ -155,6 +162,7 @@ class PeerLink implements CallerHost {
         return;
       }
       this.#caller = caller;
+      this.version = caller.node.version;
       this.#backoffMs = BACKOFF_MS_MIN;
       this.#tell('info', '');
     } catch (error) {

@@ -3,6 +3,7 @@
  * follows from it: a new member votes when it has caught up.
  */
 import type {
+  Call,
   DropHistoryCall,
   ForgetCall,
   JoinCall,
@@ -21,6 +22,11 @@ import { found, NOT_LEADER, refused, refusedFor, type Reply } from './answers.js
 import { memberChangeOf, nextChangeOf, voterOn } from './member-changes.js';
 import type { Peer } from './peer.js';
 import { nodeStatus, type StatusHost } from './store-status.js';
+
+type Order = LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall;
+
+export const isOrder = (call: Call): call is Order =>
+  ['lead', 'members', 'drop-history', 'split', 'merge'].includes(call.kind);
 
 export interface OrdersHost extends StatusHost {
   readonly transport: Transport;
@@ -42,11 +48,7 @@ export class Orders {
   }
 
   /** Of a replica that leads. `rangeVersion`: as who orders it knows it; 0: any. */
-  take(
-    peer: Peer,
-    call: LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall,
-    rangeVersion: number,
-  ): Reply {
+  take(peer: Peer, call: Order, rangeVersion: number): Reply {
     if (call.kind === 'merge' && call.into === 0) return this.status();
     if (!peer.isLeader || peer.row.appliedTerm !== peer.term) return NOT_LEADER;
     if (rangeVersion !== 0 && rangeVersion !== peer.row.rangeVersion) {

@@ -11,19 +11,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../../engine/cluster-db.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
-import type {
-  Answer,
-  Call,
-  DropHistoryCall,
-  GetCall,
-  LeadCall,
-  MembersCall,
-  MergeCall,
-  Request,
-  SplitCall,
-  StoreService,
-  Transport,
-} from '../../rpc/calls.js';
+import type { Answer, GetCall, Request, StoreService, Transport } from '../../rpc/calls.js';
 import type { PeerNote, RaftEnvelope } from '../../rpc/peer-notes.js';
 import { hostOf } from '../../rpc/address.js';
 import {
@@ -50,7 +38,8 @@ import { LogKeeper } from './log-keeper.js';
 import { LogSyncer } from './log-syncer.js';
 import { Merges } from './merges.js';
 import { Resting } from './resting.js';
-import { Orders } from './orders.js';
+import { olderMemberRefusal } from './older-members.js';
+import { isOrder, Orders } from './orders.js';
 import { LEADERS_SAY, type Peer } from './peer.js';
 import type { PendingRequest } from './region-writes.js';
 import { digestPage } from './region-digest.js';
@@ -61,11 +50,6 @@ import { UnownedRows } from './unowned-rows.js';
 import { StoreSizes } from './store-sizes.js';
 
 const DISK_SILENT = 'the disk does not answer';
-
-type Order = LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall;
-
-const isOrder = (call: Call): call is Order =>
-  ['lead', 'members', 'drop-history', 'split', 'merge'].includes(call.kind);
 
 const NO_ROWS: GetCall = {
   kind: 'get',
@@ -357,7 +341,8 @@ export class Store implements StoreService {
         ? OVERLOADED
         : digestPage(this.#env.clock, this.#db, peer, call, rangeVersion);
     }
-    return this.#stuckSinceMs === undefined && !this.syncer.isSilent ? undefined : OVERLOADED;
+    if (this.#stuckSinceMs !== undefined || this.syncer.isSilent) return OVERLOADED;
+    return olderMemberRefusal(call, peer, this.#transport);
   }
 
   /** Before it stops. */

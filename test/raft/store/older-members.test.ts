@@ -1,0 +1,53 @@
+/** During an upgrade, a leader logs nothing that an older member cannot apply. */
+import { expect, it, vi } from 'vitest';
+import type * as Greeting from '../../../src/rpc/greeting.js';
+import { SplitWorld } from '../../client/split-world.js';
+
+/** These stores say that they speak version 2 of the protocol. */
+const oldStores = vi.hoisted(() => new Set<number>());
+
+vi.mock('../../../src/rpc/greeting.js', async (original) => {
+  const greeting = await original<typeof Greeting>();
+  const welcomeFrame: typeof greeting.welcomeFrame = (welcome, random) =>
+    greeting.welcomeFrame(
+      oldStores.has(welcome.storeId) ? { ...welcome, version: 2 } : welcome,
+      random,
+    );
+  return { ...greeting, welcomeFrame };
+});
+
+it('the empty key is refused until the last member is upgraded', async () => {
+  for (const id of [2, 3]) oldStores.add(id);
+  const cluster = await new SplitWorld(1, ['n']).start();
+  const db = await cluster.connect();
+  const putBoth = (key: string): Promise<unknown> =>
+    db.batch([key, 'z'].map((one) => ({ type: 'put', key: one, value: `with ${key}` })));
+  await cluster.settled(putBoth('a'));
+  const spies = [...cluster.nodes.values()].flatMap(({ store }) =>
+    [...store.peers].map((peer) => vi.spyOn(peer, 'applied')),
+  );
+
+  for (const write of [() => db.put('', 'v'), () => db.del(''), () => putBoth('')]) {
+    await expect(cluster.settled(write())).rejects.toMatchObject({
+      code: 'NOKV_REFUSED',
+      outcome: 'none',
+    });
+  }
+  expect(Buffer.from((await cluster.settled(db.get('z')))!).toString()).toBe('with a');
+  await cluster.settled(putBoth('b'));
+  const keys = spies
+    .flatMap((spy) => spy.mock.calls.flatMap(([, , entries]) => entries))
+    .flatMap(({ operations }) => operations.map(({ key }) => Buffer.from(key).toString()));
+  expect(keys).toContain('b');
+  // A rollback would store its outcome under the empty key.
+  expect(keys).not.toContain('');
+
+  for (const id of oldStores) {
+    oldStores.delete(id);
+    cluster.kill(id);
+    await cluster.settled(cluster.startStore(id));
+    await cluster.world.run(5000);
+  }
+  await cluster.settled(putBoth(''));
+  expect(await cluster.settled(db.has(''))).toBe(true);
+});
