@@ -11,7 +11,7 @@ import { Keyspace } from './keyspace/keyspace.js';
 import type { KeyspaceSettings } from './keyspace/settings.js';
 import { Postponed } from './postponed.js';
 import { Effects, type EffectsHost } from './push/effects.js';
-import { BorrowedBytes, kept, type RedisError } from './reply.js';
+import { BorrowedBytes, kept, RedisError } from './reply.js';
 import type { Protocol } from './resp-writer.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { TrackedBody, Tracking } from './tracking/tracking.js';
@@ -81,7 +81,7 @@ export class Bodies {
     } catch (error) {
       this.waitsFor = backend.waitsFor;
       this.#takeEffects();
-      throw error;
+      rethrow(error, this.#tracked);
     }
     const signal = backend.waitsFor;
     this.#tracked?.finish();
@@ -138,7 +138,8 @@ export class Bodies {
       const mayFail = last.hasPublished && !hasWritten;
       return this.#release(last, undefined, serve, mayFail)?.then(() => result) ?? result;
     };
-    return outcome instanceof Promise ? outcome.then(finish) : finish(outcome);
+    if (!(outcome instanceof Promise)) return finish(outcome);
+    return outcome.then(finish, tracked && ((error: unknown) => rethrow(error, tracked)));
   }
 
   /**
@@ -190,4 +191,10 @@ export class Bodies {
     const logged = (error: unknown): unknown => host.errorReply(error);
     return Promise.all([mayFail ? sent : sent.catch(logged), served]);
   }
+}
+
+/** A client may cache an error such as WRONGTYPE, so the reads that led to it are tracked. */
+function rethrow(error: unknown, tracked: TrackedBody | undefined): never {
+  if (error instanceof RedisError) tracked?.finish();
+  throw error;
 }

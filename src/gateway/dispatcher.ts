@@ -9,7 +9,7 @@ import type { Client, Entry, SessionCommand } from './client.js';
 import { type DataCommand, type KeyspaceCommand, runData } from './command.js';
 import { unknownCommand } from './error-text.js';
 import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
-import { keysOf } from './key-positions.js';
+import { keyArguments, keysOf } from './key-positions.js';
 import type { Blocked } from './keyspace/blocked.js';
 import type { Keyspace } from './keyspace/keyspace.js';
 import { ownArguments } from './own-arguments.js';
@@ -196,7 +196,7 @@ export class Dispatcher {
     this.#args = NO_ARGUMENTS;
     this.#blocked = undefined;
     if (blocked !== undefined && entry.mayBlock) {
-      this.#holdBlocked();
+      this.#holdBlocked(command, args);
       this.#wait(new Waiter(this.#client, command, args, blocked), signal);
     } else if (signal === undefined) this.#replies.answer(reply, entry);
     else this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
@@ -244,7 +244,7 @@ export class Dispatcher {
   /** On a cluster. Later commands wait from the beginning: it is not known yet whether this one blocks. */
   async #runBlocking(command: DataCommand, args: readonly Buffer[]): Promise<void> {
     const client = this.#client;
-    this.#holdBlocked();
+    this.#holdBlocked(command, args);
     try {
       const result = await this.#update(command, args, (keyspace): Reply | Waiter => {
         if (client.isClosed) return null;
@@ -259,7 +259,11 @@ export class Dispatcher {
     }
   }
 
-  #holdBlocked(): void {
+  #holdBlocked(command: DataCommand, args: readonly Buffer[]): void {
+    const { tracker } = this.#client;
+    if (tracker !== undefined && command.flags.includes('readonly')) {
+      this.#server.tracking.onBlocked(tracker, keyArguments(command, args));
+    }
     this.#isBlockedSilently = this.#client.replyMode !== 'on';
     this.#client.hold(HOLD_BLOCKED);
   }
@@ -273,6 +277,8 @@ export class Dispatcher {
   onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
     if (reply === undefined) this.#client.closeAfterReplies();
     else this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
+    const { tracker } = this.#client;
+    if (tracker !== undefined) this.#server.tracking.onUnblocked(tracker);
     this.#client.releaseSoon(HOLD_BLOCKED);
   }
 }

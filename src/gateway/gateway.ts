@@ -429,6 +429,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     const nowMs = this.clock.nowMs();
     const idleMsMax = 1000 * this.config.timeoutSeconds;
     for (const session of this.#sessions.values()) session.onSecond(nowMs, idleMsMax);
+    this.tracking.onSecond();
     if (this.config.appendFsync !== 'everysec' || !this.#isDirty || this.#isSyncing) return;
     this.#isSyncing = true;
     this.save()

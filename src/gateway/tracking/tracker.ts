@@ -25,6 +25,8 @@ export class Tracker {
   hasCaching = false;
   /** The names of the rows that it has in the table (tracked-keys.ts). */
   readonly rows = new Set<string>();
+  /** The keys of a blocking read that has no reply yet. True: an invalidation has overtaken the reply. */
+  readonly awaited = new Map<string, boolean>();
 
   constructor(readonly client: CachingClient) {}
 
@@ -38,6 +40,9 @@ export class Tracker {
 
   /** `names`: of keys; null stands for all. */
   send(names: ReadonlySet<string> | null, clients: ReadonlyMap<number, CachingClient>): void {
+    for (const name of names ?? this.awaited.keys()) {
+      if (this.awaited.has(name)) this.awaited.set(name, true);
+    }
     const target = this.redirect === 0 ? this.client : clients.get(this.redirect);
     if (target === undefined || target.isEnding) {
       this.isRedirectBroken = true;

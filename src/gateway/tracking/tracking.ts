@@ -20,6 +20,9 @@ import { RecordingView } from './recording-view.js';
 import { TrackedKeys } from './tracked-keys.js';
 import type { CachingClient, Tracker } from './tracker.js';
 
+/** A smaller jump of the wall clock only delays the messages about expired keys by as much. */
+const CLOCK_JUMP_MS = 1000;
+
 export interface TrackingHost {
   readonly backend: Backend;
   readonly clock: Clock;
@@ -30,7 +33,7 @@ export interface TrackingHost {
 export interface TrackedBody {
   /** For each run of the body. */
   record(view: View): View;
-  /** The last run has succeeded. */
+  /** The last run has succeeded, or has answered a Redis error. */
   finish(): void;
 }
 
@@ -45,9 +48,12 @@ export class Tracking {
   readonly #unsent = new Map<Tracker, Set<string> | null>();
   #stopChanges: StopListening | undefined;
   #stopExpiry: StopListening | undefined;
+  /** Wall time minus monotonic time, a second ago. */
+  #clockOffsetMs: number;
 
   constructor(host: TrackingHost) {
     this.#host = host;
+    this.#clockOffsetMs = host.clock.nowMs() - host.clock.monotonicMs();
     this.keys = new TrackedKeys(host.clock, (tracker, name) => this.#tell(tracker, keyName(name)));
   }
 
@@ -117,6 +123,25 @@ export class Tracking {
       else this.keys.add(name, reader, seen, ttlMs);
     }
     this.keys.trim(this.#host.config.trackedKeysMax);
+  }
+
+  /** A blocking read has no place in the queue of replies yet, so messages can overtake its reply. */
+  onBlocked(tracker: Tracker, keys: readonly Uint8Array[]): void {
+    for (const key of keys) tracker.awaited.set(watchName(key), false);
+  }
+
+  /** The reply has its place. Messages about its keys that went before it are repeated. */
+  onUnblocked(tracker: Tracker): void {
+    for (const [name, isOvertaken] of tracker.awaited) if (isOvertaken) this.#tell(tracker, name);
+    tracker.awaited.clear();
+  }
+
+  /** When the wall clock jumps ahead, as after a suspend, keys expire before their timers fire. */
+  onSecond(): void {
+    const { clock } = this.#host;
+    const offsetMs = clock.nowMs() - clock.monotonicMs();
+    if (offsetMs - this.#clockOffsetMs > CLOCK_JUMP_MS) this.#invalidateAll();
+    this.#clockOffsetMs = offsetMs;
   }
 
   onExpired(row: Uint8Array): void {

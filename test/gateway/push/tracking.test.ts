@@ -28,6 +28,7 @@ it.each([
   ['', 'GET a,CLIENT TRACKING OFF', ''],
   ['', 'BITFIELD_RO a GET u8 0,SORT_RO b,SINTER c', '[a][b][c]'],
   ['', 'GET a,RESET', ''],
+  ['', 'SADD a m,GET a,XPENDING b group', '[a][b]'],
   ['OPTIN', 'GET a,CLIENT CACHING YES,GET b,GET c', '[b]'],
   ['OPTIN', 'CLIENT CACHING YES,MULTI,PTTL a,GET b,EXEC,GET c', '[a][b]'],
   ['OPTOUT', 'GET a,CLIENT CACHING NO,GET b,GET c', '[a][c]'],
@@ -75,6 +76,15 @@ it.each(['NOLOOP', 'NOLOOP BCAST'])('expiry and FLUSHDB invalidate with %s', asy
   expect(await heard(cache)).toBe('[a]');
   await client.ask('FLUSHDB');
   expect(await heard(cache)).toBe('nil');
+});
+
+it('a jump of the wall clock invalidates everything, once', async () => {
+  const { cache, env } = await tracked();
+  await cache.ask('SET a 1 EX 3600', 'GET a');
+  env.clock.jumpWall(7_200_000);
+  await env.clock.run(3000);
+  expect(await heard(cache)).toBe('nil');
+  expect(await cache.ask('GET a')).toBe('nil');
 });
 
 it('a RESP2 subscriber gets redirected messages, and its loss is reported', async () => {
