@@ -11,6 +11,7 @@ import {
   REGISTERS,
 } from '../../../src/gateway/commands/hyperloglog/format.js';
 import { serve } from '../../server/redis/backend-fixture.js';
+import { embedded } from '../push/peers.js';
 import { answerLines, runCommand } from './command-runner.js';
 import { pick, several } from './draws.js';
 import { RedisProcess, redisVersion } from './redis-process.js';
@@ -41,6 +42,20 @@ it.each(SEEDS)(
     }
   },
 );
+
+it.each([
+  ['180 10', '179.99 10'],
+  ['180 0.000003', '-179.99 0'],
+  ['10 85.05112878', '10 85.05'],
+  ['180 85.05112878', '-180 85.05'],
+])('a member on the edge of the map at %s is found, also from %s', async (edge, near) => {
+  const { client } = await embedded();
+  await client.ask(`GEOADD g ${edge} m`);
+  for (const km of [0, 5, 3000, 50_000]) {
+    expect(await client.ask(`GEORADIUSBYMEMBER g m ${km} km`)).toBe('[m]');
+    expect(await client.ask(`GEORADIUS g ${near} ${km + 2} km`)).toBe('[m]');
+  }
+});
 
 it('a small search reads a small part of the map', () => {
   const ranges = coveringRanges(

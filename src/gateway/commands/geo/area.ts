@@ -56,7 +56,7 @@ export function distanceWithin(
   return distanceBetween(corner, point) <= shape.halfWidth ? distance : undefined;
 }
 
-/** At most nine ranges [min, max) that do not overlap. */
+/** Ranges [min, max) that do not overlap: at most nine, and some more at the edge of the map. */
 export function coveringRanges(
   center: Position,
   shape: Shape,
@@ -66,8 +66,9 @@ export function coveringRanges(
     const columns = spanOf(center.longitude, reach.longitude, LONGITUDE_MAX, bits);
     const rows = spanOf(center.latitude, reach.latitude, LATITUDE_MAX, bits);
     if (bits > 1 && [columns, rows].some((span) => span.has(-2) || span.has(2))) continue;
-    const cells = NEIGHBORS.filter(([east, north]) => columns.has(east) && rows.has(north)).map(
-      ([east, north]) => interleave(columns.at(east), rows.at(north)),
+    const cells = NEIGHBORS.filter(([east, north]) => columns.has(east) && rows.has(north)).flatMap(
+      ([east, north]) =>
+        columns.at(east).flatMap((column) => rows.at(north).map((row) => interleave(column, row))),
     );
     const scores = 4 ** (GRID_BITS - bits);
     return Array.from(new Set(cells), (cell) => [cell * scores, (cell + 1) * scores]);
@@ -88,13 +89,14 @@ function finestGrid({ latitude }: Position, { isBox, halfWidth, halfHeight }: Sh
   const radius = isBox ? Math.hypot(halfWidth, halfHeight) : halfWidth;
   const polar = [66, 80].filter((limit) => Math.abs(latitude) > limit).length;
   const bits = Math.ceil(Math.log2(HALF_EQUATOR / Math.abs(radius))) - 1 - polar;
-  return Math.max(1, Math.min(GRID_BITS, bits));
+  // Scores at longitude 180 are above 2^53, where a range of one score cannot be expressed.
+  return Math.max(1, Math.min(GRID_BITS - 1, bits));
 }
 
 /** The cells of one axis that a shape touches, by their steps from the cell of its center. */
 interface Span {
   has(step: number): boolean;
-  at(step: number): number;
+  at(step: number): number[];
 }
 
 function spanOf(degrees: number, reach: number, max: number, bits: number): Span {
@@ -103,6 +105,10 @@ function spanOf(degrees: number, reach: number, max: number, bits: number): Span
   const last = cellOf(degrees + reach, max, bits);
   return {
     has: (step) => first <= center + step && center + step <= last,
-    at: (step) => (center + step) & (2 ** bits - 1),
+    at: (step) => {
+      const cell = (center + step) & (2 ** bits - 1);
+      // The largest coordinate is encoded in a cell of its own, just outside of the grid.
+      return cell === 0 ? [0, 2 ** bits] : [cell];
+    },
   };
 }
