@@ -38,9 +38,9 @@ export function unknownSubcommand(command: string, subcommand: Buffer | undefine
   );
 }
 
-/** Bytes on one line of text. */
+/** Bytes on one line of text. What is not UTF-8 becomes U+FFFD. */
 export function shown(bytes: Buffer | undefined, lengthMax: number): string {
-  return (bytes ?? Buffer.alloc(0)).toString('latin1', 0, lengthMax).replaceAll(/[\r\n\0]/g, ' ');
+  return (bytes ?? Buffer.alloc(0)).toString('utf8', 0, lengthMax).replaceAll(/[\r\n\0]/g, ' ');
 }
 
 /**

@@ -1,6 +1,6 @@
 /** CLIENT: who is connected, and what they are called. */
 import type { Client, SessionCommand } from '../client.js';
-import { SYNTAX_ERROR } from '../error-text.js';
+import { shown, SYNTAX_ERROR } from '../error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../reply.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
 import { caching, refuseLateTracking, tracking, trackingInfo } from './client-tracking.js';
@@ -95,7 +95,7 @@ function typeFilter(type: Buffer): Filter {
   if (name === 'NORMAL') return (one) => one.subscriptions === undefined;
   if (name === 'PUBSUB') return (one) => one.subscriptions !== undefined;
   if (['MASTER', 'REPLICA', 'SLAVE'].includes(name)) return () => false;
-  throw new RedisError(`ERR Unknown client type '${type.toString('latin1', 0, 64)}'`);
+  throw new RedisError(`ERR Unknown client type '${shown(type, 64)}'`);
 }
 
 type Filter = (one: Client) => boolean;

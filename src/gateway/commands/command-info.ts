@@ -97,8 +97,16 @@ function docs(client: Asker, args: readonly Buffer[]): Reply {
   );
 }
 
+/** Its own name, and those of its subcommands, such as `config|get`. */
+function namesOf({ name, subcommands = {} }: CommandSpec): string[] {
+  return [name, ...Object.keys(subcommands).map((sub) => `${name}|${sub.toLowerCase()}`)];
+}
+
 function list(client: Asker, args: readonly Buffer[]): Reply {
-  let { entries } = client.server.table;
+  // A subcommand counts in the categories of its command.
+  let entries = client.server.table.entries.flatMap(({ command }) =>
+    namesOf(command).map((name) => ({ name, command })),
+  );
   if (args.length > 2) {
     if (args.length !== 5 || word(args[2]) !== 'FILTERBY') return SYNTAX_ERROR;
     const value = args[4] as Buffer;

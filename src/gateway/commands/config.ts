@@ -16,7 +16,7 @@ function set(client: Client, args: readonly Buffer[]): Reply {
   }
   const pairs: [string, string][] = [];
   for (let i = 2; i < args.length; i += 2) {
-    const name = (args[i] as Buffer).toString('latin1').toLowerCase();
+    const name = (args[i] as Buffer).toString().toLowerCase();
     pairs.push([name, (args[i + 1] as Buffer).toString()]);
   }
   const problem = client.server.config.setAll(pairs);

@@ -1,6 +1,6 @@
 /** HELLO, AUTH, PING and what else concerns one connection; CLIENT is in client.ts. */
 import type { Client, SessionCommand } from '../client.js';
-import { SYNTAX_ERROR, WRONGPASS } from '../error-text.js';
+import { shown, SYNTAX_ERROR, WRONGPASS } from '../error-text.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { OK, PONG, RedisError, type Reply, ReplyMap, SimpleString } from '../reply.js';
 import { integer, word } from './arguments.js';
@@ -57,9 +57,7 @@ function hello(client: Client, args: readonly Buffer[]): Reply {
       name = args[i + 1];
       i++;
     } else {
-      return new RedisError(
-        `ERR Syntax error in HELLO option '${(args[i] as Buffer).toString('latin1', 0, 64)}'`,
-      );
+      return new RedisError(`ERR Syntax error in HELLO option '${shown(args[i], 64)}'`);
     }
   }
   if (!client.isAuthenticated) return HELLO_NOAUTH;

@@ -1,10 +1,11 @@
 /** Commands about the server as a whole: saving, time, the slow log, what scripts and tests of Redis ask for. */
 import type { Client, SessionCommand } from '../client.js';
 import type { CommandFlag } from '../command.js';
-import { SYNTAX_ERROR } from '../error-text.js';
+import { shown, SYNTAX_ERROR } from '../error-text.js';
 import { OK, RedisError, type Reply, ReplyMap, SimpleString, VerbatimText } from '../reply.js';
 import { timeReply } from '../time-replies.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
+import { REDIS_VERSION } from './connection.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
 type Run = (client: Client, args: readonly Buffer[]) => Reply | Promise<Reply>;
@@ -148,7 +149,7 @@ const LATENCY: Subcommands<Run> = {
   GRAPH: [
     3,
     (_client, args) => {
-      const event = (args[2] as Buffer).toString('latin1', 0, 64);
+      const event = shown(args[2], 64);
       return new RedisError(`ERR No samples available for event '${event}'`);
     },
   ],
@@ -196,7 +197,8 @@ export const SERVER_COMMANDS: readonly SessionCommand[] = [
     'server',
     '5.0.0',
     'The version.',
-    ({ server: { facts } }) => new VerbatimText(`NoKV ver. ${facts.nokvVersion}\n`),
+    ({ server: { facts } }) =>
+      new VerbatimText(`NoKV ver. ${facts.nokvVersion}\nRedis ver. ${REDIS_VERSION}\n`),
   ),
   server('time', 1, ['loading', 'stale', 'fast'], '2.6.0', 'The time of the server.', time),
   server('save', 1, [...ADMIN, 'no_multi'], '1.0.0', 'Makes everything durable.', save),
