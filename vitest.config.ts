@@ -9,7 +9,10 @@ const shared = {
   env: { NOKV_INVARIANTS: '1' },
   pool: 'forks',
   setupFiles: 'test/equal-bytes.ts',
+  // These only end a test that hangs. They must be ample on a busy machine.
   testTimeout: 60_000,
+  hookTimeout: 60_000,
+  expect: { poll: { timeout: 30_000 } },
 } as const;
 
 export default defineConfig({

@@ -101,7 +101,7 @@ export async function freePorts(first: number, count: number): Promise<number[]>
   return ports;
 }
 
-function isFree(port: number): Promise<boolean> {
+export function isFree(port: number): Promise<boolean> {
   return new Promise((done) => {
     const server = createServer();
     server.once('error', () => {

@@ -1,15 +1,12 @@
 /** The file of a playground, before its first start, with ports far from those that clusters of people have. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../src/env/node-processes.js';
 import {
   newTopology,
   TOPOLOGY_NAME,
   writeTopology,
 } from '../../src/server/cluster/topology-file.js';
-
-const FIRST_PORT = 34_000;
-const PORTS_APART = 20;
+import { freePorts } from '../ports.js';
 
 /** `nokv cluster up --home HOME` starts it. */
 export async function writeClusterFile(
@@ -17,9 +14,7 @@ export async function writeClusterFile(
   nodes: number,
   splitKeys: readonly string[] = [],
 ): Promise<void> {
-  // Files of tests run side by side.
-  const first = FIRST_PORT + (process.pid % 500) * PORTS_APART;
-  const ports = await freePorts(first, 3 * nodes + 2);
+  const ports = await freePorts(3 * nodes + 2);
   const take = (count: number): number[] => ports.splice(0, count);
   mkdirSync(home, { recursive: true });
   writeTopology(

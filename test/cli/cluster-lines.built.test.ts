@@ -2,8 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { nokv } from './spawn.js';
+import { writeClusterFile } from './cluster-at-own-ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-cluster-'));
 const home = join(base, 'home');
@@ -19,6 +20,8 @@ function nodes(): Node[] {
   const { stdout } = nokv(['cluster', 'ps', '--home', home, '--json']);
   return (JSON.parse(stdout) as { data: { nodes: Node[] } }).data.nodes;
 }
+
+beforeAll(() => writeClusterFile(home, 3));
 
 afterAll(() => {
   nokv(['cluster', 'down', '--yes', '--home', home]);

@@ -1,11 +1,12 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { cleanEnv, type Run, RUN_JS } from './spawn.js';
+import { freePort } from '../ports.js';
+import { writeClusterFile } from './cluster-at-own-ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-members-'));
 const home = join(base, 'home');
@@ -19,16 +20,6 @@ function nokv(...args: string[]): Promise<Run> {
       resolve({ status: child.exitCode, stdout, stderr }),
     );
     child.stdin?.end();
-  });
-}
-
-/** A port that nobody has at the moment. */
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
   });
 }
 
@@ -53,6 +44,7 @@ async function kill(child: ChildProcess): Promise<void> {
 }
 
 beforeAll(async () => {
+  await writeClusterFile(home, 3);
   const up = await nokv('cluster', 'up', '--detach', '--home', home, '--json');
   expect(up).toMatchObject({ status: 0 });
   const ps = await nokv('cluster', 'ps', '--home', home, '--json');

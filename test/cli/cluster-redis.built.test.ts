@@ -7,6 +7,7 @@ import { createClient } from 'redis';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { RedisProcess } from './redis-process.js';
 import { nokv } from './spawn.js';
+import { writeClusterFile } from './cluster-at-own-ports.js';
 
 interface Node {
   readonly name: string;
@@ -30,7 +31,8 @@ function nodes(): readonly Node[] {
   return found.nodes.filter(({ kind }) => kind === 'store');
 }
 
-beforeAll(() => {
+beforeAll(async () => {
+  await writeClusterFile(home[1]!, 3);
   dataOf('cluster', 'up', '--detach', ...home);
 });
 

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { askNode } from '../../src/server/cluster/ask-node.js';
 import { nokv } from './spawn.js';
+import { freePort, reserveDefaultPorts } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-regions-'));
 const homes = ['four', 'old'].map((name) => join(base, name));
@@ -31,6 +32,8 @@ const addresses = (kind: string): string =>
     .filter((node) => node.kind === kind)
     .map(({ address }) => address)
     .join(',');
+
+reserveDefaultPorts();
 
 afterAll(() => {
   for (const path of homes) nokv(['cluster', 'down', '--yes', '--home', path]);
@@ -130,15 +133,16 @@ describe('a cluster with several regions', () => {
 });
 
 describe('a cluster without a control plane', () => {
-  it('goes on as it was begun', () => {
+  it('goes on as it was begun', async () => {
+    const port = await freePort();
     mkdirSync(old);
     const config = join(old, 'raft_config.json');
-    dataOf('config', 'init', '--config', config, '--nodes', '1', '--port', '23900');
+    dataOf('config', 'init', '--config', config, '--nodes', '1', '--port', String(port));
     expect(readFileSync(config, 'utf8')).not.toContain('"pd"');
     expect(nokv(['cluster', 'up', '--detach', '--home', old]).status).toBe(0);
     expect(nodes(old).map(({ name }) => name)).toEqual(['node-1']);
     const more = nokv(['cluster', 'up', '--detach', '--home', old, '--pd', '1']);
     expect(more).toMatchObject({ status: 2, stderr: expect.stringContaining('no control plane') });
-    expect(nokv(['put', 'a', '1', '--cluster', '127.0.0.1:23900']).status).toBe(0);
+    expect(nokv(['put', 'a', '1', '--cluster', `127.0.0.1:${port}`]).status).toBe(0);
   });
 });

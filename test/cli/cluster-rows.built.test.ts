@@ -1,6 +1,5 @@
 import { execFile } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -9,26 +8,17 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import { type ClusterNode, startNode } from '../../src/server/node.js';
 import { cleanEnv, type Run, RUN_JS } from './spawn.js';
+import { freePort, freePorts } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-cluster-rows-'));
 const secretFile = join(base, 'secret');
 const nodes: ClusterNode[] = [];
 let address = '';
 
-/** A port that nobody has at the moment. */
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
-  });
-}
-
 beforeAll(async () => {
   writeFileSync(secretFile, 'between us\n');
   const secret = sharedSecretOf('between us');
-  const ports = [await freePort(), await freePort(), await freePort()];
+  const ports = await freePorts(3);
   const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
   address = stores.map((store) => store.address).join(',');
   for (const [i, port] of ports.entries()) {

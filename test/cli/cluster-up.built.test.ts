@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer, type Server } from 'node:net';
+import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, describe, expect, it } from 'vitest';
+import { freePort, reserveDefaultPorts } from '../ports.js';
 
 const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url));
 const base = mkdtempSync(join(tmpdir(), 'nokv-up-'));
@@ -53,6 +54,8 @@ function listen(port: number): Promise<Server> {
     server.listen(port, '127.0.0.1', () => resolve(server));
   });
 }
+
+reserveDefaultPorts();
 
 afterAll(() => {
   for (const path of homes) {
@@ -122,9 +125,7 @@ describe('nokv cluster up', () => {
     const path = home('moved');
     await nokv('cluster', 'up', '--detach', '--home', path);
     await nokv('cluster', 'stop', 'node-2', '--home', path);
-    const server = await listen(0);
-    const { port } = server.address() as AddressInfo;
-    server.close();
+    const port = await freePort();
     const file = join(path, 'raft_config.json');
     const address = (await nodesOf(path))[1]?.address ?? '';
     writeFileSync(file, readFileSync(file, 'utf8').replace(address, `127.0.0.1:${port}`));

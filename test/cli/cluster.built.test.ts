@@ -3,7 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { writeClusterFile } from './cluster-at-own-ports.js';
 
 const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url));
 const base = mkdtempSync(join(tmpdir(), 'nokv-playground-'));
@@ -31,6 +32,8 @@ const nodes = (): Node[] =>
       data: { nodes: Node[] };
     }
   ).data.nodes;
+
+beforeAll(() => writeClusterFile(home, 3));
 
 afterAll(() => {
   statusOf('cluster', 'down', '--yes', '--home', home);

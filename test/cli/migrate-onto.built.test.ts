@@ -1,27 +1,17 @@
 /** A directory becomes a cluster with nodes that wait elsewhere, and ask for a secret. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, describe, expect, it } from 'vitest';
 import { cleanEnv, nokv, RUN_JS } from './spawn.js';
+import { freePort } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-onto-'));
 const secretFile = join(base, 'the secret');
 const workdir = join(base, 'data');
 const children: ChildProcess[] = [];
-
-/** A port that nobody has at the moment. */
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
-  });
-}
 
 /** Resolves with the first line that has the text. */
 async function start(

@@ -1,6 +1,5 @@
 import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
@@ -8,6 +7,7 @@ import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { type ClusterNode, startNode } from '../../src/server/node.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
+import { freePorts } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-verify-'));
 const nodes: ClusterNode[] = [];
@@ -16,17 +16,6 @@ afterAll(async () => {
   await Promise.all(nodes.map((node) => node.close()));
   rmSync(base, { recursive: true, force: true });
 });
-
-/** Ports that nobody has at the moment. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  await Promise.all(
-    servers.map((server) => new Promise<void>((done) => server.listen(0, '127.0.0.1', done))),
-  );
-  const ports = servers.map((server) => (server.address() as AddressInfo).port);
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))));
-  return ports;
-}
 
 interface Run {
   readonly status: number;

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { nokv, type Run } from './spawn.js';
+import { reserveDefaultPorts } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-migrate-'));
 const workdir = join(base, 'it is data');
@@ -24,6 +25,8 @@ interface Data {
 }
 
 const dataOf = (run: Run): Data => (JSON.parse(run.stdout) as { data: Data }).data;
+
+reserveDefaultPorts();
 
 afterAll(() => {
   nokv(['cluster', 'down', '--yes', '--home', home]);

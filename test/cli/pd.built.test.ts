@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, expect, it } from 'vitest';
 import { cleanEnv, RUN_JS } from './spawn.js';
+import { freePorts } from '../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-pd-'));
 const config = join(base, 'raft_config.json');
@@ -15,16 +15,6 @@ const running: ChildProcess[] = [];
 interface Given {
   readonly timestamp: number;
   readonly count: number;
-}
-
-/** A port that nobody has at the moment. */
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
-  });
 }
 
 interface Started {
@@ -65,9 +55,7 @@ afterAll(() => {
 });
 
 it('three members give timestamps and find a store at any address, while one is stopped or killed', async () => {
-  const addresses = (await Promise.all(Array.from({ length: 7 }, freePort))).map(
-    (port) => `127.0.0.1:${port}`,
-  );
+  const addresses = (await freePorts(7)).map((port) => `127.0.0.1:${port}`);
   const members = [1, 2, 3].map((id) => ({
     id,
     addr: addresses[id],

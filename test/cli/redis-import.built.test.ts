@@ -1,7 +1,5 @@
 /** `nokv redis import` from files, from a real redis-server, and from `nokv redis`, which gives no snapshot. */
-import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
@@ -16,18 +14,11 @@ import {
 } from '../gateway/rdb/sample-data.js';
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv } from './spawn.js';
+import { freePort } from '../ports.js';
 
 async function contentsIn(workdir: string, db: number): Promise<Record<string, string>> {
   const store = await openDatabaseStore(createNodeEnv(), workdir, {});
   return contentsOf(askBackend(store.backend, db)).finally(() => store.close());
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as AddressInfo;
-  await once(server.close(), 'close');
-  return port;
 }
 
 describe('nokv redis import', () => {

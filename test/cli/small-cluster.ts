@@ -1,12 +1,12 @@
 /** A cluster of real processes, one store and one member of the control plane, at ports that nobody has. It ends with the test file. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll } from 'vitest';
 import { cleanEnv, RUN_JS } from './spawn.js';
+import { freePorts } from '../ports.js';
 
 export interface SmallCluster {
   readonly address: string;
@@ -21,15 +21,6 @@ interface Ready {
   readonly http?: string;
 }
 
-export function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const server = createServer().listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as { port: number };
-      server.close(() => resolve(port));
-    });
-  });
-}
-
 /** Call it from a test file, outside of tests. Resolves when the region has a leader. */
 export async function startSmallCluster(): Promise<SmallCluster> {
   const base = mkdtempSync(join(tmpdir(), 'nokv-small-'));
@@ -39,9 +30,7 @@ export async function startSmallCluster(): Promise<SmallCluster> {
     rmSync(base, { recursive: true, force: true });
   });
   const config = join(base, 'raft_config.json');
-  const [addr, metrics, pdAddr, pdHttp] = (await Promise.all([1, 2, 3, 4].map(freePort))).map(
-    (port) => `127.0.0.1:${port}`,
-  );
+  const [addr, metrics, pdAddr, pdHttp] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
   const member = { id: 1, addr: pdAddr, http_addr: pdHttp, work_dir: join(base, 'pd') };
   const store = { store_id: 1, addr, metrics_addr: metrics, work_dir: join(base, 'store') };
   writeFileSync(

@@ -3,11 +3,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePorts } from '../../src/env/node-processes.js';
 import type { Topology } from '../../src/server/cluster/topology.js';
 import { nokv, type Run } from './spawn.js';
+import { freePorts } from '../ports.js';
 
-const FIRST_PORT = 26_160;
 const base = mkdtempSync(join(tmpdir(), 'nokv-stores-'));
 const home = join(base, 'home');
 let place: readonly string[] = [];
@@ -15,7 +14,7 @@ let place: readonly string[] = [];
 const run = (...args: string[]): Run => nokv([...args, ...place]);
 
 beforeAll(async () => {
-  const ports = await freePorts(FIRST_PORT, 4);
+  const ports = await freePorts(4);
   const file = join(base, 'topology.json');
   const flags = ['--config', file, '--nodes', '3', '--pd', '1', '--port', String(ports[0])];
   expect(nokv(['config', 'init', ...flags])).toMatchObject({ status: 0 });

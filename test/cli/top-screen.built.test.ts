@@ -3,8 +3,8 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMetricsServer } from '../../src/server/metrics-server.js';
-import { freePort } from './small-cluster.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
+import { freePort } from '../ports.js';
 
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';

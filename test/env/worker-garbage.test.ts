@@ -1,4 +1,4 @@
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { garbageCollection } from '../../src/env/worker-garbage.js';
 
 const MIB = 1024 * 1024;
@@ -20,9 +20,9 @@ describe('garbageCollection', () => {
     const kept = new Uint8Array(20 * MIB);
     collect();
     // V8 may free them in the background.
-    await vi.waitFor(() => {
-      expect(process.memoryUsage().arrayBuffers).toBeLessThan(before + kept.length + 4 * MIB);
-    });
+    await expect
+      .poll(() => process.memoryUsage().arrayBuffers)
+      .toBeLessThan(before + kept.length + 4 * MIB);
     expect(process.memoryUsage().arrayBuffers).toBeGreaterThanOrEqual(kept.length);
   });
 

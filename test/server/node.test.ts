@@ -4,12 +4,11 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { NodeNet } from '../../src/env/node-net.js';
-import { type Listener, SILENT_LOG } from '../../src/base/env.js';
+import { SILENT_LOG } from '../../src/base/env.js';
 import type { Answer, Call } from '../../src/rpc/calls.js';
 import { type ClusterNode, startNode } from '../../src/server/node.js';
+import { freePort, freePorts } from '../ports.js';
 
-const net = new NodeNet();
 const envOf = () => createNodeEnv({ log: SILENT_LOG });
 const env = envOf();
 const base = mkdtempSync(join(tmpdir(), 'nokv-node-'));
@@ -19,21 +18,6 @@ afterEach(async () => {
   await Promise.all(nodes.splice(0).map((node) => node.close()));
   rmSync(base, { recursive: true, force: true });
 });
-
-/** Ports that nobody has at the moment. */
-async function freePorts(count: number): Promise<number[]> {
-  const quiet = { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };
-  const listeners: Listener[] = [];
-  while (listeners.length < count) {
-    listeners.push(await net.listen({ host: '127.0.0.1', port: 0 }, undefined, () => quiet));
-  }
-  for (const listener of listeners) await listener.close();
-  return listeners.map(({ port }) => port);
-}
-
-function ignore(): void {
-  return;
-}
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
@@ -48,7 +32,7 @@ describe('startNode', () => {
   const stores = [1, 2, 3].map((storeId) => ({ storeId, address: `127.0.0.1:${storeId}` }));
 
   it('does not take a store that was begun alone for one of three', async () => {
-    const [port = 0] = await freePorts(1);
+    const port = await freePort();
     const alone = { ...options, listen: { host: '127.0.0.1', port }, stores: stores.slice(0, 1) };
     const node = await startNode(envOf(), alone);
     while ([...node.store.peers].length === 0) await env.clock.sleep(1);

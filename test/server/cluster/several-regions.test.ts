@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { freePorts } from '../../../src/env/node-processes.js';
 import type { RegionStatus } from '../../../src/rpc/calls.js';
 import { type ClusterNode, startNode } from '../../../src/server/node.js';
 import { askCluster, askNode } from '../../../src/server/cluster/ask-node.js';
@@ -13,6 +12,7 @@ import { changeMembersOf, findLeader } from '../../../src/server/cluster/change-
 import { digestClusterOf } from '../../../src/server/cluster/digest-replicas.js';
 import { dropHistory } from '../../../src/server/cluster/drop-history.js';
 import { moveLeader } from '../../../src/server/cluster/move-leader.js';
+import { freePort, freePorts } from '../../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-several-'));
 const middle = new TextEncoder().encode('m');
@@ -24,7 +24,7 @@ const nodes: ClusterNode[] = [];
 let addresses: string[] = [];
 
 beforeAll(async () => {
-  const ports = await freePorts(23_400, 3);
+  const ports = await freePorts(3);
   addresses = ports.map((port) => `127.0.0.1:${port}`);
   const stores = addresses.map((address, i) => ({ storeId: i + 1, address }));
   for (const [i, port] of ports.entries()) {
@@ -87,7 +87,7 @@ describe('a cluster with several regions', () => {
   });
 
   it('finds stores that only some of the others know', async () => {
-    const [port = 0] = await freePorts(23_500, 1);
+    const port = await freePort();
     const address = `127.0.0.1:${port}`;
     const options = {
       workdir: join(base, 'fourth'),

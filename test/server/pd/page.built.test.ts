@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { freePorts } from '../../../src/env/node-processes.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { PdLink } from '../../../src/pd/pd-link.js';
 import type { RegionStatus } from '../../../src/rpc/calls.js';
@@ -15,6 +14,7 @@ import { pageFiles } from '../../../src/server/pd/page-files.js';
 import { PdSite } from '../../../src/server/pd/pd-site.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 import { Browser, browserPath } from './browser.js';
+import { freePort } from '../../ports.js';
 
 const REGIONS = 10_000;
 const SECRET = 'between us';
@@ -42,7 +42,7 @@ function regions(): readonly RegionStatus[] {
 beforeAll(async () => {
   if (path === undefined) return;
   const env = createNodeEnv({ log: SILENT_LOG });
-  const [port = 0] = await freePorts(25_200, 1);
+  const port = await freePort();
   const secret = sharedSecretOf(SECRET);
   const addresses = new Map([[1, `127.0.0.1:${port}`]]);
   const own = { workdir, clusterId: HTML.replaceAll(' ', '/'), member: 1, addresses, secret };

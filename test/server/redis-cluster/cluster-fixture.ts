@@ -6,22 +6,13 @@ import { afterAll, beforeAll } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { type ReachedCluster, reachCluster } from '../../../src/client/reach-cluster.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import { NodeNet } from '../../../src/env/node-net.js';
 import { ALL_KEYS } from '../../../src/gateway/backend.js';
 import { DATABASES } from '../../../src/gateway/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../src/server/cluster-backend.js';
 import type { FirstRegion } from '../../../src/raft/region/first-region.js';
 import { type ClusterNode, startNode } from '../../../src/server/node.js';
 import { type PdMember, startPdMember } from '../../../src/server/pd/member.js';
-
-async function freePort(): Promise<number> {
-  const ignore = (): void => undefined;
-  const quiet = { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };
-  const address = { host: '127.0.0.1', port: 0 };
-  const listener = await new NodeNet().listen(address, undefined, () => quiet);
-  await listener.close();
-  return listener.port;
-}
+import { freePort } from '../../ports.js';
 
 function regionsOf(cuts: readonly string[]): FirstRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
