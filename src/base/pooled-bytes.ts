@@ -2,6 +2,7 @@
  * Short-lived byte arrays, cut from larger pieces of memory. Buffer.allocUnsafe does the same, but checks its argument and
  * takes new memory every 8 KiB. An array keeps its whole piece alive: copy what is kept for long.
  */
+import { assert } from './assert.js';
 import { bufferOver, copyBytes } from './bytes.js';
 import { KIB } from './limits.js';
 
@@ -26,6 +27,8 @@ export function pooledBytes(length: number): Buffer {
 }
 
 function take(length: number): void {
+  // Otherwise memory that is in use would be given out again.
+  assert(length >= 0 && length <= PIECE_BYTES, 'pool: bad length');
   if (length > left) {
     pieceBytes = Buffer.allocUnsafeSlow(PIECE_BYTES);
     piece = pieceBytes.buffer;
@@ -61,6 +64,7 @@ export function pooledCopy(source: Uint8Array, start: number, length: number): B
 
 /** A copy or a view, whichever is cheaper: for bytes that nobody alters. */
 export function pooledPart(bytes: Uint8Array, start: number, length: number): Buffer {
+  assert(start >= 0 && length >= 0 && start + length <= bytes.length, 'pool: bad part');
   if (length > COPIED_BYTES_MAX) return bufferOver(bytes.buffer, bytes.byteOffset + start, length);
   if (bytes.length > Math.min(left, COPIED_BYTES_MAX)) return pooledCopy(bytes, start, length);
   // To copy the whole array is faster than to copy a part. What comes before the part stays free.

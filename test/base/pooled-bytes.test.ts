@@ -1,6 +1,14 @@
 import { expect, it } from 'vitest';
-import { pooledPart, pooledShifted } from '../../src/base/pooled-bytes.js';
+import { pooledBytes, pooledPart, pooledShifted } from '../../src/base/pooled-bytes.js';
 import { Prng } from '../../src/base/prng.js';
+
+it.each([-8, NaN])('refuses the length %d, and hands out no memory twice', (length) => {
+  const kept = pooledBytes(8).fill('a');
+  expect(() => pooledBytes(length)).toThrow('bad length');
+  expect(() => pooledPart(kept, 0, length)).toThrow('bad part');
+  pooledBytes(8).fill('b');
+  expect(kept.toString()).toBe('aaaaaaaa');
+});
 
 it('keeps pooled copies intact while later ones are made, also from pooled sources', () => {
   const random = new Prng(1);

@@ -9,6 +9,7 @@
 import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { pooledBytes, pooledPart } from '../../base/pooled-bytes.js';
+import { requireIntact } from './intact.js';
 
 /** The position is the byte on disk, frozen. */
 const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const;
@@ -51,7 +52,9 @@ export function idOfValue(value: Uint8Array): Uint8Array | undefined {
 
 export function idOfHead(head: Uint8Array): Uint8Array | undefined {
   const length = head[ID_LENGTH_AT] as number;
-  return length === 0 ? undefined : pooledPart(head, HEAD_BYTES_MIN, length);
+  // A head that was cut off in its id must still be deletable. The reaper finds its rows.
+  if (length === 0 || bodyStart(head) > head.length) return undefined;
+  return pooledPart(head, HEAD_BYTES_MIN, length);
 }
 
 export function bodyStart(head: Uint8Array): number {
@@ -60,6 +63,7 @@ export function bodyStart(head: Uint8Array): number {
 
 export function bodyOfHead(head: Uint8Array): Uint8Array {
   const start = bodyStart(head);
+  requireIntact(start <= head.length);
   return pooledPart(head, start, head.length - start);
 }
 

@@ -135,7 +135,7 @@ export class ChunkTree {
 
   #readChunk({ number, count }: Node): Run {
     const bytes = this.#rows.collection.require(CHUNK, number);
-    return new Run(bytes, 0, bytes.length, count);
+    return Run.stored(bytes, 0, bytes.length, count);
   }
 
   #pageReader({ number }: Node): VarintReader {

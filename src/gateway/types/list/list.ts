@@ -52,8 +52,8 @@ export class List {
     const leftCount = reader.read();
     const rightCount = reader.read();
     const leftSize = reader.read();
-    this.#left = new Run(body, reader.at, reader.at + leftSize, leftCount);
-    this.#right = new Run(body, reader.at + leftSize, body.length, rightCount);
+    this.#left = Run.stored(body, reader.at, reader.at + leftSize, leftCount);
+    this.#right = Run.stored(body, reader.at + leftSize, body.length, rightCount);
   }
 
   get length(): number {

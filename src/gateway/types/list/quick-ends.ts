@@ -6,6 +6,7 @@ import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledCopy, pooledShifted } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart } from '../../keyspace/head.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
 import { SHORT_BYTES_MAX } from './element-rows.js';
 import { END_BYTES_MAX, PACKED_BYTES_MAX, type Side } from './list.js';
@@ -48,6 +49,7 @@ export function quickPop(collection: Collection, side: Side): Uint8Array | undef
   const ends = endsOf(head);
   const count = side === 'left' ? ends.leftCount : ends.rightCount;
   if (count === 0 || lengthOf(ends) === 1) return undefined;
+  requireIntact(count <= head.length);
   let at = ends.leftAt;
   if (side === 'right') {
     at = ends.rightAt;
@@ -56,6 +58,7 @@ export function quickPop(collection: Collection, side: Side): Uint8Array | undef
   if (isReferenceAt(head, at)) return undefined;
   const start = payloadStart(head, at);
   const end = itemEnd(head, at);
+  requireIntact(side === 'left' ? end <= ends.rightAt : end === head.length);
   collection.saveHead(resized(head, ends, side, at - end));
   return pooledCopy(head, start, end - start);
 }
@@ -66,13 +69,15 @@ function endsOf(head: Uint8Array): Ends {
   const rightCountAt = varintEnd(head, leftCountAt);
   const leftSizeAt = varintEnd(head, rightCountAt);
   const leftAt = varintEnd(head, leftSizeAt);
+  const rightAt = leftAt + varintAt(head, leftSizeAt);
+  requireIntact(rightAt <= head.length);
   return {
     middleCount: varintAt(head, middleCountAt),
     leftCount: varintAt(head, leftCountAt),
     rightCount: varintAt(head, rightCountAt),
     leftCountAt,
     leftAt,
-    rightAt: leftAt + varintAt(head, leftSizeAt),
+    rightAt,
   };
 }
 

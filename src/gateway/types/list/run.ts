@@ -7,6 +7,7 @@
 import { copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { requireIntact } from '../../keyspace/intact.js';
 
 export function itemBytes(payloadLength: number): number {
   return varintLength(2 * payloadLength) + payloadLength;
@@ -46,6 +47,13 @@ export class Run {
     readonly end: number,
     readonly count: number,
   ) {}
+
+  /** Of bytes from the store. @throws RedisError unless they are exactly `count` items */
+  static stored(bytes: Uint8Array, start: number, end: number, count: number): Run {
+    const run = new Run(bytes, start, end, count);
+    requireIntact(end <= bytes.length && count <= run.size && run.#skip(start, count) === end);
+    return run;
+  }
 
   /** Bytes. */
   get size(): number {

@@ -14,6 +14,7 @@ import { copyBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledBytes, pooledPart } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import { LONG_NAME_BYTES, refOf } from './member-ref.js';
 import { type Members, NO_VALUE, slotRange } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';
@@ -216,6 +217,7 @@ function refIn(slotRow: Uint8Array): Uint8Array {
 
 function restOf(row: Uint8Array, start: number): Uint8Array {
   const length = row.length - start;
+  requireIntact(length >= 0);
   if (length === 0) return NO_VALUE;
   if (length > COPIED_BYTES_MAX) return pooledPart(row, start, length);
   const rest = pooledBytes(length);

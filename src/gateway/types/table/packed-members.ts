@@ -8,6 +8,7 @@
 import { bufferOver, copyBytes, equalBytes } from '../../../base/bytes.js';
 import { putVarint, varintLength } from '../../../base/codec.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import type { Members } from './members.js';
 import { varintAt, varintEnd } from './varint-at.js';
 
@@ -31,6 +32,7 @@ export class PackedMembers implements Members {
     this.#body = this.#isOwn ? pooledBytes(HEADER_BYTES) : body;
     this.size = this.#isOwn ? 0 : (body[SIZE_AT] as number);
     this.bytes = this.#body.length;
+    requireIntact(this.bytes >= HEADER_BYTES);
   }
 
   /** Is the table still small after this `set`? */
@@ -115,12 +117,15 @@ export class PackedMembers implements Members {
   }
 
   #skip(at: number): number {
-    return varintEnd(this.#body, at) + varintAt(this.#body, at);
+    const end = varintEnd(this.#body, at) + varintAt(this.#body, at);
+    requireIntact(end <= this.bytes);
+    return end;
   }
 
   #view(at: number): Uint8Array {
     const body = this.#body;
-    return bufferOver(body.buffer, body.byteOffset + varintEnd(body, at), varintAt(body, at));
+    const start = varintEnd(body, at);
+    return bufferOver(body.buffer, body.byteOffset + start, this.#skip(at) - start);
   }
 
   #append(name: Uint8Array, value: Uint8Array): void {

@@ -60,7 +60,7 @@ export class Insertion {
     this.#isFirst &&= index === 0;
     this.#isLast &&= index === cellCount(page) - 1;
     const row = childRow(page, index);
-    const before = rows.read(row);
+    const before = rows.child(page, index);
     const child = this.#into(before);
     if (child.length <= PAGE_BYTES_MAX) {
       if (child !== before) rows.write(row, child);

@@ -11,6 +11,7 @@
  */
 import { bufferOver, copyBytes } from '../../../base/bytes.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
+import { requireIntact } from '../../keyspace/intact.js';
 
 export type Page = Uint8Array;
 
@@ -83,6 +84,20 @@ export function cellStart(page: Page, index: number): number {
 export function keyEnd(bytes: Uint8Array, at: number): number {
   const length = bytes[at] as number;
   return at + (length === LONG_KEY ? LONG_KEY_BYTES : 1 + length);
+}
+
+/** Of bytes from the store. @throws RedisError unless its cells fill it exactly, and each holds its key */
+export function storedPage(page: Uint8Array): Page {
+  const first = cellStart(page, 0);
+  const valueBytesMin = isLeaf(page) ? 0 : 2 * NUMBER_BYTES;
+  let at = first;
+  for (let endAt = HEADER_BYTES; endAt < first; endAt += END_BYTES) {
+    const end = first + readU16(page, endAt);
+    requireIntact(keyEnd(page, at) + valueBytesMin <= end);
+    at = end;
+  }
+  requireIntact(at === page.length);
+  return page;
 }
 
 export function storedKeyAt(page: Page, index: number): Uint8Array {

@@ -14,20 +14,19 @@ export function prefetchRankRanges(
   let level = ranges().map(([from, to]) => ({ page: root, from, to }));
   while (level.length > 0) {
     const wanted = new Set<number>();
-    const below: { row: number; from: number; to: number }[] = [];
+    const below: { page: Page; index: number; from: number; to: number }[] = [];
     for (const { page, from, to } of level) {
       visitCells(page, from, to, (_, index, before) => {
         if (!isLeaf(page)) {
-          const row = childRow(page, index);
-          wanted.add(row);
-          below.push({ row, from: from - before, to: to - before });
+          wanted.add(childRow(page, index));
+          below.push({ page, index, from: from - before, to: to - before });
         } else if (withKeys) {
           for (const row of rowsOfKey(page, index)) wanted.add(row);
         }
       });
     }
     rows.prefetch(wanted);
-    level = below.map(({ row, from, to }) => ({ page: rows.read(row), from, to }));
+    level = below.map(({ page, index, from, to }) => ({ page: rows.child(page, index), from, to }));
   }
 }
 
@@ -53,10 +52,10 @@ export function prefetchKeyPaths(
       wanted.add(childRow(page, index));
       if (withSiblings && index > 0) wanted.add(childRow(page, index - 1));
       if (withSiblings && index + 1 < cellCount(page)) wanted.add(childRow(page, index + 1));
-      return { row: childRow(page, index), key };
+      return { page, index, key };
     });
     rows.prefetch(wanted);
-    level = below.map(({ row, key }) => ({ page: rows.read(row), key }));
+    level = below.map(({ page, index, key }) => ({ page: rows.child(page, index), key }));
   }
 }
 

@@ -7,11 +7,13 @@ import { copyBytes } from '../../../base/bytes.js';
 import { KIB, MIB } from '../../../base/limits.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
 import type { Collection } from '../../keyspace/collection.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import {
   cellStart,
   childRow,
   INLINE_KEY_BYTES_MAX,
   keyEnd,
+  levelOf,
   LONG_KEY,
   LONG_KEY_BYTES,
   NUMBER_BYTES,
@@ -19,6 +21,7 @@ import {
   partOf,
   PREFIX_BYTES,
   readNumber,
+  storedPage,
   VALUE_BYTES_MAX,
   writeNumber,
 } from './page.js';
@@ -71,7 +74,11 @@ export class TreeRows {
   }
 
   child(branch: Page, index: number): Page {
-    return this.read(childRow(branch, index));
+    const row = childRow(branch, index);
+    const page = this.#held?.get(row) ?? storedPage(this.read(row));
+    // So every descent ends.
+    requireIntact(levelOf(page) < levelOf(branch));
+    return page;
   }
 
   write(row: number, bytes: Uint8Array): void {

@@ -20,6 +20,7 @@ import {
   isLeaf,
   NO_BYTES,
   type Page,
+  storedPage,
   valueAt,
 } from './page.js';
 import { prefetchKeyPaths, prefetchRankRanges } from './prefetch.js';
@@ -37,7 +38,7 @@ export class Tree {
   /** No root, or one of no bytes: an empty tree. */
   constructor(rows: TreeRows, root: Uint8Array = EMPTY_PAGE) {
     this.#rows = rows;
-    this.#root = root.length === 0 ? EMPTY_PAGE : root;
+    this.#root = root.length === 0 ? EMPTY_PAGE : storedPage(root);
   }
 
   /** At most PAGE_BYTES_MAX long. A change makes another array. */

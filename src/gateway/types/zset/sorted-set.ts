@@ -16,6 +16,7 @@ import type { Collection } from '../../keyspace/collection.js';
 import { bodyStart, encodeHead } from '../../keyspace/head.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import type { CollectionKind } from '../collection-kind.js';
+import { requireIntact } from '../../keyspace/intact.js';
 import { MemberRows, ROWS_PER_MEMBER } from '../table/member-rows.js';
 import { slotRange } from '../table/members.js';
 import { varintAt, varintEnd } from '../table/varint-at.js';
@@ -75,6 +76,7 @@ export class SortedSet {
       this.#pages.next = varintAt(head, nextAt);
       rootAt = varintEnd(head, nextAt);
     }
+    requireIntact(rootAt <= head.length);
     this.#appliedTree = new Tree(this.#pages, pooledPart(head, rootAt, head.length - rootAt));
   }
 
