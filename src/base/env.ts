@@ -3,6 +3,7 @@
  * background executor and log come in through this interface, so that a whole database runs
  * from one seed in a test. src/env holds the real implementations and the simulated disk.
  */
+import type { SimulationHooks } from './simulation.js';
 
 /** Time. The wall clock may jump; the monotonic one does not. */
 export interface Clock {
@@ -282,6 +283,8 @@ export interface Env {
   readonly threads?: Threads | undefined;
   /** Receives RECOVERY_METRIC lines at open; absent: nobody asked. */
   readonly trace?: ((line: string) => void) | undefined;
+  /** Present only in the simulator. */
+  readonly simulation?: SimulationHooks | undefined;
 }
 
 /** What a job gets inside a worker: it has no executor of its own. */

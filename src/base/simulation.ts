@@ -1,0 +1,25 @@
+/**
+ * Hooks through which the deterministic simulator steers the product into rare paths. A real Env has none, so every call site reads
+ * `env.simulation?.…` and falls back to the ordinary behaviour.
+ */
+
+/** Places at which the simulator may inject a legal but unlikely event, like FoundationDB's BUGGIFY. */
+export type BuggifyPoint =
+  /** The deadline of a client call expires just before a retry. */
+  'deadline at retry';
+
+/** Constants that the simulator draws for each seed, because small values reach rare paths. */
+export type Knob = 'scanPageRows';
+
+/** Branches that a long simulation must take at least once; otherwise it has not tested them. */
+export const RARE_BRANCHES = ['commit in doubt'] as const;
+export type RareBranch = (typeof RARE_BRANCHES)[number];
+
+export interface SimulationHooks {
+  /** True if the event shall happen now. */
+  buggify(point: BuggifyPoint): boolean;
+  /** The value of a constant in this run; `usual` is its value in production. */
+  knob(name: Knob, usual: number): number;
+  /** Counts that the product took a rare branch. */
+  reach(branch: RareBranch): void;
+}
