@@ -2,6 +2,7 @@
  * Assertions for broken assumptions (bugs), as opposed to operating errors (errors.ts).
  * An assertion stays on in production; costly ones sit behind `if (INVARIANTS)`.
  */
+import { parseBoolean } from './boolean-text.js';
 
 /** Thrown when an assumption of the program itself is broken; never caught, never part of the API. */
 export class AssertionError extends Error {
@@ -23,4 +24,4 @@ export function unreachable(message: string, value?: never): never {
  * Read once from the environment: the one exception to "no process.* outside src/env".
  */
 export const INVARIANTS: boolean =
-  typeof process !== 'undefined' && process.env['NOKV_INVARIANTS'] === '1';
+  typeof process !== 'undefined' && parseBoolean(process.env['NOKV_INVARIANTS']) === true;

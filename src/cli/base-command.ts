@@ -23,6 +23,7 @@ import { InterruptSource } from './interrupt.js';
 import { Output } from './output.js';
 import { settlePlace } from './place.js';
 import { toPlain } from './plain.js';
+import { applyVariables, bindVariables } from './variables.js';
 
 export type FlagsOf<T extends typeof Command> = InferredFlags<
   (typeof BaseCommand)['baseFlags'] & T['flags']
@@ -71,14 +72,22 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     const { flags, strict, enableJsonFlag, otherPlace = '' } = this.ctor as T & Place;
     const { baseFlags } = BaseCommand;
     const args = withoutStdin(this.ctor.args);
+    // A command without flags of its own has no `flags` at all.
+    const known = { ...baseFlags, ...flags };
     try {
-      const parsed = await this.parse({ flags, baseFlags, args, strict, enableJsonFlag });
-      // A command without flags of its own has no `flags` at all.
+      const parsed = await this.parse({
+        flags: bindVariables(known),
+        args,
+        strict,
+        enableJsonFlag,
+      });
+      const notes = applyVariables(parsed, known);
       settlePlace(parsed, { ...flags }, otherPlace);
       this.flags = parsed.flags as FlagsOf<T>;
       this.args = parsed.args as ArgsOf<T>;
+      for (const note of notes) this.note(note);
     } catch (error) {
-      throw usageErrorOf(error, Object.keys({ ...baseFlags, ...flags }));
+      throw usageErrorOf(error, Object.keys(known));
     }
   }
 

@@ -1,4 +1,5 @@
 /** What every JSON document says of itself, and what flags ask for where no command has parsed them. */
+import { parseBoolean } from '../base/boolean-text.js';
 
 /** Grows when the shape of any `data` or of the envelope changes. */
 export const JSON_SCHEMA = 1;
@@ -11,7 +12,7 @@ export function isJsonAsked(argv: readonly string[]): boolean {
   return argv.includes('--json') || isTruthy(process.env['NOKV_JSON']);
 }
 
-/** As oclif reads the variable of a boolean flag. */
+/** True if `text`, the value of a boolean variable, turns its flag on. */
 export function isTruthy(text: string | undefined): boolean {
-  return text !== undefined && /^(1|true|t|yes|y|on)$/i.test(text);
+  return parseBoolean(text) === true;
 }

@@ -23,7 +23,7 @@ export const credentialFlags = {
 export const statusFlags = {
   addr: string({
     description: 'also ask the node at this address (default none)',
-    env: 'NOKV_ADDR',
+    env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
   }),
   region: integer({
@@ -44,7 +44,7 @@ export const statusFlags = {
 export const membersFlags = {
   addr: string({
     description: 'address of a node of the cluster',
-    env: 'NOKV_ADDR',
+    env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
     required: true,
   }),

@@ -45,7 +45,7 @@ export const momentFlag = custom<number>({
 export const pastFlag = custom<number>({
   description:
     'with --cluster: what there was at this time, up to ten minutes ago: -5m, a date, milliseconds since 1970 (default: now)',
-  env: 'NOKV_AS_OF',
+  env: 'NOKV_READ_AS_OF',
   helpValue: 'TIME',
   parse: (text) => Promise.resolve(parseMoment(text, Date.now())),
 });

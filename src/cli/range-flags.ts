@@ -6,11 +6,11 @@ import { parseBound, parseKey, parseText, type KeyFormat } from './key-format.js
 export const rangeFlags = {
   prefix: string({
     description: 'only keys that begin with it (default: all)',
-    env: 'NOKV_PREFIX',
+    env: 'NOKV_KEY_PREFIX',
   }),
-  from: string({ description: 'first key, included (default: all)', env: 'NOKV_FROM' }),
-  to: string({ description: 'last key, not included (default: all)', env: 'NOKV_TO' }),
-  limit: integer({ description: 'rows at most (default: all)', env: 'NOKV_LIMIT', min: 0 }),
+  from: string({ description: 'first key, included (default: all)', env: 'NOKV_FROM_KEY' }),
+  to: string({ description: 'last key, not included (default: all)', env: 'NOKV_TO_KEY' }),
+  limit: integer({ description: 'rows at most (default: all)', env: 'NOKV_ROW_LIMIT', min: 0 }),
   'key-format': keyFormatFlag(),
   'column-family': columnFamilyFlag(),
 };

@@ -7,11 +7,17 @@ const SAFETY = 'WHO MAY CONNECT';
 export const accessFlags = {
   secret: string({
     description:
-      'what clients and stores must know (default none); others on the machine see arguments: prefer the variable',
+      'what clients and stores must know (default none); others on the machine see arguments: prefer the variable, or the file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
     helpGroup: SAFETY,
     noCacheDefault: true,
+  }),
+  'secret-file': string({
+    description: 'file with the shared secret, in the place of --secret (default none)',
+    env: 'NOKV_SECRET_FILE',
+    helpValue: 'FILE',
+    helpGroup: SAFETY,
   }),
   'tls-cert': string({
     description: 'certificate of this node, PEM (default none)',

@@ -36,12 +36,12 @@ how many there are is told and has to be confirmed, by --yes where there is no t
     ...placeFlags,
     prefix: stringFlag({
       description: 'delete all keys that begin with it (default none)',
-      env: 'NOKV_PREFIX',
+      env: 'NOKV_DELETE_PREFIX',
     }),
     yes: boolean({
       char: 'y',
       description: 'delete the rows of --prefix without a question',
-      env: 'NOKV_YES',
+      env: 'NOKV_DELETE_YES',
       default: false,
     }),
     durability: durabilityFlag(),

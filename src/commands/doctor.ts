@@ -28,7 +28,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     expvar: expvarFlag,
     quick: boolean({
       description: 'do not read the rows of a workdir; damage in them is not found',
-      env: 'NOKV_QUICK',
+      env: 'NOKV_DOCTOR_QUICK',
       default: false,
     }),
   };

@@ -39,7 +39,7 @@ offset and keys of the rest, and the status is 6. "nokv repair" writes the same 
     out: string({
       char: 'o',
       description: 'write to this file, which appears when it is whole (default: standard output)',
-      env: 'NOKV_OUT',
+      env: 'NOKV_EXPORT_OUT',
       helpValue: 'FILE',
     }),
     ...rangeFlags,

@@ -29,7 +29,7 @@ export default class Find extends InspectingCommand<typeof Find> {
     })(),
     limit: integer({
       description: 'versions at most, of each column family',
-      env: 'NOKV_LIMIT',
+      env: 'NOKV_VERSION_LIMIT',
       min: 1,
       default: 1000,
     }),

@@ -29,7 +29,7 @@ values. Opens the workdir read-only, also beside a running process.`;
     workdir: workdirFlag,
     top: integer({
       description: 'prefixes, and keys, that are shown',
-      env: 'NOKV_TOP',
+      env: 'NOKV_LARGEST_TOP',
       default: 10,
       min: 1,
       max: 1000,

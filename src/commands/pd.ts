@@ -5,6 +5,7 @@ import { scopeFlag } from '../cli/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
 import type { PdPlace } from '../server/pd/pd-in-topology.js';
+import { nodeSecretOf } from '../server/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
 const BY_HAND = 'WITHOUT A FILE';
@@ -51,13 +52,13 @@ export default class Pd extends BaseCommand<typeof Pd> {
     workdir: optionalWorkdirFlag,
     addr: string({
       description: 'where it listens, and others reach it (default 127.0.0.1:20270)',
-      env: 'NOKV_ADDR',
+      env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: BY_HAND,
     }),
     peer: string({
       description: 'another member, repeatable: none or two (default none)',
-      env: 'NOKV_PEER',
+      env: 'NOKV_PD_PEERS',
       helpValue: 'ID=HOST:PORT',
       helpGroup: BY_HAND,
       multiple: true,
@@ -77,7 +78,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
     replicas: integer({
       description:
         'copies of each region; give all members the same, and likewise --dead-after and --balance',
-      env: 'NOKV_REPLICAS',
+      env: 'NOKV_REGION_REPLICAS',
       default: 3,
       min: 1,
       max: 9,
@@ -114,7 +115,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       certFile: flags['tls-cert'],
       keyFile: flags['tls-key'],
       caFile: flags['tls-ca'],
-      secret: flags.secret,
+      secret: nodeSecretOf(flags),
       allowEverybody: flags['let-everybody-in'],
       tickMs: flags['tick-ms'],
       schedule: {

@@ -54,7 +54,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     })(),
     top: option({
       description: `only the ${TOP_REGIONS} that are largest, or where most bytes are written or read (default all)`,
-      env: 'NOKV_TOP',
+      env: 'NOKV_REGIONS_TOP',
       options: REGION_MEASURES,
       dependsOn: ['cluster'],
     })(),

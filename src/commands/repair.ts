@@ -23,7 +23,7 @@ Status 6 when something is missing, 0 when everything was there. "nokv check" on
     out: string({
       char: 'o',
       description: 'directory of the new database; it must be absent or empty',
-      env: 'NOKV_OUT',
+      env: 'NOKV_REPAIR_OUT',
       helpValue: 'DIR',
       required: true,
     }),

@@ -5,6 +5,7 @@ import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/fla
 import { regionSizeFlag } from '../cli/cluster-flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
 import type { ServeOptions } from '../server/cluster/serve.js';
+import { nodeSecretOf } from '../server/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
 const BY_HAND = 'WITHOUT A FILE';
@@ -54,13 +55,13 @@ export default class Serve extends BaseCommand<typeof Serve> {
     workdir: optionalWorkdirFlag,
     addr: string({
       description: 'where it listens, and others reach it (default 127.0.0.1:20160)',
-      env: 'NOKV_ADDR',
+      env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: BY_HAND,
     }),
     peer: string({
       description: 'another store, repeatable (default none)',
-      env: 'NOKV_PEER',
+      env: 'NOKV_STORE_PEERS',
       helpValue: 'ID=HOST:PORT',
       helpGroup: BY_HAND,
       multiple: true,
@@ -75,7 +76,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     host: string({
       description:
         'names the machine: stores that may fail together have one name (default that of the address)',
-      env: 'NOKV_HOST',
+      env: 'NOKV_HOST_LABEL',
       helpValue: 'NAME',
     }),
     'metrics-addr': string({
@@ -142,7 +143,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       certFile: flags['tls-cert'],
       keyFile: flags['tls-key'],
       caFile: flags['tls-ca'],
-      secret: flags.secret,
+      secret: nodeSecretOf(flags),
       allowEverybody: flags['let-everybody-in'],
       tickMs: flags['tick-ms'],
       regionBytes: flags['region-size'],

@@ -28,7 +28,7 @@ status 0, and says where it was.`;
     }),
     limit: integer({
       description: 'end behind so many changes (default: never)',
-      env: 'NOKV_LIMIT',
+      env: 'NOKV_WATCH_LIMIT',
       min: 1,
     }),
     'key-format': keyFormatFlag(),

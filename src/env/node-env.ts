@@ -1,4 +1,5 @@
 /** The environment of a real process. */
+import { parseBoolean } from '../base/boolean-text.js';
 import type { Env, Log, LogLevel } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
 import { NodeExecutor } from './node-executor.js';
@@ -37,7 +38,7 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     memory: new NodeMemory(),
     net: new NodeNet(),
     threads: new NodeThreads(),
-    trace: process.env['RECOVERY_TRACE_METRICS'] === '1' ? traceToStderr : undefined,
+    trace: parseBoolean(process.env['RECOVERY_TRACE_METRICS']) === true ? traceToStderr : undefined,
   };
 }
 

@@ -2,7 +2,9 @@
 import { NokvError } from '../base/errors.js';
 import { ClusterClient } from '../client/cluster-client.js';
 import { type ConnectOptions, reachCluster } from '../client/reach-cluster.js';
+import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { readSecretFile } from './secret-file.js';
 
 /** Which cluster, as the flags of a command say it. */
 export interface ClusterPlace {
@@ -38,17 +40,10 @@ export function nodesOf({ cluster }: ClusterPlace): string[] {
 /** What the nodes may ask for. @throws IoError for a file that cannot be read; NokvError NOKV_INVALID */
 export function credentialsOf(place: Omit<ClusterPlace, 'cluster'>): Credentials {
   const { fs } = createNodeEnv();
-  const read = (path: string): Uint8Array => fs.readFile(path);
+  const read = (path: string): Uint8Array => readInputFile(fs, path);
   const file = place['secret-file'];
-  const secret = file === undefined ? place.secret : secretOf(read(file));
+  const secret = file === undefined ? place.secret : readSecretFile(file);
   return { ...(secret === undefined ? {} : { secret }), ...tlsOf(place, read) };
-}
-
-/** An editor leaves a line end behind it. */
-function secretOf(bytes: Uint8Array): string {
-  const text = Buffer.from(bytes).toString('utf8').trim();
-  if (text !== '') return text;
-  throw new NokvError('NOKV_INVALID', 'Cannot connect: the file of the secret is empty');
 }
 
 function tlsOf(

@@ -14,6 +14,7 @@ import { type Details, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { decodeText } from '../base/text.js';
 import { OPTION_RULES, type OpenOptions, resolveOptions, RULE_FIELDS } from '../engine/options.js';
+import { readInputFile } from '../env/input-file.js';
 
 /** Larger files are no options. */
 const FILE_BYTES_MAX = MIB;
@@ -41,7 +42,7 @@ export function readOptions(fs: Fs, path: string): OpenOptions {
   }
   if (found.isDirectory) throw invalid(path, undefined, 'it is a directory');
   if (found.bytes > FILE_BYTES_MAX) throw invalid(path, undefined, 'it has more than 1 MiB');
-  return parseOptions(decodeText(fs.readFile(path), path), path);
+  return parseOptions(decodeText(readInputFile(fs, path, FILE_BYTES_MAX), path), path);
 }
 
 /** The same from text; `file` is for errors. */

@@ -12,6 +12,7 @@ import type {
 } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { decodeText } from '../base/text.js';
+import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import {
   availableMemory,
@@ -352,5 +353,5 @@ function readPem(fs: Files, path: string): Uint8Array {
       hint: 'Give PEM files with --tls-cert and --tls-key',
     });
   }
-  return new TextEncoder().encode(decodeText(fs.readFile(path), path, true));
+  return new TextEncoder().encode(decodeText(readInputFile(fs, path), path, true));
 }

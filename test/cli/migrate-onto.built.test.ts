@@ -48,7 +48,8 @@ describe('nokv migrate run --nodes', () => {
     expect(unknown.stderr).toContain('hint: Give the secret of the cluster');
     const known = [...target, '--secret-file', secretFile];
     const [running, line] = await start('start ', {}, 'migrate', 'run', ...known);
-    expect(line).toContain(`NOKV_SECRET="$(cat '${secretFile}')" nokv serve --workdir ${workdir} `);
+    expect(line).toContain(`nokv serve --workdir ${workdir} `);
+    expect(line).toContain(` --secret-file '${secretFile}'`);
     for (const address of [first, second]) {
       expect(nokv(['get', 'a', '--cluster', address]).stderr).toContain('asks for a secret');
       const read = nokv(['get', 'a', '--cluster', address, '--secret-file', secretFile]);

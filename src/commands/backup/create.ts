@@ -44,7 +44,7 @@ full, 10 for a replica of a cluster.`;
     }),
     quick: boolean({
       description: 'do not read the files of earlier backups; damage in them is not found',
-      env: 'NOKV_QUICK',
+      env: 'NOKV_BACKUP_QUICK',
       default: false,
     }),
   };

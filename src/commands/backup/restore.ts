@@ -18,7 +18,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     from: fromFlag,
     to: string({
       description: 'the new workdir',
-      env: 'NOKV_TO',
+      env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',
       required: true,
     }),

@@ -15,7 +15,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     home: homeFlag,
     yes: boolean({
       description: 'delete the folder with everything in it',
-      env: 'NOKV_YES',
+      env: 'NOKV_CLUSTER_DOWN_YES',
       default: false,
     }),
   };

@@ -32,7 +32,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     nodes: integer({
       char: 'n',
       description: 'nodes of a new cluster (default 3)',
-      env: 'NOKV_NODES',
+      env: 'NOKV_NODE_COUNT',
       min: 1,
       max: 9,
     }),
@@ -62,6 +62,9 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       import('../../server/cluster/playground.js'),
       import('../../server/cluster/attend.js'),
     ]);
+    if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {
+      this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');
+    }
     const pd = flags.pd === undefined ? undefined : Number(flags.pd);
     const wanted = { nodes: flags.nodes, pd, ...cutsOf(flags) };
     const raised = await Playground.up(flags.home, wanted, flags.wait, signal);

@@ -19,8 +19,12 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   ];
   static override flags = {
     config: configFlag,
-    nodes: integer({ description: 'stores', env: 'NOKV_NODES', default: 3, min: 1, max: 99 }),
-    host: string({ description: 'host of all stores', env: 'NOKV_HOST', default: '127.0.0.1' }),
+    nodes: integer({ description: 'stores', env: 'NOKV_NODE_COUNT', default: 3, min: 1, max: 99 }),
+    host: string({
+      description: 'host of all stores',
+      env: 'NOKV_CONFIG_HOST',
+      default: '127.0.0.1',
+    }),
     port: integer({
       description: 'port of the first store; the others have the next ones',
       env: 'NOKV_PORT',

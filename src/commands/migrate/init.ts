@@ -26,12 +26,12 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
     workdir: workdirFlag,
     store: integer({
       description: 'id of the store that it becomes (default 1)',
-      env: 'NOKV_STORE',
+      env: 'NOKV_FIRST_STORE',
       min: 1,
     }),
     region: integer({
       description: 'id of the region that covers all keys (default 1)',
-      env: 'NOKV_REGION',
+      env: 'NOKV_FIRST_REGION',
       min: 1,
     }),
     peer: integer({

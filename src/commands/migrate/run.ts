@@ -41,7 +41,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     home: homeFlag,
     replicas: integer({
       description: 'nodes of the cluster, this directory included',
-      env: 'NOKV_REPLICAS',
+      env: 'NOKV_MIGRATE_REPLICAS',
       default: 3,
       min: 1,
       max: 9,
@@ -65,13 +65,13 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     }),
     nodes: string({
       description: 'nodes that wait with an empty directory: nokv serve --join (default none)',
-      env: 'NOKV_NODES',
+      env: 'NOKV_MIGRATE_NODES',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: ELSEWHERE,
     }),
     addr: string({
       description: 'where this machine serves the directory, and the others reach it',
-      env: 'NOKV_ADDR',
+      env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       default: '127.0.0.1:20160',
       helpGroup: ELSEWHERE,
@@ -98,6 +98,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       onStep: (step) => this.note(step),
     };
     const nodes = flags.nodes?.split(',').map((one) => one.trim()) ?? [];
+    if (nodes.length === 0) refuseSecret(flags);
     if (flags['dry-run']) {
       const steps = await dryRun(options, flags.addr, nodes, flags.replicas);
       for (const step of steps) this.log(step);
@@ -112,7 +113,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       );
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store-id ${first?.store_id} --addr ${flags.addr}`;
-      const start = `${secretOf(flags)}${bin} serve ${place}${safetyOf(flags)}`;
+      const start = `${bin} serve ${place}${safetyOf(flags)}`;
       return this.#serveOn(migrated, start, () => node.stop());
     }
     const { migrated, cluster } = await runHere(
@@ -173,13 +174,17 @@ type Safety = Readonly<
   Record<'secret-file' | 'tls-ca' | 'tls-cert' | 'tls-key', string | undefined>
 >;
 
-/** `nokv serve` takes the secret from its environment. */
-const secretOf = ({ 'secret-file': file }: Safety): string =>
-  file === undefined ? '' : `NOKV_SECRET="$(cat ${shellWord(file)})" `;
+/** The nodes of a local cluster run without a secret, so the migration would fail after it has converted the workdir. */
+function refuseSecret(flags: Safety & { readonly secret: string | undefined }): void {
+  if ((flags.secret ?? flags['secret-file']) === undefined) return;
+  throw new NokvError('NOKV_INVALID', 'Cannot use a secret for a cluster on this machine', {
+    hint: 'Leave out --secret, --secret-file and their variables, or migrate to running nodes with --nodes',
+  });
+}
 
 /** Without them it would be started for everybody, or for nobody. */
 function safetyOf(flags: Safety & { readonly 'let-everybody-in': boolean }): string {
-  const files = (['tls-cert', 'tls-key', 'tls-ca'] as const).flatMap((name) => {
+  const files = (['secret-file', 'tls-cert', 'tls-key', 'tls-ca'] as const).flatMap((name) => {
     const file = flags[name];
     return file === undefined ? [] : [` --${name} ${shellWord(file)}`];
   });

@@ -34,7 +34,7 @@ export default class Verify extends InspectingCommand<typeof Verify> {
     'as-of': momentFlag({
       description:
         'count the rows that live at this time: a date, milliseconds since 1970, or from now on like 2h (default: now)',
-      env: 'NOKV_AS_OF',
+      env: 'NOKV_VERIFY_AS_OF',
     }),
   };
 

@@ -14,7 +14,11 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   ];
   static override flags = {
     workdir: workdirFlag,
-    limit: integer({ description: 'records at most (default: all)', env: 'NOKV_LIMIT', min: 0 }),
+    limit: integer({
+      description: 'records at most (default: all)',
+      env: 'NOKV_DUMP_LIMIT',
+      min: 0,
+    }),
   };
 
   override async run(): Promise<void> {

@@ -15,7 +15,7 @@ export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddP
     ...memberFlags,
     addr: string({
       description: 'where all nodes reach the store (default: as they know it)',
-      env: 'NOKV_ADDR',
+      env: 'NOKV_NEW_STORE_ADDR',
       helpValue: 'HOST:PORT',
     }),
   };

@@ -21,7 +21,7 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
     }),
     addr: string({
       description: 'where all nodes reach the new store (default: as they know it)',
-      env: 'NOKV_ADDR',
+      env: 'NOKV_NEW_STORE_ADDR',
       helpValue: 'HOST:PORT',
     }),
   };

@@ -12,7 +12,7 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   static override flags = {
     to: integer({
       description: 'the store that is to lead',
-      env: 'NOKV_TO',
+      env: 'NOKV_LEADER_STORE',
       required: true,
       min: 1,
     }),

@@ -58,7 +58,7 @@ room again and is removed at the end. "nokv sst ingest" takes the tables into a 
     out: string({
       char: 'o',
       description: 'directory of the tables; created when it is not there',
-      env: 'NOKV_OUT',
+      env: 'NOKV_SST_OUT',
       helpValue: 'DIR',
       required: true,
     }),

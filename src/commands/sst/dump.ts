@@ -20,9 +20,13 @@ export default class SstDump extends InspectingCommand<typeof SstDump> {
   ];
   static override args = { file: stringArg({ description: 'a table file', required: true }) };
   static override flags = {
-    from: string({ description: 'first key, included', env: 'NOKV_FROM' }),
-    to: string({ description: 'last key, not included', env: 'NOKV_TO' }),
-    limit: integer({ description: 'entries at most (default: all)', env: 'NOKV_LIMIT', min: 0 }),
+    from: string({ description: 'first key, included', env: 'NOKV_FROM_KEY' }),
+    to: string({ description: 'last key, not included', env: 'NOKV_TO_KEY' }),
+    limit: integer({
+      description: 'entries at most (default: all)',
+      env: 'NOKV_DUMP_LIMIT',
+      min: 0,
+    }),
     'keys-only': boolean({
       description: 'print no values',
       env: 'NOKV_KEYS_ONLY',

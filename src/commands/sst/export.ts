@@ -37,7 +37,7 @@ the workdir read-only, also beside a running process.`;
     out: string({
       char: 'o',
       description: 'directory of the tables; created when it is not there',
-      env: 'NOKV_OUT',
+      env: 'NOKV_SST_OUT',
       helpValue: 'DIR',
       required: true,
     }),

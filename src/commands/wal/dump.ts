@@ -25,7 +25,11 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
   static override args = { file: string({ description: 'a log segment' }) };
   static override flags = {
     workdir: optionalWorkdirFlag,
-    limit: integer({ description: 'records at most (default: all)', env: 'NOKV_LIMIT', min: 0 }),
+    limit: integer({
+      description: 'records at most (default: all)',
+      env: 'NOKV_DUMP_LIMIT',
+      min: 0,
+    }),
     'keys-only': boolean({
       description: 'print no values',
       env: 'NOKV_KEYS_ONLY',

@@ -1,6 +1,7 @@
 /** What a node proves itself with, and what it wants of others, from the files that its flags name. */
 import type { ClientTls, Fs, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { readInputFile } from '../../env/input-file.js';
 
 export interface TlsFiles {
   readonly certFile?: string | undefined;
@@ -19,7 +20,7 @@ export function tlsOf(
       hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
     });
   }
-  const [cert, key, ca] = [certFile, keyFile, caFile].map((file) => fs.readFile(file));
+  const [cert, key, ca] = [certFile, keyFile, caFile].map((file) => readInputFile(fs, file));
   const material = { cert, key, ca } as Required<TlsMaterial> & { ca: Uint8Array };
   return { tls: material, peerTls: material };
 }

@@ -3,6 +3,7 @@ import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
+import { readInputFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { newClusterId } from './cluster-id.js';
@@ -34,13 +35,13 @@ export function readTopology(path: string): Topology {
       hint: 'Make one with "nokv config init", or name it with --config',
     });
   }
-  if (!stat.isFile || stat.bytes > FILE_BYTES_MAX) {
+  if (stat.isDirectory || stat.bytes > FILE_BYTES_MAX) {
     throw new NokvError(
       'NOKV_INVALID',
       `Cannot read the topology: ${path} is no file of up to 64 MiB`,
     );
   }
-  return parseTopology(fs.readFile(path), path);
+  return parseTopology(readInputFile(fs, path, FILE_BYTES_MAX), path);
 }
 
 export interface NewTopology {

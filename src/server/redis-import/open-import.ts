@@ -1,5 +1,6 @@
 /** The two ends of `nokv redis import`, as its flags name them. */
 import { NokvError } from '../../base/errors.js';
+import { readInputFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type RowPlace, workdirOf } from '../open-rows.js';
 import { openClusterStore, openDatabaseStore, optionsOf, type RedisStore } from '../redis-store.js';
@@ -44,7 +45,7 @@ export function downloadFrom<T>(
   const env = createNodeEnv();
   const files = [flags['source-tls-ca'], flags['source-tls-cert'], flags['source-tls-key']];
   const [ca, cert, key] = files.map((file) =>
-    file === undefined ? undefined : env.fs.readFile(file),
+    file === undefined ? undefined : readInputFile(env.fs, file),
   );
   if ((cert === undefined) !== (key === undefined) || (!url.hasTls && (ca ?? cert) !== undefined)) {
     throw new NokvError('NOKV_INVALID', 'Cannot connect to the source with these TLS flags', {
