@@ -43,26 +43,28 @@ export function shown(bytes: Buffer | undefined, lengthMax: number): string {
   return (bytes ?? Buffer.alloc(0)).toString('utf8', 0, lengthMax).replaceAll(/[\r\n\0]/g, ' ');
 }
 
+const DISK_FAILURES: ReadonlySet<string> = new Set(['NOKV_NO_SPACE', 'NOKV_READ_ONLY', 'NOKV_IO']);
+
 /**
  * A failure of the store. MISCONF is what clients know of a server that reads and cannot write; its rest names code
  * and remedy of the real cause.
  */
 export function storeError(error: NokvError): RedisError {
   const what = `${oneLine(error.message)} [${error.code}]; ${oneLine(error.hint)}`;
+  const isUnknown = error.outcome === 'unknown';
+  if (DISK_FAILURES.has(error.code)) {
+    const doubt = isUnknown ? '; this write may be stored all the same' : '';
+    return new RedisError(`MISCONF Cannot persist writes: ${what}${doubt}`);
+  }
+  // Clients retry by the first word, so the outcome takes precedence over the code.
+  if (isUnknown) return new RedisError(`UNKNOWN It may be written, or may be yet: ${what}`);
   switch (error.code) {
-    case 'NOKV_NO_SPACE':
-    case 'NOKV_READ_ONLY':
-    case 'NOKV_IO':
-      return new RedisError(`MISCONF Cannot persist writes: ${what}`);
     case 'NOKV_BUSY':
       return new RedisError(`BUSY ${what}`);
     case 'NOKV_CONFLICT':
       return new RedisError(`TRYAGAIN ${what}`);
     case 'NOKV_TIMEOUT':
-      // Of a cluster. Who reads the first word alone must not take one for the other.
-      return error.outcome === 'unknown'
-        ? new RedisError(`UNKNOWN It may be written, or may be yet: ${what}`)
-        : new RedisError(`CLUSTERDOWN Nothing was written: ${what}`);
+      return new RedisError(`CLUSTERDOWN Nothing was written: ${what}`);
     default:
       return new RedisError(`ERR ${what}`);
   }

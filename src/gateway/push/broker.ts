@@ -4,6 +4,7 @@
  */
 import type { CommitSignal } from '../backend.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
+import { partlyDone } from '../partly-done.js';
 import type { ChannelName, Message, Relay, StopListening } from '../relay.js';
 import { RedisError } from '../reply.js';
 import { Channels } from './channels.js';
@@ -54,11 +55,13 @@ export class Broker {
     throw new RedisError(`ERR too large for a cluster: a message of ${bytes} bytes exceeds ${max}`);
   }
 
-  /** `signal` as in Receiver.push. On a cluster it returns what Relay.send does. */
+  /** `signal` as in Receiver.push. On a cluster it settles with Relay.send. A failure has the outcome `unknown`: local subscribers have the messages. */
   publish(messages: readonly Message[], signal?: CommitSignal): Promise<void> | undefined {
     if (messages.length === 0) return undefined;
     for (const message of messages) this.channels.deliver(message, signal);
-    return this.#relay?.send(messages);
+    return this.#relay?.send(messages).catch((error: unknown) => {
+      throw partlyDone(error, 'Some subscribers may have received the message');
+    });
   }
 
   countHere({ channel, isShard }: ChannelName): number {

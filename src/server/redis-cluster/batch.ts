@@ -1,16 +1,19 @@
 /**
  * A batch of commands: their bodies run one after another on rows of one moment, until nothing is missing; then one write commits
  * all changes, on condition that nobody has written meanwhile what they depend on. If somebody has, all runs again.
+ *
+ * A batch runs again only when its write is known to have had no effect. After an error with the outcome `unknown`, its jobs get that error.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
+import { resultOf } from '../../client/cluster-calls.js';
 import { CHANGED } from '../../gateway/backend.js';
-import { databasesIn, spansOf } from '../../gateway/keyspace/row-keys.js';
-import { clearInSteps, isTooMuchToClear } from './clear-steps.js';
+import { isTooMuchToClear } from './clear-steps.js';
 import { type CommonMoments, isOtherMoment, NoCommonMoment } from './common-moments.js';
 import type { ClusterView } from './cluster-view.js';
 import { Decision, type DecisionHost, type Outcome } from './decision.js';
 import { type Job, SEVERAL_REGIONS } from './job.js';
+import { flushInSteps } from './large-flush.js';
 import { Wants } from './moment-reads.js';
 import { type BatchWrite, bytesOf, writeOf } from './batch-write.js';
 
@@ -158,7 +161,6 @@ export class Batch {
       watches.map(({ job }) => job),
     );
     const unmet = await this.#write(write, changes.cleared);
-    if (unmet === undefined) return;
     if (unmet < 0) {
       this.#answer(waiting);
       this.#jobs = [];
@@ -170,21 +172,20 @@ export class Batch {
     this.#jobs = this.#jobs.filter((job) => job !== watcher);
   }
 
-  /** The position of the first row that has changed, or -1; undefined: nothing was done, and it may be tried again. */
-  async #write({ call }: BatchWrite, cleared: number): Promise<number | undefined> {
+  /** Returns -1 when the write is committed, or the position of the first row that has changed; then the write had no effect. */
+  async #write({ call }: BatchWrite, cleared: number): Promise<number> {
     const { calls, onWritten } = this.#host;
     try {
-      const result = await calls.run('write', call, bytesOf(call));
-      if (result.kind !== 'write') throw new TypeError('batch: another answer');
+      const unmet = await calls.run('write', call, bytesOf(call)).then(
+        (result) => resultOf('write', result).unmet,
+        (error: unknown) => {
+          if (!isTooMuchToClear(error)) throw error;
+          return flushInSteps(this.#host, call, cleared);
+        },
+      );
       onWritten(false);
-      return result.unmet;
+      return unmet;
     } catch (error) {
-      if (isTooMuchToClear(error)) {
-        await clearInSteps(this.#host, databasesIn(cleared).flatMap(spansOf));
-        // That took as long as there are keys, and was no conflict.
-        this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
-        return undefined;
-      }
       onWritten(true);
       throw error;
     }

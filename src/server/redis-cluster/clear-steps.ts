@@ -1,55 +1,66 @@
 /** Deleting more rows than one write can: in the order of keys, each step a write of its own. */
-import { hasCode, type NokvError } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { keyAfter } from '../../engine/key-range.js';
+import { watchName } from '../../gateway/backend.js';
 import type { RowSpan } from '../../gateway/keyspace/row-keys.js';
-import { CLEAR_REFUSED, CLEAR_ROWS_MAX } from '../../rpc/calls.js';
+import { CLEAR_REFUSED } from '../../rpc/calls.js';
 import type { ClusterReader } from './cluster-reader.js';
 
-/** Below what one write may clear: keys may come meanwhile. */
-const STEP_ROWS = CLEAR_ROWS_MAX / 5;
+const STEP_ROWS = 10_000;
 const STEP_BYTES = 1024 * 1024;
 
+/** True if a region has refused a write because it clears too many rows, and no part of the write had an effect. */
 export function isTooMuchToClear(error: unknown): boolean {
-  return hasCode(error, 'NOKV_INVALID') && (error as NokvError).details['reason'] === CLEAR_REFUSED;
+  return hasRefusedClear(error) && (error as NokvError).outcome === 'none';
 }
 
-interface Host {
+/** True if a region has refused to clear its rows. Other regions may have cleared theirs. */
+function hasRefusedClear(error: unknown): boolean {
+  if (!(error instanceof NokvError)) return false;
+  return error.details['reason'] === CLEAR_REFUSED || hasRefusedClear(error.cause);
+}
+
+export interface ClearHost {
   readonly calls: ClusterCalls;
   readonly reader: ClusterReader;
 }
 
-/** At once where that goes, else in steps. */
-export async function clearRows(host: Host, spans: readonly RowSpan[]): Promise<void> {
+/** Deletes rows that no client reads or writes any more, so that deleting one twice does no harm. Takes one write where that is possible. */
+export async function clearRows(host: ClearHost, spans: readonly RowSpan[]): Promise<void> {
+  const clears = spans.map((span) => ({ family: FAMILY_DEFAULT, ...span }));
   try {
-    await clear(host.calls, spans);
+    await host.calls.run('write', { kind: 'write', conditions: [], clears, operations: [] }, 0);
   } catch (error) {
-    if (!isTooMuchToClear(error)) throw error;
-    await clearInSteps(host, spans);
+    if (!hasRefusedClear(error)) throw error;
+    await clearInSteps(host, spans, new Set());
   }
 }
 
-/** Others see some of the rows gone, and the rest not yet. Rows that come meanwhile may stay. */
+/**
+ * Deletes the rows of `spans`, except those whose names (`watchName`) are in `spared`. Other clients see some of the rows gone before the
+ * rest. Rows that are written meanwhile may stay.
+ */
 export async function clearInSteps(
-  { calls, reader }: Host,
+  { calls, reader }: ClearHost,
   spans: readonly RowSpan[],
+  spared: ReadonlySet<string>,
 ): Promise<void> {
   for (const span of spans) {
     let start: Uint8Array | undefined = span.start;
     while (start !== undefined) {
       const step = { start, end: span.end, rowsMax: STEP_ROWS, bytesMax: STEP_BYTES };
       const { rows, isEnd } = await reader.scan(step, reader.begin());
+      const operations = rows
+        .filter(({ key }) => spared.size === 0 || !spared.has(watchName(key)))
+        .map(({ key }) => ({ type: 'del', family: FAMILY_DEFAULT, key }) as const);
+      if (operations.length > 0) {
+        const bytes = operations.reduce((sum, { key }) => sum + key.length, 0);
+        await calls.run('write', { kind: 'write', conditions: [], operations }, bytes);
+      }
       const last = rows.at(-1);
-      if (last === undefined) break;
-      const end = keyAfter(last.key);
-      await clear(calls, [{ start, end }]);
-      start = isEnd ? undefined : end;
+      start = isEnd || last === undefined ? undefined : keyAfter(last.key);
     }
   }
-}
-
-async function clear(calls: ClusterCalls, spans: readonly RowSpan[]): Promise<void> {
-  const clears = spans.map((span) => ({ family: FAMILY_DEFAULT, ...span }));
-  await calls.run('write', { kind: 'write', conditions: [], clears, operations: [] }, 0);
 }

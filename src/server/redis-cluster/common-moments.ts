@@ -2,7 +2,7 @@
  * Moments that all regions of a cluster know, for batches that read in several. They come from the control plane. While that is away nobody
  * waits for it in the way of others: what lies in one region goes on without.
  */
-import { hasCode } from '../../base/errors.js';
+import { hasCode, type NokvError } from '../../base/errors.js';
 import { type ClusterCalls, isGivenUp } from '../../client/cluster-calls.js';
 import type { ReadMoment } from '../../rpc/calls.js';
 
@@ -67,7 +67,8 @@ export class NoCommonMoment extends Error {
   }
 }
 
-/** Nothing was done: at another moment it may be. */
+/** True if a call has had no effect, and may succeed with a later snapshot. */
 export function isOtherMoment(error: unknown): boolean {
-  return isGivenUp(error) || hasCode(error, 'NOKV_CHANGED');
+  const isRefused = isGivenUp(error) || hasCode(error, 'NOKV_CHANGED');
+  return isRefused && (error as NokvError).outcome === 'none';
 }

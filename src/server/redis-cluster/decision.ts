@@ -74,6 +74,8 @@ export class Decision {
       job !== undefined;
       job = this.#jobs[outcomes.length]
     ) {
+      // A flush has a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
+      if (this.changes.cleared !== 0) return true;
       if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
       const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
       const outcome = this.#run(
@@ -102,6 +104,7 @@ export class Decision {
 
   #hasRoomFor({ view }: Outcome): boolean {
     if (view === undefined) return true;
+    if (view.changes.cleared !== 0) return false;
     const rows = rowsOf(this) + rowsOf(view);
     return this.changes.bytes + view.changes.bytes <= BATCH_BYTES && rows <= 2 * BATCH_CHANGES;
   }

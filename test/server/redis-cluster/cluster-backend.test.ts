@@ -231,7 +231,14 @@ describe.each([
     const drawn = new Set<string | undefined>();
     for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
     expect(drawn.size).toBeGreaterThan(5);
-    await backend.update(ALL_KEYS, (view) => view.clear(0));
-    expect(await keysOf(backend)).toEqual([]);
+    const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
+    const flush = (view: KeyspaceView): boolean => {
+      const isThere = view.has(bytes('k8'));
+      view.clear(0);
+      view.set(bytes('k9'), bytes('new'), 0);
+      return isThere;
+    };
+    expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
+    expect(await keysOf(backend)).toEqual(['k9']);
   });
 });

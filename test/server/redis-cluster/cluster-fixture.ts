@@ -14,7 +14,7 @@ import { type ClusterNode, startNode } from '../../../src/server/node.js';
 import { type PdMember, startPdMember } from '../../../src/server/pd/member.js';
 import { freePort } from '../../ports.js';
 
-function regionsOf(cuts: readonly string[]): FirstRegion[] {
+function regionsOf(cuts: readonly (string | Uint8Array)[]): FirstRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => {
     return { regionId: i + 1, start: bounds[i], end, members: [1] };
@@ -36,7 +36,7 @@ export class OneNodeCluster {
    */
   static forTests(
     prepare?: (workdir: string) => Promise<void>,
-    cuts: readonly string[] = [],
+    cuts: readonly (string | Uint8Array)[] = [],
   ): OneNodeCluster {
     const cluster = new OneNodeCluster();
     beforeAll(() => cluster.#start(prepare, cuts));
@@ -46,7 +46,7 @@ export class OneNodeCluster {
 
   async #start(
     prepare: ((workdir: string) => Promise<void>) | undefined,
-    cuts: readonly string[],
+    cuts: readonly (string | Uint8Array)[],
   ): Promise<void> {
     const workdir = join(this.#directory, 'data');
     await prepare?.(workdir);
