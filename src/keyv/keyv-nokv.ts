@@ -1,5 +1,5 @@
 /**
- * A storage adapter of keyv, versions 4 and 5. Rows expire by themselves. Adapters of one program with the same directory share one
+ * A storage adapter of keyv, versions 4 to 6. Rows expire by themselves. Adapters of one program with the same directory share one
  * database: keyv wants one adapter for each namespace. docs/level.md
  */
 import { Db as ByteDb } from '../api/db.js';
@@ -40,6 +40,10 @@ export class KeyvNokv {
   readonly #open: () => Promise<SharedDb>;
   #opened: Promise<SharedDb> | undefined;
   #isOver: boolean;
+  /** True once keyv 6 has taken this adapter. */
+  #isKeyv6: boolean;
+  #hasServedKeys: boolean;
+  #hasSeveralNamespaces: boolean;
 
   /** In a directory, which is created when it is not there; or in a database that is open, which stays so at the end. */
   constructor(place: string | Db, options: OpenOptions = {}) {
@@ -56,6 +60,9 @@ export class KeyvNokv {
     this.#open = typeof place === 'string' ? () => openAt(place, options) : () => opened(place);
     this.#opened = undefined;
     this.#isOver = false;
+    this.#isKeyv6 = false;
+    this.#hasServedKeys = false;
+    this.#hasSeveralNamespaces = false;
     // Whoever calls first hears of it, too, and tries again.
     this.#database().catch((error: unknown) => this.#tell(error));
   }
@@ -65,8 +72,32 @@ export class KeyvNokv {
     return this.#namespace.name;
   }
 
+  /**
+   * keyv does not say which `Keyv` calls `clear`, so an adapter cannot fully serve two namespaces, and it refuses the second one.
+   * The exception is an adapter that has already served keys under keyv 4 or 5: keyv's own test suite requires that it accepts
+   * another namespace. Its keys carry their namespace and stay apart, and `clear` is refused instead. A single `Keyv` may always
+   * change its namespace. @throws TypeError
+   */
   set namespace(name: string | undefined) {
+    const [, ...laterUsers] = [...this.#listeners].filter(isOfKeyv);
+    const newest = laterUsers.at(-1);
+    if (newest !== undefined && prefixOf(name) !== prefixOf(this.namespace)) {
+      if (this.#isKeyv6 || !this.#hasServedKeys) {
+        this.#listeners.delete(newest);
+        throw sharedAdapter(`use namespace "${name ?? ''}"`);
+      }
+      this.#hasSeveralNamespaces = true;
+    }
     this.#namespace.name = name;
+  }
+
+  /**
+   * Only keyv 6 reads this property, when it takes an adapter, and this is how the adapter learns the version. Because no
+   * capabilities are declared, keyv 6 passes relative TTLs, as keyv 4 and 5 do. @internal
+   */
+  get capabilities(): undefined {
+    this.#isKeyv6 = true;
+    return undefined;
   }
 
   /** `listener` is told what goes wrong; there is only the event `error`. */
@@ -107,21 +138,33 @@ export class KeyvNokv {
 
   /** Was it there? */
   async delete(key: string): Promise<boolean> {
-    return this.deleteMany([key]);
+    return (await this.#deleteEach([key])).includes(true);
   }
 
-  /** Was one of them there? */
-  async deleteMany(keys: readonly string[]): Promise<boolean> {
+  /** Deletes all keys or none. Resolves with whether any of them existed; for keyv 6, which expects that, with one result per key. */
+  deleteMany(keys: readonly string[]): Promise<boolean>;
+  async deleteMany(keys: readonly string[]): Promise<boolean | boolean[]> {
+    const existed = await this.#deleteEach(keys);
+    return this.#isKeyv6 ? existed : existed.includes(true);
+  }
+
+  /** Returns for each key whether it existed. A key that is repeated no longer exists the second time. */
+  async #deleteEach(keys: readonly string[]): Promise<boolean[]> {
     const db = await this.#database();
-    const stored = keys.map((key) => this.#keyOf(key));
-    const isFound = stored.some((key) => db.has(key));
+    const seen = new Set<string>();
+    const existed = keys.map((key) => {
+      const isFirst = !seen.has(key);
+      seen.add(key);
+      return isFirst && db.has(this.#keyOf(key));
+    });
     // Also those that are not there: a write of them may be under way.
-    await db.batch(stored.map((key) => ({ type: 'del', key })));
-    return isFound;
+    await db.batch(keys.map((key) => ({ type: 'del', key: this.#keyOf(key) })));
+    return existed;
   }
 
-  /** Deletes the rows of the namespace; all, when there is none. */
+  /** Deletes the rows of the namespace; all, when there is none. @throws TypeError (rejects) when the adapter has several namespaces */
   async clear(): Promise<void> {
+    if (this.#hasSeveralNamespaces) throw sharedAdapter('clear');
     const db = await this.#database();
     await db.clear({ prefix: prefixOf(this.namespace) });
   }
@@ -130,7 +173,10 @@ export class KeyvNokv {
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
     const db = await this.#database();
     const rows = db.scan({ prefix: prefixOf(namespace) });
-    for await (const { key, value } of rows) yield [givenKey(key), fromBytes(value)];
+    for await (const { key, value } of rows) {
+      const given = givenKey(key, namespace);
+      if (given !== undefined) yield [given, fromBytes(value)];
+    }
   }
 
   /** Closes the database, when no other adapter uses it and it was opened by one. */
@@ -141,6 +187,7 @@ export class KeyvNokv {
   }
 
   #keyOf(key: string): Key {
+    this.#hasServedKeys = true;
     return this.#namespace.storedKey(key);
   }
 
@@ -167,6 +214,21 @@ export class KeyvNokv {
   #tell(error: unknown): void {
     for (const listener of this.#listeners) listener(error);
   }
+}
+
+/**
+ * True for the listener that every `Keyv` adds before it sets the namespace: `(error) => this.emit('error', error)`. It is the only
+ * trace that a `Keyv` leaves on its adapter. The check of the source text keeps an application's own listeners from being counted.
+ */
+function isOfKeyv(listener: Listener): boolean {
+  return /\.emit\(\s*["'`]error/.test(String(listener));
+}
+
+function sharedAdapter(action: string): TypeError {
+  return new TypeError(
+    `Cannot ${action}: Keyv instances with different namespaces share this adapter. ` +
+      'Give each Keyv its own new KeyvNokv(...); adapters with the same directory share one database',
+  );
 }
 
 async function openAt(directory: string, options: OpenOptions): Promise<SharedDb> {

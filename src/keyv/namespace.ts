@@ -1,6 +1,6 @@
 /**
- * The stored keys of an adapter. keyv puts `NAMESPACE:` before each key, unless it has `useKeyPrefix: false`. Such a bare key is
- * stored as `NAMESPACE:`, byte 255, key. So a namespace is always one range. UTF-8 has no byte 255.
+ * The stored keys of an adapter. keyv puts `NAMESPACE:` before each key, unless it is keyv 6 or has `useKeyPrefix: false`.
+ * Such a bare key is stored as `NAMESPACE:`, byte 255, key. So a namespace is always one range. UTF-8 has no byte 255.
  */
 import { isUtf8Text } from '../base/utf8.js';
 import type { Key } from '../engine/requests.js';
@@ -41,7 +41,9 @@ export function prefixOf(name: string | undefined): string {
   return name === undefined || name === '' ? '' : `${name}:`;
 }
 
-/** The key as keyv gave it. */
-export function givenKey(stored: Uint8Array): string {
-  return Buffer.from(stored.subarray(stored.indexOf(BARE) + 1)).toString();
+/** The key as keyv gave it, or undefined for a bare key of another namespace, which `get` would not find in this one. */
+export function givenKey(stored: Uint8Array, name: string | undefined): string | undefined {
+  const mark = stored.indexOf(BARE);
+  if (mark !== -1 && mark !== Buffer.byteLength(prefixOf(name))) return undefined;
+  return Buffer.from(stored.subarray(mark + 1)).toString();
 }

@@ -1,10 +1,11 @@
 /** What users of keyv rely on, beyond its suite. */
-import { expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/index.js';
-import { openBytes } from '../api/fixture.js';
+import { newEnv, openBytes } from '../api/fixture.js';
 import { loadPackage } from './packages.js';
 
-type Cache = Pick<KeyvNokv, 'get' | 'set' | 'clear' | 'iterator'>;
+type Cache = Omit<KeyvNokv, 'opts'>;
 const { Keyv } = await loadPackage<{ Keyv: new (store: KeyvNokv, options?: object) => Cache }>(
   'keyv',
 );
@@ -25,14 +26,80 @@ it('keeps namespaces apart without key prefixes', async () => {
   await db.close();
 });
 
-it('finds its rows after a second Keyv has taken the same adapter', async () => {
+it('keeps the rows of both namespaces when a second Keyv takes an adapter that is in use', async () => {
   const db = await openBytes();
   const store = new KeyvNokv(db);
-  const first = new Keyv(store, { namespace: 'a' });
+  const first = new Keyv(store, { namespace: 'a', throwOnErrors: true });
   await first.set('k', 1);
-  await new Keyv(store, { namespace: 'b' }).clear();
-  expect(await first.get('k')).toBe(1);
+  const second = new Keyv(store, { namespace: 'b' });
+  await second.set('k', 2);
+  await expect(first.clear()).rejects.toThrow('its own new KeyvNokv');
+  expect([await first.get('k'), await second.get('k')]).toEqual([1, 2]);
   await db.close();
+});
+
+describe.each(['keyv4', 'keyv', 'keyv6'])('with the package %s', async (name) => {
+  const { default: AnyKeyv } = await loadPackage<{ default: new (options: object) => Cache }>(name);
+
+  it('refuses a second namespace on one adapter, and goes on serving the first', async () => {
+    const db = await openBytes();
+    const store = new KeyvNokv(db);
+    const pages = new AnyKeyv({ store, namespace: 'pages' });
+    const samePages = new AnyKeyv({ store, namespace: 'pages' });
+    expect(() => new AnyKeyv({ store, namespace: 'users' })).toThrow('its own new KeyvNokv');
+    const users = new AnyKeyv({ store: new KeyvNokv(db), namespace: 'users' });
+    await pages.set('k', 1);
+    await users.set('k', 2);
+    expect(await samePages.get('k')).toBe(1);
+    await pages.clear();
+    expect([await pages.get('k'), await users.get('k')]).toEqual([undefined, 2]);
+    await db.close();
+  });
+
+  it('lets a single Keyv change its namespace, also beside a listener of the application', async () => {
+    const db = await openBytes();
+    const store = new KeyvNokv(db);
+    new AnyKeyv({ store, namespace: 'before' });
+    store.on('error', () => undefined);
+    store.namespace = 'after';
+    expect(store.namespace).toBe('after');
+    await db.close();
+  });
+});
+
+describe('with keyv 6', async () => {
+  const { Keyv: Keyv6 } = await loadPackage<{ Keyv: typeof Keyv }>('keyv6');
+
+  it('reports the result of deleteMany for each key', async () => {
+    const db = await openBytes();
+    const cache = new Keyv6(new KeyvNokv(db), { namespace: 'n' });
+    await cache.setMany(['a', 'b', 'c'].map((key) => ({ key, value: 1 })));
+    expect(await cache.deleteMany(['a', 'x', 'b', 'a'])).toEqual([true, false, true, false]);
+    expect(await cache.hasMany(['a', 'c'])).toEqual([false, true]);
+    expect([await cache.delete('c'), await cache.delete('c')]).toEqual([true, false]);
+    await db.close();
+  });
+
+  it('stores a TTL as a duration', async () => {
+    const env = newEnv();
+    const db = await openDb(env, '/db');
+    await new Keyv6(new KeyvNokv(db)).set('k', 1, 60_000);
+    expect(db.has('k')).toBe(true);
+    env.clock.advance(60_001);
+    expect(db.has('k')).toBe(false);
+    await db.close();
+  });
+
+  it('iterates only over keys that it can get', async () => {
+    const db = await openBytes();
+    const plain = new Keyv6(new KeyvNokv(db));
+    await plain.set('own', 1);
+    await new Keyv6(new KeyvNokv(db), { namespace: 'n' }).set('other', 2);
+    const rows: [string, unknown][] = [];
+    for await (const row of plain.iterator()) rows.push(row);
+    expect(rows).toEqual([['own', 1]]);
+    await db.close();
+  });
 });
 
 it('deletes a key whose write is still under way', async () => {
