@@ -29,6 +29,12 @@ const { addExtension, Packr } = pack as unknown as typeof Msgpackr;
 const MAP_TYPE = 0x4d;
 /** Extension type of a long text that begins with a byte order mark: its UTF-8; on disk, frozen. */
 const MARKED_TEXT_TYPE = 0x55;
+/** msgpackr's extension type of an error: an array of its name, message and cause. */
+const ERROR_TYPE = 0x65;
+/** The views that msgpackr has a type code for. It writes any other, such as a Float16Array, with a code that it cannot read. */
+const READABLE_VIEW =
+  /^(?:DataView|(?:(?:Int|Uint)(?:8|16|32)|Uint8Clamped|Float(?:32|64)|Big(?:Int|Uint)64)Array)$/;
+const ERROR_CLASSES = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 /** msgpackr decodes longer texts with a TextDecoder. */
 const SHORT_TEXT_BYTES = 64;
 /** What decoders give for a byte that MessagePack never has. */
@@ -65,6 +71,9 @@ addExtension({
   unpack: (bytes) => Buffer.from(bytes).toString(),
 });
 
+// msgpackr's own reader loses the message of an AggregateError, and fails on names such as "__proto__". The bytes are the same.
+addExtension({ type: ERROR_TYPE, read: (fields: unknown) => errorOf(fields) });
+
 const packr = new Packr({
   ...{ useRecords: false, variableMapSize: true, moreTypes: true, copyBuffers: true },
 });
@@ -89,6 +98,14 @@ function mapOf(items: unknown): Map<unknown, unknown> {
   return map;
 }
 
+function errorOf(fields: unknown): Error {
+  const [name, message, cause] = fields as [string, string, unknown];
+  if (name === 'AggregateError') return new AggregateError([], message, { cause });
+  const error = new (ERROR_CLASSES.find((one) => one.name === name) ?? Error)(message, { cause });
+  if (error.name !== name) error.name = name;
+  return error;
+}
+
 /** The value with what msgpackr would change or leave out in a form that it keeps. The value itself when there is none. */
 function packable(value: unknown): unknown {
   switch (typeof value) {
@@ -104,9 +121,14 @@ function packable(value: unknown): unknown {
   }
 }
 
-function packableText(text: string): string | MarkedText {
+function wholeText(text: string): string {
   if (!isUtf8Text(text)) throw new TypeError('it has half of a surrogate pair in it');
-  const isMarked = text.startsWith('\uFEFF') && Buffer.byteLength(text) > SHORT_TEXT_BYTES;
+  return text;
+}
+
+function packableText(text: string): string | MarkedText {
+  const isMarked =
+    wholeText(text).startsWith('\uFEFF') && Buffer.byteLength(text) > SHORT_TEXT_BYTES;
   return isMarked ? new MarkedText(text) : text;
 }
 
@@ -132,16 +154,18 @@ function packableBuiltIn(value: object): object | undefined {
   }
   if (isAnyArrayBuffer(value)) return new Uint8Array(value).slice().buffer;
   if (ArrayBuffer.isView(value)) {
-    const View = globalThis[(value as Int8Array)[Symbol.toStringTag]];
+    const kind = (value as Int8Array)[Symbol.toStringTag];
+    if (!READABLE_VIEW.test(kind)) throw new TypeError(`it has a ${kind} in it`);
+    const View = globalThis[kind];
     if (value.constructor === View) return value;
     return new View(
       new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice().buffer,
     );
   }
-  if (isRegExp(value)) return new RegExp(value);
+  if (isRegExp(value)) return new RegExp(wholeText(value.source), value.flags);
   if (!isError(value)) return undefined;
   const { name, message, cause } = value;
-  return Object.assign(new Error(message), { name, cause: packable(cause) });
+  return Object.assign(new Error(), packableFields({ name, message, cause }));
 }
 
 function packableRecord(value: object): unknown {

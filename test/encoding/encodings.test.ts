@@ -12,6 +12,10 @@ const roundTrip = (encoding: Encoding, value: unknown): unknown => {
 
 const JSON_VALUES = [null, true, 0, -1.5, 'ü😀', '', [], [1, [2]], {}, { a: { b: [null] } }];
 
+/** Stands in for the class that Node has from version 24 on. */
+class Float16Array extends Uint16Array {}
+Object.defineProperty(Float16Array.prototype, Symbol.toStringTag, { value: 'Float16Array' });
+
 describe('msgpack', () => {
   const more = [
     undefined,
@@ -56,6 +60,29 @@ describe('msgpack', () => {
     ]);
   });
 
+  it('gives back every other kind of typed array', () => {
+    const integers = [
+      Int8Array,
+      Uint8ClampedArray,
+      Int16Array,
+      Uint16Array,
+      Int32Array,
+      Uint32Array,
+    ];
+    const kinds = [...integers, Float32Array, Float64Array, BigInt64Array, BigUint64Array];
+    const arrays = kinds.map((Kind) => new Kind(2));
+    expect(roundTrip('msgpack', arrays)).toStrictEqual(arrays);
+  });
+
+  it.each(['Error', 'RangeError', 'AggregateError', 'AbortError', '__proto__', 'constructor'])(
+    'gives back an error named %s',
+    (name) => {
+      const error = roundTrip('msgpack', Object.assign(new Error('why', { cause: 7 }), { name }));
+      expect(error).toBeInstanceOf(Error);
+      expect(error).toMatchObject({ name, message: 'why', cause: 7 });
+    },
+  );
+
   it('writes what others read, each value by itself', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
     const value = { a: 1, b: [true, 'x'], c: new Date(5000) };
@@ -84,6 +111,11 @@ describe('msgpack', () => {
     [{ [`\uFEFF${'x'.repeat(100)}`]: 1 }, 'byte order mark'],
     [{ user: Promise.resolve(1) }, 'a promise in it'],
     [new WeakMap(), 'weak collection'],
+    [new Float16Array(2), 'a Float16Array in it'],
+    [{ a: [new Map([[1, new Set([new Float16Array(2)])]])] }, 'a Float16Array in it'],
+    [new Error('x', { cause: new Float16Array(2) }), 'a Float16Array in it'],
+    [new Error('\ud800'), 'surrogate'],
+    [new RegExp(String.fromCharCode(0xd800)), 'surrogate'],
   ])('refuses what it would change: case %#', (value, reason) => {
     expect(() => coderOf('msgpack', 'valueEncoding').encode(value)).toThrow(reason);
   });
