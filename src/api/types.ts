@@ -12,7 +12,7 @@ import type {
   ScanOptions as ByteScanOptions,
 } from '../engine/requests.js';
 import type { TxnPutOptions } from '../engine/txn/transaction.js';
-import type { Scan as ByteScan } from '../engine/scan.js';
+import type { Scan as ByteScan, ScanIterator } from '../engine/scan.js';
 import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
 
 export interface Row<K = Uint8Array, V = Uint8Array> {
@@ -24,9 +24,11 @@ export interface Row<K = Uint8Array, V = Uint8Array> {
 type Plain<O> = Omit<O, keyof Range | 'ifValue'>;
 export type ScanOptions<K = Uint8Array> = Plain<ByteScanOptions> & Range<K>;
 export type IteratorOptions<K> = Omit<ScanOptions<K>, 'limit' | 'reverse' | 'keysOnly' | 'reuse'>;
-export type PutOptions<V = Uint8Array> = Plain<BytePutOptions> & { readonly ifValue?: Given<V> };
+export type PutOptions<V = Uint8Array> = Plain<BytePutOptions> & {
+  readonly ifValue?: Given<V> | undefined;
+};
 export type DeleteOptions<V = Uint8Array> = Plain<ByteDeleteOptions> & {
-  readonly ifValue?: Given<V>;
+  readonly ifValue?: Given<V> | undefined;
 };
 
 /** Rows of a range as of one moment. */
@@ -38,7 +40,7 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
   take(count: number): Row<K, V>[];
   /** Goes on at the first row at or behind a key, in the direction of the scan and within its range. docs/api.md */
   seek(key: Given<K>): void;
-  [Symbol.iterator](): Iterator<Row<K, V>, void, void> & Iterable<Row<K, V>>;
+  [Symbol.iterator](): ScanIterator<Row<K, V>>;
   [Symbol.dispose](): void;
 }
 

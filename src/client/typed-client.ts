@@ -34,7 +34,7 @@ import { TypedReads, withoutEncodings } from './typed-reads.js';
 import { TypedTransaction } from './typed-transaction.js';
 
 type WithKeys<O, K> = Omit<O, keyof Range> & Range<K>;
-type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> };
+type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
 type Operation<K, V> = { readonly key: Given<K> } & (
   | ({ readonly type: 'put'; readonly value: Given<V> } & Omit<
       WithValue<ClusterPutOptions, V>,

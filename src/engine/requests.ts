@@ -45,8 +45,8 @@ export interface WriteOptions {
 export interface WriteConditions {
   /** true: only if the key has no value. */
   readonly ifAbsent?: boolean;
-  /** Only if the key has this value. */
-  readonly ifValue?: Value;
+  /** Only if the key has this value. An explicit undefined, which `get` returns for an absent key, requires that the key is absent. */
+  readonly ifValue?: Value | undefined;
 }
 
 export interface PutOptions extends WriteOptions, WriteConditions {
@@ -211,18 +211,21 @@ export function isConditional(write: WriteConditions | BatchInput): boolean {
 }
 
 /**
- * What the key must have: a value, none (`value` undefined), or anything (undefined).
+ * What the key must have: a value, none (`value` undefined), or anything (undefined). An `ifValue` property that is present and
+ * undefined means "absent", so code that forwards a write must neither add nor drop that property.
  * @throws TypeError, RangeError
  */
-export function conditionOf({
-  ifAbsent,
-  ifValue,
-}: WriteConditions): { readonly value: Uint8Array | undefined } | undefined {
+export function conditionOf(
+  write: WriteConditions,
+): { readonly value: Uint8Array | undefined } | undefined {
+  const { ifAbsent, ifValue } = write;
   if (ifAbsent !== undefined && typeof ifAbsent !== 'boolean') {
     throw new TypeError('Cannot write: ifAbsent must be true or false');
   }
-  if (ifAbsent !== true) return ifValue === undefined ? undefined : { value: valueBytes(ifValue) };
-  if (ifValue === undefined) return { value: undefined };
+  if (ifValue === undefined) {
+    return ifAbsent === true || 'ifValue' in write ? { value: undefined } : undefined;
+  }
+  if (ifAbsent !== true) return { value: valueBytes(ifValue) };
   throw new RangeError('Cannot write: give either ifAbsent or ifValue');
 }
 

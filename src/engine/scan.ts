@@ -44,6 +44,11 @@ export function scanPlanOf(options: ScanOptions): ScanPlan {
   };
 }
 
+/** The same as `IterableIterator<T, void, void>`, which TypeScript before 5.6 cannot express. */
+export interface ScanIterator<T> extends Iterator<T, void, void> {
+  [Symbol.iterator](): ScanIterator<T>;
+}
+
 export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #cursor: EntryCursor;
   /** The same cursor, when rows may be read ahead of the caller. */
@@ -156,8 +161,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#batchRows = 1;
   }
 
-  // IterableIterator<Row, void, void>, as TypeScript before 5.6 knows it, too.
-  [Symbol.iterator](): Iterator<Row, void, void> & Iterable<Row> {
+  [Symbol.iterator](): ScanIterator<Row> {
     return new RowIterator(this);
   }
 

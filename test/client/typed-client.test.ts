@@ -28,6 +28,12 @@ async function program(db: Client): Promise<void> {
     txn.rollbackTo(savepoint);
   });
   await expect(db.del('total', { ifValue: 1 })).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
+  const unmet = { code: 'NOKV_CONFLICT' };
+  await expect(db.put('total', 9, { ifValue: await db.get('none') })).rejects.toMatchObject(unmet);
+  await expect(visits.del(['ada', 9], { ifValue: undefined })).rejects.toMatchObject(unmet);
+  await expect(
+    db.batch([{ type: 'del', in: visits, key: ['ada', 9], ifValue: undefined }]),
+  ).rejects.toMatchObject(unmet);
   expect(await db.getMany(['total', 'none'])).toEqual([2, undefined]);
   expect(await visits.view((txn) => txn.has(['ada', 9]))).toBe(true);
   expect(await db.scan({ keysOnly: true }).take(9)).toMatchObject([

@@ -128,6 +128,23 @@ export function describeAwaitedStore(name: string, open: () => Promise<OpenedSto
       await expect(store.put('a', '3', { ifAbsent: 1 as never })).rejects.toThrow(TypeError);
     });
 
+    test('takes an undefined ifValue to mean that the key is absent', async ({ store }) => {
+      const absent = { ifValue: undefined };
+      await store.put('a', '1', absent);
+      await store.put('b', '1', { ...absent, ifAbsent: true });
+      for (const options of [
+        absent,
+        { ...absent, ifAbsent: true },
+        { ...absent, ifAbsent: false },
+      ]) {
+        await expect(store.put('a', '2', options)).rejects.toMatchObject(UNMET);
+        await expect(store.del('a', options)).rejects.toMatchObject(UNMET);
+        const batch = store.batch([{ type: 'del', key: 'b', ...options }]);
+        await expect(batch).rejects.toMatchObject(UNMET);
+      }
+      expect(await rowsOf(store.scan())).toEqual(['a=1', 'b=1']);
+    });
+
     test('judges the conditions of a batch by what was there before it', async ({ store }) => {
       await store.put('a', '1');
       await store.batch([
