@@ -41,3 +41,13 @@ export type OperationIn<P, K, V> =
 /** One operation of a batch that is put together somewhere else. With `in` nobody checks the types of key and value. */
 export type BatchInput<K = Uint8Array, V = Uint8Array> =
   OwnOperation<K, V> | EncodedOperation | (AnyOperation & { readonly in: Place<unknown, unknown> });
+
+/**
+ * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared `BatchInput` fits
+ * it. A literal operation that names a collection does not, because a collection has `batch`; so the first overload remains the only
+ * one for such an operation, and the compiler checks its key and value.
+ */
+export type DeclaredOperation<K, V> =
+  | OwnOperation<K, V>
+  | EncodedOperation
+  | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });

@@ -14,7 +14,7 @@ import type {
   TxnReadOptions,
 } from '../engine/txn/transaction.js';
 import type { VersionsOptions } from '../engine/txn/versions.js';
-import type { OperationIn, OwnOperation } from './operations.js';
+import type { DeclaredOperation, OperationIn, OwnOperation } from './operations.js';
 import type { KeyRange, RangeCalls } from './range-calls.js';
 import type {
   DbIterator,
@@ -105,7 +105,7 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
     operations: readonly OwnOperation<As<K, KE>, As<V, VE>>[],
     options: WriteOptions & CallEncodings<KE, VE>,
   ): Promise<void>;
-  batch(operations: readonly OwnOperation<K, V>[], options?: WriteOptions): Promise<void>;
+  batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /**
    * All stored versions of a key, newest first, deletes too. Sure to be there: managed ones, and what open snapshots see. They are
