@@ -1,5 +1,5 @@
 /** Processes that run this program again: nodes of a playground, which outlive the one that starts them, and helpers, which do not. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 
@@ -8,6 +8,13 @@ export interface KnownProcess {
   /** The moment at which it began, as the system counts; '' where it does not say. Another process may have the number later. */
   readonly start: string;
 }
+
+const PID_MAX = 2 ** 31 - 1;
+const PS_PREFIX = 'ps:';
+const PS_TIMEOUT_MS = 5_000;
+
+/** The start times of this process's children, by pid. The system cannot reuse the pid of a child before its exit event. */
+const children = new Map<number, string>();
 
 /** Runs this program again with other arguments, on its own; what it prints goes behind `logPath`. */
 export function startDetached(
@@ -25,7 +32,10 @@ export function startDetached(
     });
     child.unref();
     const pid = child.pid ?? 0;
-    return { pid, start: startOf(pid) };
+    const { start } = inspect(pid);
+    children.set(pid, start);
+    child.once('exit', () => children.delete(pid));
+    return { pid, start };
   } finally {
     closeSync(log);
   }
@@ -58,28 +68,49 @@ function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('NOKV_')));
 }
 
-export function isAlive({ pid, start }: KnownProcess): boolean {
-  if (!(pid > 0)) return false;
+/**
+ * `unverified` means that a process has the pid, but its start time cannot be compared with the recorded one. It may be an
+ * unrelated process, so the caller needs other evidence before it sends a signal.
+ */
+export type ProcessState = 'running' | 'ended' | 'unverified';
+
+export function processState({ pid, start }: KnownProcess): ProcessState {
+  if (!Number.isSafeInteger(pid) || pid <= 0 || pid > PID_MAX) return 'ended';
   try {
     process.kill(pid, 0);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return false;
+    if ((error as NodeJS.ErrnoException).code !== 'EPERM') return 'ended';
   }
-  return startOf(pid) === start && statOf(pid)[0] !== 'Z';
+  if (children.has(pid)) return children.get(pid) === start ? 'running' : 'ended';
+  const found = inspect(pid);
+  if (found.isZombie) return 'ended';
+  const isSameSource = found.start.startsWith(PS_PREFIX) === start.startsWith(PS_PREFIX);
+  if (start === '' || found.start === '' || !isSameSource) return 'unverified';
+  return found.start === start ? 'running' : 'ended';
 }
 
-/** Fine when it is gone. */
-export function signalProcess({ pid }: KnownProcess, signal: 'SIGTERM' | 'SIGKILL'): void {
+/** Sends the signal unless the process is known to have ended. The caller must have confirmed an `unverified` process. */
+export function signalProcess(known: KnownProcess, signal: 'SIGTERM' | 'SIGKILL'): void {
+  if (processState(known) === 'ended') return;
   try {
-    process.kill(pid, signal);
+    process.kill(known.pid, signal);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }
 
-/** Clock ticks since the boot of the machine. */
-function startOf(pid: number): string {
-  return statOf(pid)[19] ?? '';
+/** Reads the start time from /proc, in clock ticks since boot. Without /proc it asks ps, which gives a date. */
+function inspect(pid: number): { readonly start: string; readonly isZombie: boolean } {
+  const stat = statOf(pid);
+  if (stat.length > 0) return { start: stat[19] ?? '', isZombie: stat[0] === 'Z' };
+  const { status, stdout } = spawnSync('ps', ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)], {
+    encoding: 'utf8',
+    // The date must not depend on the settings of the caller.
+    env: { PATH: process.env['PATH'], LC_ALL: 'C', TZ: 'UTC' },
+    timeout: PS_TIMEOUT_MS,
+  });
+  const [state = '', ...date] = status === 0 ? stdout.trim().split(/\s+/) : [];
+  return { start: date.length === 0 ? '' : PS_PREFIX + date.join('-'), isZombie: state[0] === 'Z' };
 }
 
 /** The fields behind the name of the program, which may hold anything. */

@@ -18,8 +18,8 @@ import { NokvError } from '../../base/errors.js';
 import { settledPath } from '../../engine/settled-path.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
-  isAlive,
   type KnownProcess,
+  processState,
   removeTree,
   signalProcess,
   startDetached,
@@ -40,7 +40,7 @@ import type { Statuses } from './seen-regions.js';
 import { resolvePd, type ResolvedStore, resolveStore, type Topology } from './topology.js';
 import { readTopology, replaceTopology, TOPOLOGY_NAME, writeTopology } from './topology-file.js';
 
-const { fs, clock } = createNodeEnv();
+const { fs, clock, log } = createNodeEnv();
 
 /** Between the look for free ports and their use somebody else may take them: so often others are chosen. */
 const PORT_ATTEMPTS = 8;
@@ -133,7 +133,7 @@ export class Playground {
       // Later its ports are kept: programs know them.
       const isNew = !cluster.#hasMembers();
       for (let attempt = 1; ; attempt++) {
-        const started = cluster.#startAll();
+        const started = await cluster.#startAll();
         const problem = await cluster.untilHealthy(waitMs, undefined, signal);
         const isLast = !isNew || attempt === PORT_ATTEMPTS || signal.aborted;
         if (isLast || !cluster.#hasLostPort()) return { cluster, started, problem };
@@ -203,7 +203,7 @@ export class Playground {
   nodes(): PlaygroundNode[] {
     return this.#known.map(({ storeId: _id, command: _command, ...node }) => {
       const pid = this.#pidOf(node.name);
-      const isRunning = pid !== undefined && isAlive(pid);
+      const isRunning = pid !== undefined && processState(pid) !== 'ended';
       const state = isRunning ? 'running' : pid === undefined ? 'stopped' : 'dead';
       return { ...node, pid: isRunning ? pid.pid : null, state };
     });
@@ -212,10 +212,11 @@ export class Playground {
   /** Starts the nodes that do not run: all, or the one of this name. Returns those that were started. */
   start(name?: string): Promise<readonly string[]> {
     this.#named(name);
-    return withHomeLock(this.home, () => Promise.resolve(this.#startAll(name)));
+    return withHomeLock(this.home, () => this.#startAll(name));
   }
 
-  #startAll(name?: string): readonly string[] {
+  async #startAll(name?: string): Promise<readonly string[]> {
+    await this.#forgetForeignPids(this.#named(name));
     const due = this.#named(name).filter(({ state }) => state !== 'running');
     for (const node of due) {
       this.#started.set(node.name, fs.stat(this.logFile(node.name))?.bytes ?? 0);
@@ -233,17 +234,42 @@ export class Playground {
   }
 
   async #stopNodes(nodes: readonly PlaygroundNode[], graceMs: number): Promise<readonly string[]> {
-    const running = nodes.filter(({ state }) => state === 'running');
-    for (const { pid } of running) signalProcess(knownOf(pid), 'SIGTERM');
+    const foreign = await this.#forgetForeignPids(nodes);
+    const running = nodes.filter(({ state, name }) => state === 'running' && !foreign.has(name));
+    for (const { name } of running) this.#signal(name, 'SIGTERM');
     const endMs = clock.monotonicMs() + graceMs;
     const isLeft = (): boolean => running.some((node) => this.#isRunning(node.name));
     while (isLeft() && clock.monotonicMs() < endMs) await clock.sleep(50);
     for (const node of running) {
-      if (this.#isRunning(node.name)) signalProcess(knownOf(node.pid), 'SIGKILL');
+      this.#signal(node.name, 'SIGKILL');
       if (fs.stat(this.#file(node.name, 'pid')) !== undefined)
         fs.remove(this.#file(node.name, 'pid'));
     }
     return running.map((node) => node.name);
+  }
+
+  #signal(name: string, signal: 'SIGTERM' | 'SIGKILL'): void {
+    const pid = this.#pidOf(name);
+    if (pid !== undefined) signalProcess(pid, signal);
+  }
+
+  /**
+   * If the system cannot verify a recorded pid, the pid counts as the node's only while the node answers at its address. This
+   * method deletes the other unverified pid files, and returns the names of their nodes.
+   */
+  async #forgetForeignPids(nodes: readonly PlaygroundNode[]): Promise<ReadonlySet<string>> {
+    const unverified = nodes.filter(({ name }) => {
+      const pid = this.#pidOf(name);
+      return pid !== undefined && processState(pid) === 'unverified';
+    });
+    if (unverified.length === 0) return new Set();
+    const statuses = await this.statuses();
+    const silent = unverified.filter(({ name }) => statuses.get(name) === undefined);
+    for (const { name, pid } of silent) {
+      log.write('warn', 'unverified_pid_ignored', { node: name, pid: pid ?? 0 });
+      fs.remove(this.#file(name, 'pid'));
+    }
+    return new Set(silent.map(({ name }) => name));
   }
 
   /**
@@ -338,7 +364,7 @@ export class Playground {
 
   #isRunning(name: string): boolean {
     const pid = this.#pidOf(name);
-    return pid !== undefined && isAlive(pid);
+    return pid !== undefined && processState(pid) !== 'ended';
   }
 
   #file(name: string, file: string): string {
@@ -406,10 +432,6 @@ function checkHome(path: string): void {
   throw new NokvError('NOKV_INVALID', `Cannot begin a cluster in ${path}: it holds other files`, {
     hint: 'Name a new folder with --home',
   });
-}
-
-function knownOf(pid: number | null): KnownProcess {
-  return { pid: pid ?? 0, start: '' };
 }
 
 /** Replaces a small file: who reads it meanwhile finds the old one, or the new one. */
