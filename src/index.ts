@@ -65,8 +65,8 @@ export function openTableWriter(directory: string, options: TableWriterOptions =
 }
 
 /**
- * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile, /debug/pprof/heap. Without
- * access control, on 127.0.0.1 unless told otherwise. Node's HTTP code is loaded here, not with the library.
+ * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile, /debug/pprof/heap. It listens on
+ * 127.0.0.1 by default. Only profiles can require a password (docs/stats.md). Node's HTTP code is loaded here, not with the library.
  * @throws IoError when the address cannot be taken
  */
 export async function startMetricsServer(

@@ -2,6 +2,7 @@
  * Results as text, CSV and JSON. The table has the columns of the reference; more figures are in CSV
  * and JSON. With several rounds the figures are medians, and every round's throughput stands beside.
  */
+import { harmless } from '../base/harmless-text.js';
 import type { Comparison } from './compare.js';
 import { formatChange } from './compare.js';
 import {
@@ -242,6 +243,8 @@ function roundsText(median: BenchRow, rounds: readonly BenchRow[]): string {
 
 function csvCell(value: string | number | null): string {
   if (value === null) return '';
-  const text = String(value);
+  // A spreadsheet evaluates a cell that begins like a formula, even a quoted one. A leading apostrophe marks it as text.
+  const isFormula = typeof value === 'string' && /^\s*[=+\-@]/.test(value);
+  const text = `${isFormula ? "'" : ''}${harmless(String(value))}`;
   return /[",\n\r]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

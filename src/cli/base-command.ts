@@ -17,6 +17,7 @@ import { Command } from '@oclif/core/command';
 import { boolean } from '@oclif/core/flags';
 import type { InferredArgs, InferredFlags } from '@oclif/core/interfaces';
 import { IoError, type NokvError } from '../base/errors.js';
+import { harmless, harmlessJson } from '../base/harmless-text.js';
 import { isTruthy, JSON_SCHEMA } from './envelope.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
@@ -148,6 +149,11 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     }
   }
 
+  /** Prints a line of text, unless the output is JSON. Control characters are escaped. */
+  override log(message = ''): void {
+    super.log(harmless(message));
+  }
+
   /** A remark on stderr, not with --quiet. */
   protected note(text: string): void {
     if (!this.flags.quiet) process.stderr.write(`${harmless(text)}\n`);
@@ -174,13 +180,13 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   /** The same for a value that is JSON already. */
   protected jsonText(line: string): Promise<boolean> {
     this.#isAnswered = true;
-    return this.output.line(line);
+    return this.output.exactLine(process.stdout.isTTY ? harmlessJson(line) : line);
   }
 
   /** The same for one that comes in pieces: it may be longer than a string can be. */
   protected jsonPieces(pieces: Iterable<string>): Promise<boolean> {
     this.#isAnswered = true;
-    return this.output.linePieces(pieces);
+    return this.output.linePieces(process.stdout.isTTY ? harmlessPieces(pieces) : pieces);
   }
 
   override jsonEnabled(): boolean {
@@ -209,7 +215,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     if (this.jsonEnabled() && !this.#isAnswered) this.logJson(this.toErrorJson(error));
     else printFailure(failure);
     if (failure.isDefect && process.env['DEBUG'] && error instanceof Error) {
-      process.stderr.write(`${error.stack ?? ''}\n`);
+      process.stderr.write(`${harmless(error.stack ?? '')}\n`);
     }
   }
 
@@ -232,7 +238,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override logJson(json: unknown): void {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
-    process.stdout.write(`${JSON.stringify(toPlain(json), null, 2)}\n`);
+    process.stdout.write(`${harmlessJson(JSON.stringify(toPlain(json), null, 2))}\n`);
   }
 }
 
@@ -264,11 +270,8 @@ function printFailure({ message, code, hint }: Failure): void {
   process.stderr.write(`Error: ${text}\n`);
 }
 
-/** What a message quotes, a line of a file or a path, may hold codes that a terminal obeys: they are written out. */
-export function harmless(text: string): string {
-  return text.replace(/(?![\n\t])\p{Cc}/gu, (one) => {
-    return `\\x${one.charCodeAt(0).toString(16).padStart(2, '0')}`;
-  });
+function* harmlessPieces(pieces: Iterable<string>): Iterable<string> {
+  for (const piece of pieces) yield harmlessJson(piece);
 }
 
 function errorOf({ code, message, hint, details }: Failure): object {

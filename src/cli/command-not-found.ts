@@ -6,11 +6,15 @@
 import type { Hook } from '@oclif/core/hooks';
 import type { Config } from '@oclif/core/interfaces';
 import { closestName } from '../base/closest-name.js';
+import { harmless, harmlessJson } from '../base/harmless-text.js';
 import { isJsonAsked, JSON_SCHEMA } from './envelope.js';
 import { EXIT_UNKNOWN_COMMAND, EXIT_USAGE } from './exit-status.js';
+import { redactText } from './redaction.js';
 
 const hook: Hook.CommandNotFound = async function (options) {
-  const { id, argv = [], config } = options;
+  const { argv = [], config } = options;
+  // oclif joins all leading words into the id, so the id may contain a URL with a password.
+  const id = redactText(options.id).replace(/^(-[^=]*)=.*/s, '$1');
   const isJson = isJsonAsked([id, ...argv]);
   if (id.startsWith('-')) {
     const known = argv.find((word) => config.findCommand(word) ?? config.findTopic(word));
@@ -26,7 +30,7 @@ const hook: Hook.CommandNotFound = async function (options) {
     tell(`Unexpected argument: ${extra}`, 'See --help', { argument: extra }, isJson);
     this.exit(EXIT_USAGE);
   }
-  if (process.stdin.isTTY && process.stdout.isTTY && !isJson) {
+  if (process.stdin.isTTY && process.stdout.isTTY && !isJson && harmless(id) === options.id) {
     const { default: ask } = await import('@oclif/plugin-not-found');
     await ask.call(this, options);
     return;
@@ -48,7 +52,8 @@ function unexpectedArgument(config: Config, id: string): string | undefined {
 }
 
 /** Says that there is no command `id`, and which one is near. */
-export function tellUnknownCommand(config: Config, id: string, isJson: boolean): void {
+export function tellUnknownCommand(config: Config, typed: string, isJson: boolean): void {
+  const id = redactText(typed);
   const visible = config.commands.filter((command) => !command.hidden);
   const known = closestName(
     id,
@@ -73,9 +78,9 @@ function tell(message: string, hint: string, details: object, isJson: boolean): 
   if (isJson) {
     const error = { code: 'NOKV_INVALID', message, hint, details };
     const envelope = { ok: false, schema: JSON_SCHEMA, error };
-    process.stdout.write(`${JSON.stringify(envelope, null, 2)}\n`);
+    process.stdout.write(`${harmlessJson(JSON.stringify(envelope, null, 2))}\n`);
   } else {
-    process.stderr.write(`Error: ${message} [NOKV_INVALID]\n  hint: ${hint}\n`);
+    process.stderr.write(harmless(`Error: ${message} [NOKV_INVALID]\n  hint: ${hint}\n`));
   }
 }
 

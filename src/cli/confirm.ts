@@ -1,6 +1,7 @@
 /** Asks before what cannot be undone. */
 import { createInterface } from 'node:readline/promises';
 import { NokvError } from '../base/errors.js';
+import { harmless } from '../base/harmless-text.js';
 
 /**
  * Resolves when the question is answered with y or yes. `what` begins it: "Delete 5 rows".
@@ -15,7 +16,7 @@ export async function confirm(what: string, signal: AbortSignal): Promise<void> 
   }
   const terminal = createInterface({ input: stdin, output: stderr });
   try {
-    const answer = await terminal.question(`${what}? [y/N] `, { signal });
+    const answer = await terminal.question(`${harmless(what)}? [y/N] `, { signal });
     if (/^y(es)?$/i.test(answer.trim())) return;
   } catch (error) {
     signal.throwIfAborted();

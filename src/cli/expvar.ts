@@ -4,6 +4,7 @@ import { NokvError } from '../base/errors.js';
 const STATS_NAME = 'NoKV.Stats';
 const PATH = '/debug/vars';
 const TIMEOUT_MS = 10_000;
+const FORBIDDEN = 403;
 const UNAVAILABLE = 503;
 
 /** The URL a user means: the scheme defaults to http, the path to /debug/vars. */
@@ -21,6 +22,11 @@ export function expvarUrl(text: string): URL {
   if (url.protocol !== 'http:' && url.protocol !== 'https:') {
     throw new NokvError('NOKV_INVALID', `Cannot use "${text}": it is neither http nor https`, {
       hint: 'Write it like 127.0.0.1:6060',
+    });
+  }
+  if (url.username !== '' || url.password !== '') {
+    throw new NokvError('NOKV_INVALID', 'Cannot use a URL with a user name or password', {
+      hint: 'Write it like 127.0.0.1:6060; reading the stats needs no password',
     });
   }
   const path = url.pathname.replace(/\/+$/, '');
@@ -66,13 +72,29 @@ export async function fetchHealthProblem(text: string): Promise<string> {
 
 async function request(url: URL): Promise<Response> {
   try {
-    return await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+    const signal = AbortSignal.timeout(TIMEOUT_MS);
+    const response = await fetch(url, { signal });
+    if (response.status !== FORBIDDEN || url.protocol !== 'http:') return response;
+    return await fetchByAddress(url, signal).catch(() => response);
   } catch (cause) {
     throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: nobody answers`, {
       hint: 'Check the address, and that the process serves its metrics',
       cause,
     });
   }
+}
+
+/** The server refuses a host name that it does not know, such as an alias in /etc/hosts, but accepts every IP address. */
+async function fetchByAddress(url: URL, signal: AbortSignal): Promise<Response> {
+  const { lookup } = await import('node:dns/promises');
+  const addresses = await lookup(url.hostname, { all: true });
+  return Promise.any(
+    addresses.map(({ address, family }) => {
+      const direct = new URL(url);
+      direct.hostname = family === 6 ? `[${address}]` : address;
+      return fetch(direct, { signal });
+    }),
+  );
 }
 
 async function bodyOf(response: Response, url: URL): Promise<string> {

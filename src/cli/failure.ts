@@ -7,6 +7,7 @@ import { stripVTControlCharacters } from 'node:util';
 import { closestName } from '../base/closest-name.js';
 import { NokvError, hasCode, type Details, type NokvErrorCode } from '../base/errors.js';
 import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
+import { redactDetails, redactText } from './redaction.js';
 
 /** NOKV_INTERNAL and NOKV_INTERRUPTED exist on the command line only; docs/errors.md has them. */
 export type FailureCode = NokvErrorCode | 'NOKV_INTERNAL' | 'NOKV_INTERRUPTED';
@@ -32,7 +33,14 @@ export class Interrupted extends Error {
   }
 }
 
+/** The message, hint and details of the result contain no secret from the arguments or variables of this process. */
 export function failureOf(error: unknown): Failure {
+  const failure = classify(error);
+  const [message, hint] = [redactText(failure.message), redactText(failure.hint)];
+  return { ...failure, message, hint, details: redactDetails(failure.details) };
+}
+
+function classify(error: unknown): Failure {
   const known = nokvErrorOf(error);
   if (known !== undefined) return failureOfNokvError(known, error);
   if (error instanceof Interrupted) {
@@ -55,9 +63,15 @@ export function failureOf(error: unknown): Failure {
 export function usageErrorOf(error: unknown, flags: readonly string[]): unknown {
   if (!(error instanceof Error) || !('oclif' in error)) return error;
   const unknown = 'flags' in error && Array.isArray(error.flags) ? error.flags.map(String) : [];
-  const first = unknown[0];
+  // The flag may be a misspelling of one that takes a secret, so its value is never shown.
+  const names = unknown.map((flag) => flag.replace(/=.*/s, ''));
+  const first = names[0];
   const name = first === undefined ? undefined : closestName(first.replace(/^-+/, ''), flags);
-  return new NokvError('NOKV_INVALID', usageMessage(error), {
+  const message =
+    first !== undefined && error.message.startsWith('Nonexistent flag')
+      ? `Nonexistent flag${names.length === 1 ? '' : 's'}: ${names.join(', ')}`
+      : usageMessage(error);
+  return new NokvError('NOKV_INVALID', message, {
     hint: name === undefined ? 'See --help' : `Did you mean --${name}? See --help`,
     cause: error,
   });
@@ -71,7 +85,7 @@ function usageMessage(error: Error): string {
       return `Missing argument${names.length === 1 ? '' : 's'} ${names.join(', ')}`;
     }
   }
-  return stripVTControlCharacters(error.message)
+  return redactText(stripVTControlCharacters(error.message))
     .replace(/\nSee more help with --help$/, '')
     .replace(/^The following errors? occurred:\s*/, '')
     .replace(/^Parsing (--\S+)\s+/, '$1: ')
@@ -121,7 +135,7 @@ function systemFailure(error: Error): Failure | undefined {
   const { code: errno, path, syscall } = error as NodeJS.ErrnoException;
   if (errno === undefined || syscall === undefined) return undefined;
   const code = CODE_OF_ERRNO[errno] ?? 'NOKV_IO';
-  return failureOf(
+  return classify(
     new NokvError(code, `Cannot ${syscall}${path === undefined ? '' : ` ${path}`}: ${errno}`, {
       hint:
         code === 'NOKV_NO_SPACE'

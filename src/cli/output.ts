@@ -3,6 +3,7 @@
  * than it reads. After `| head` has what it wants, the next batch reports the end. A signal ends the wait for a reader
  * that takes nothing.
  */
+import { harmless } from '../base/harmless-text.js';
 
 /** Gathered before a write, characters. */
 const BATCH_LENGTH = 32 * 1024;
@@ -39,13 +40,21 @@ export class Output {
     return this.#isStalled;
   }
 
-  /** Adds a line. Resolves to false when nobody reads any more. @throws the reason of the signal, when it stalled */
-  async line(text: string): Promise<boolean> {
+  /**
+   * Adds a line of text, with its control characters escaped. Resolves to false when nobody reads any more.
+   * @throws the reason of the signal, when it stalled
+   */
+  line(text: string): Promise<boolean> {
+    return this.exactLine(harmless(text));
+  }
+
+  /** Like `line`, but escapes nothing. It is for data, and for text that the caller has escaped and colored. */
+  async exactLine(text: string): Promise<boolean> {
     this.#pending += `${text}\n`;
     return this.#pending.length < BATCH_LENGTH ? !this.#isClosed : this.flush();
   }
 
-  /** Adds a line that comes in pieces: it may be longer than a string can be. False as of `line`. */
+  /** Like `exactLine`, for a line that comes in pieces: it may be longer than a string can be. False as of `line`. */
   async linePieces(pieces: Iterable<string>): Promise<boolean> {
     for (const piece of pieces) {
       this.#pending += piece;

@@ -6,6 +6,7 @@ import { Config } from '@oclif/core/config';
 import { execute } from '@oclif/core/execute';
 import { settings } from '@oclif/core/settings';
 import { GLOBAL_FLAGS, isJsonAsked, isTruthy, JSON_SCHEMA } from './envelope.js';
+import { redactStandardError } from './redaction.js';
 
 /** `additionalVersionFlags` of package.json, and oclif's own. */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['--version', '-V']);
@@ -18,6 +19,7 @@ export async function run(binUrl: string): Promise<void> {
   // Whatever NODE_ENV says, run what was built: never TypeScript that happens to lie beside it.
   settings.enableAutoTranspile = false;
   if (isTruthy(process.env['NOKV_NO_COLOR'])) process.env['NO_COLOR'] = '1';
+  redactStandardError();
   const args = process.argv.slice(2);
   if (args[0] === COMPLETE) await printCompletions(binUrl, args.slice(1));
   else if (isVersionAsked(args) && isJsonAsked(args)) await printVersion(binUrl);

@@ -2,6 +2,7 @@
  * Tables without borders, numbers to the right, text in the last column folded to the width of a line. The table library grows
  * faster than linearly, so that a long table is streamed with the widths of its first rows instead, and not folded.
  */
+import { harmlessCell } from '../base/harmless-text.js';
 import { fold, LINE_WIDTH } from './fold.js';
 
 export interface Column {
@@ -48,7 +49,8 @@ export async function* tableLines(
 ): AsyncGenerator<string, void, void> {
   let first: Row[] | undefined = [];
   let widths: number[] = [];
-  for await (const row of rows) {
+  for await (const given of rows) {
+    const row = given.map((cell) => (typeof cell === 'string' ? harmlessCell(cell) : cell));
     if (first === undefined) {
       yield paddedLine(columns, widths, row);
     } else if (first.push(row) > TABLE_ROWS_MAX) {

@@ -36,7 +36,8 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   override async run(): Promise<Diagnosis> {
     const diagnosis = await this.staying(this.#diagnose());
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
-    for (const line of diagnosisLines(diagnosis, mayColor)) await this.text(line);
+    const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor);
+    for (const line of lines) await this.output.exactLine(line);
     await this.output.flush();
     const error = errorOf(diagnosis);
     if (error !== undefined) this.failWith(error);

@@ -1,6 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand, harmless } from '../cli/base-command.js';
+import { harmless } from '../base/harmless-text.js';
+import { BaseCommand } from '../cli/base-command.js';
 import { fetchExpvar } from '../cli/expvar.js';
 import { clusterFlags, durationFlag, expvarFlag } from '../cli/flags.js';
 import { formatDuration } from '../cli/format.js';

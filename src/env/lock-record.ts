@@ -104,7 +104,9 @@ function textOf(value: unknown): string {
 /** "pid 4711 (node nokv serve) on db1 since 2024-05-01T12:00:00.000Z" */
 export function describeHolder(record: LockRecord | undefined): string {
   if (record === undefined) return 'a process that has not said its name';
-  return `pid ${record.pid} (${record.command}) on ${record.host} since ${record.since}`;
+  // An older release may have recorded the value of --secret.
+  const command = commandLine(record.command.split(' ')).join(' ');
+  return `pid ${record.pid} (${command}) on ${record.host} since ${record.since}`;
 }
 
 export type HolderState = 'alive' | 'dead' | 'unknown';

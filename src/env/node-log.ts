@@ -8,6 +8,7 @@
  */
 import { writeSync } from 'node:fs';
 import type { Log, LogFields, LogLevel } from '../base/env.js';
+import { harmlessJson } from '../base/harmless-text.js';
 
 const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 const STANDARD_ERROR = 2;
@@ -56,7 +57,7 @@ export class NodeLog implements Log {
     for (const [name, value] of Object.entries(fields ?? {})) {
       line[Object.hasOwn(line, name) ? `_${name}` : name] = value;
     }
-    return `${JSON.stringify(line)}\n`;
+    return `${harmlessJson(JSON.stringify(line))}\n`;
   }
 }
 

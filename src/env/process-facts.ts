@@ -1,6 +1,7 @@
 /** What a process says of itself: for the metrics server and INFO of the gateway. */
-import { platform, release, totalmem } from 'node:os';
+import { hostname, platform, release, totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
 
 export interface MemoryFigures {
   /** Bytes of the whole process. */
@@ -14,17 +15,17 @@ export interface MemoryFigures {
 
 /** Program and arguments; what an argument keeps secret is left out. */
 export function commandLine(argv: readonly string[] = process.argv): readonly string[] {
-  return argv.map((argument, i) => {
-    const isNamedBefore = SECRET.test(argv[i - 1] ?? '') && !(argv[i - 1] ?? '').includes('=');
-    if (isNamedBefore) return HIDDEN;
-    const [name = ''] = argument.split('=', 1);
-    return SECRET.test(name) && argument.includes('=') ? `${name}=${HIDDEN}` : argument;
-  });
+  return hideSecrets(argv);
 }
 
-/** Flags whose values are passwords. */
-const SECRET = /^--requirepass\b/;
-const HIDDEN = '(hidden)';
+/** Returns the secrets in the arguments and variables of this process. */
+export function findProcessSecrets(): readonly FoundSecret[] {
+  return findSecrets(process.argv, process.env);
+}
+
+export function hostName(): string {
+  return hostname();
+}
 
 export function memoryFigures(): MemoryFigures {
   return process.memoryUsage();

@@ -1,7 +1,22 @@
 /** Proofs of a secret by the cryptography of Node. */
-import { createHmac } from 'node:crypto';
+import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import type { SharedSecret } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
+
+/** Every cluster secret that this process has used, by digest. The HTTP endpoint must know them to guard heap snapshots. */
+const used = new Map<string, string | Uint8Array>();
+
+const digestOf = (text: string | Uint8Array): Buffer => createHash('sha256').update(text).digest();
+
+/** Returns the distinct secrets that were passed to sharedSecretOf. */
+export function usedSecrets(): readonly (string | Uint8Array)[] {
+  return [...used.values()];
+}
+
+/** Compares digests, so that the duration reveals nothing about the secret. */
+export function matchesSecret(given: Uint8Array, secret: string | Uint8Array): boolean {
+  return timingSafeEqual(digestOf(given), digestOf(secret));
+}
 
 /** `text` is what both sides were given: long, and random. @throws NokvError NOKV_INVALID when it is empty, TypeError */
 export function sharedSecretOf(text: string | Uint8Array): SharedSecret {
@@ -13,5 +28,6 @@ export function sharedSecretOf(text: string | Uint8Array): SharedSecret {
       hint: 'Give all nodes and clients the same long random text, or leave it out',
     });
   }
+  used.set(digestOf(text).toString('hex'), typeof text === 'string' ? text : Uint8Array.from(text));
   return { proof: (message) => createHmac('sha256', text).update(message).digest() };
 }

@@ -150,7 +150,11 @@ export class GatewayConfig {
     const found: [string, string][] = [];
     for (const [name, setting] of this.#settings) {
       const bytes = Buffer.from(name);
-      if (lower.some((pattern) => matchesGlob(pattern, bytes))) found.push([name, setting.get()]);
+      // Monitoring tools record the reply to CONFIG GET *, so the password is returned only when it is asked for by name.
+      const isSecret = name === 'requirepass' && this.password.length > 0;
+      const matches = (pattern: Buffer): boolean =>
+        isSecret ? pattern.equals(bytes) : matchesGlob(pattern, bytes);
+      if (lower.some(matches)) found.push([name, setting.get()]);
     }
     return found;
   }

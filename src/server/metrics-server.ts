@@ -8,9 +8,9 @@
  *   /health                         of a node of a cluster: 200, or 503 with the reason
  *   /tso?batch=N                    of a member of the control plane: N timestamps, as JSON
  *
- * A source may have a site of its own in front of these, which asks for what it wants. The rest has no access control: it listens on
- * 127.0.0.1 unless told otherwise. It keeps the process alive until it is closed, and outlives its database: stats of a closed one are
- * answered with 503.
+ * A source may have a site of its own in front of these, with its own access rules. Profiles require a credential, and the /debug routes
+ * check the Host header (http-access.ts). The other routes have no access control. The server listens on 127.0.0.1 by default. It keeps
+ * the process alive until it is closed, and outlives its database: stats of a closed one are answered with 503.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -19,6 +19,14 @@ import { IoError, NokvError } from '../base/errors.js';
 import { checkNames } from '../engine/requests.js';
 import { NodeClock } from '../env/node-clock.js';
 import { commandLine, memoryFigures, processFigures } from '../env/process-facts.js';
+import {
+  BASIC_CHALLENGE,
+  hasPassword,
+  type HeldCredentials,
+  isOwnHost,
+  type ProfileAccess,
+  profileAccess,
+} from './http-access.js';
 import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 
@@ -27,6 +35,11 @@ export interface MetricsServerOptions {
   readonly port?: number;
   /** Default 127.0.0.1. */
   readonly host?: string;
+  /**
+   * The password that profiles require, by Basic authentication. Default: the cluster secret, if this process has used one;
+   * otherwise none.
+   */
+  readonly password?: string;
 }
 
 /** Of a URL. */
@@ -42,6 +55,8 @@ export interface StatsSource {
   /** Others, by their paths. What they reject with is answered as 400 when the caller can mend it, else as 503. */
   readonly pages?: ReadonlyMap<string, (query: PageQuery) => Promise<object>>;
   readonly site?: Site;
+  /** Returns the credentials that a heap snapshot would reveal, other than the cluster secret. */
+  credentials?(): HeldCredentials;
 }
 
 /** Of a request. The types of the package must not need those of Node. */
@@ -75,7 +90,7 @@ const PROFILE_SECONDS_DEFAULT = 5;
 const PROFILE_SECONDS_MAX = 300;
 const PORT_MAX = 65_535;
 
-const OPTION_NAMES = new Set(['port', 'host']);
+const OPTION_NAMES = new Set(['port', 'host', 'password']);
 
 type Server = ReturnType<typeof createServer> | ReturnType<typeof createTlsServer>;
 
@@ -89,14 +104,22 @@ export async function startMetricsServer(
   tls?: TlsMaterial,
 ): Promise<MetricsServer> {
   checkNames(options, OPTION_NAMES);
-  const { port = 0, host = '127.0.0.1' } = options;
+  const { port = 0, host = '127.0.0.1', password } = options;
   if (!Number.isInteger(port) || port < 0 || port > PORT_MAX) {
     throw new RangeError(`Cannot listen: port must be an integer from 0 to ${PORT_MAX}`);
   }
   if (typeof host !== 'string' || host === '') {
     throw new TypeError('Cannot listen: host must be a name or an address');
   }
-  const endpoint = new Endpoint(source, new NodeClock());
+  if (password !== undefined && (typeof password !== 'string' || password === '')) {
+    throw new TypeError('Cannot listen: password must be a string that is not empty');
+  }
+  const guard: DebugGuard = {
+    listenHost: host,
+    hasTls: tls !== undefined,
+    access: () => (password === undefined ? profileAccess(source.credentials?.()) : { password }),
+  };
+  const endpoint = new Endpoint(source, new NodeClock(), guard);
   const answer = (request: IncomingMessage, response: ServerResponse): void => {
     void endpoint.answer(request, response);
   };
@@ -139,12 +162,53 @@ function close(server: Server): Promise<void> {
   });
 }
 
+interface DebugGuard {
+  readonly listenHost: string;
+  readonly hasTls: boolean;
+  /** Called for each request, because a password can change while the process runs. */
+  access(): ProfileAccess;
+}
+
+/** Answers a request for a /debug route with an error if the caller may not have it. Returns true in that case. */
+function refuseDebug(
+  guard: DebugGuard,
+  path: string,
+  { headers, socket }: IncomingMessage,
+  response: ServerResponse,
+): boolean {
+  const access = guard.access();
+  if (typeof access === 'object' && hasPassword(headers.authorization, access.password))
+    return false;
+  const isProfile = path.startsWith('/debug/pprof/');
+  // Monitoring systems on other machines read /debug/vars under DNS names that this process cannot know.
+  const isLocal = /^(::1$|(::ffff:)?127\.)/.test(socket.localAddress ?? '::1');
+  // With TLS the client has already checked the name against the certificate.
+  if (!guard.hasTls && (isProfile || isLocal) && !isOwnHost(headers.host, guard.listenHost)) {
+    send(response, 403, 'text/plain', 'Unknown Host header: use localhost or an IP address\n');
+    return true;
+  }
+  if (!isProfile || access === 'open') return false;
+  if (access === 'closed') send(response, 403, 'text/plain', PROFILES_CLOSED);
+  else {
+    response.writeHead(401, { 'content-type': 'text/plain', ...BASIC_CHALLENGE });
+    response.end(PASSWORD_NEEDED);
+  }
+  return true;
+}
+
+const PASSWORD_NEEDED =
+  'A profile requires a password, with any user name: the cluster secret if this process has one, otherwise its own password\n';
+const PROFILES_CLOSED =
+  'Profiles are disabled: this process holds a credential that this port cannot check. Use node --heapsnapshot-signal or --cpu-prof\n';
+
 class Endpoint {
   readonly #source: StatsSource;
   readonly #clock: Clock;
+  readonly #guard: DebugGuard;
   #isProfiling: boolean;
 
-  constructor(source: StatsSource, clock: Clock) {
+  constructor(source: StatsSource, clock: Clock, guard: DebugGuard) {
+    this.#guard = guard;
     this.#source = source;
     this.#clock = clock;
     this.#isProfiling = false;
@@ -160,7 +224,7 @@ class Endpoint {
       const url = targetOf(request.url ?? '/');
       if (url === undefined) send(response, 404, 'text/plain', NOT_HERE);
       else if (!(await this.#answerBySite(url, request, response)))
-        await this.#route(url, response);
+        await this.#route(url, request, response);
     } catch (error) {
       if (response.headersSent) response.destroy();
       else if (error instanceof NokvError) {
@@ -182,8 +246,9 @@ class Endpoint {
     return true;
   }
 
-  async #route(url: URL, response: ServerResponse): Promise<void> {
+  async #route(url: URL, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const path = url.pathname.replace(/(.)\/+$/, '$1');
+    if (path.startsWith('/debug/') && refuseDebug(this.#guard, path, request, response)) return;
     const page = this.#source.pages?.get(path);
     if (page !== undefined) {
       const found = await page(url.searchParams);

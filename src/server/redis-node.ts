@@ -35,6 +35,7 @@ import { type AppendFsync, GatewayConfig } from '../gateway/config.js';
 import { Gateway } from '../gateway/gateway.js';
 import { parseEventFlags } from '../gateway/push/event-flags.js';
 import type { ClusterPlace } from './connect-to.js';
+import type { HeldCredentials } from './http-access.js';
 import type { MetricsServer } from './metrics-server.js';
 import { mustHaveRoom } from './open-workdir.js';
 import { openClusterStore, openDatabaseStore, optionsOf, type RedisStore } from './redis-store.js';
@@ -215,9 +216,21 @@ export class RedisNode {
     if (metrics !== undefined) {
       // HTTP is loaded for those who ask for it.
       const { startMetricsServer } = await import('./metrics-server.js');
-      this.#metrics = await startMetricsServer({ stats: () => this.stats() }, metrics);
+      const source = { stats: () => this.stats(), credentials: () => this.#credentials() };
+      this.#metrics = await startMetricsServer(source, metrics);
     }
     gateway.start();
+  }
+
+  /** The password that clients must give now; CONFIG SET can change it. Empty if there is none. */
+  get password(): string {
+    return this.#gateway?.config.password.toString() ?? '';
+  }
+
+  #credentials(): HeldCredentials {
+    const { cluster, tls } = this.#options;
+    const hasClusterKey = cluster?.['tls-key'] !== undefined;
+    return { password: this.password, hasClusterKey, hasServerKey: tls !== undefined };
   }
 
   #warnOfLimit(clientsMax: number): void {

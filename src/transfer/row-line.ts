@@ -16,6 +16,7 @@ import { isUtf8 } from 'node:buffer';
 import { assert } from '../base/assert.js';
 import { NokvError } from '../base/errors.js';
 import { KEY_BYTES_MAX, LINE_BYTES_MAX, MIB } from '../base/limits.js';
+import { jsonErrorReason } from '../base/secrets.js';
 import type { Row } from '../engine/iterators/row-batch.js';
 
 /** A row to write. A string stands for its UTF-8 bytes. */
@@ -69,7 +70,7 @@ export function parseRow(line: string): ParsedRow | typeof TRAILER | { readonly 
   try {
     fields = JSON.parse(line);
   } catch (error) {
-    return { problem: `it is no JSON (${error instanceof Error ? error.message : String(error)})` };
+    return { problem: `it is no JSON (${jsonErrorReason(error)})` };
   }
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
     return { problem: 'it is no JSON object' };

@@ -38,6 +38,11 @@ describe('csvText', () => {
     expect([without?.endsWith(',,,'), line?.endsWith(',3,5')]).toEqual([true, true]);
   });
 
+  it('keeps text from becoming a formula or a control sequence', () => {
+    const text = csvText([row({ workload: '=1+1\x1b', opsPerSec: -1 })]);
+    expect(text).toContain(",'=1+1\\x1b,1000000,-1,");
+  });
+
   it('quotes what needs it', () => {
     expect(csvText([row({ workload: 'a,"b"' })])).toContain('"a,""b"""');
   });

@@ -1,5 +1,5 @@
 /** The whole terminal for a live view. The terminal is restored by `close`, and when the process exits or a signal ends it. */
-import { harmless } from '../base-command.js';
+import { harmless } from '../../base/harmless-text.js';
 
 /** The alternate screen, no cursor, no wrapping: the terminal cuts long lines, however wide their characters are. */
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';

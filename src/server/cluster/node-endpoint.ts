@@ -17,7 +17,7 @@ export function startEndpoint(
   if (address === undefined) return Promise.resolve(undefined);
   const at = addressOf(address);
   if ('path' in at) throw new NokvError('NOKV_INVALID', 'Cannot serve metrics at a path');
-  // The shared secret does not guard it, and its heap snapshots hold rows.
+  // The shared secret guards only profiles, and crosses the network in clear text without TLS.
   if (tls === undefined && !allowEverybody && !isLoopback(at.host)) {
     throw new NokvError('NOKV_INVALID', `Cannot serve metrics at ${address} to everybody`, {
       hint: 'Choose a loopback address, use TLS, or say --let-everybody-in',

@@ -5,6 +5,7 @@ import { sharedSecretOf } from '../../env/shared-secret.js';
 import type { FirstRegion } from '../../raft/region/first-region.js';
 import type { StoreAddress } from '../../rpc/calls.js';
 import { addressOf } from '../../rpc/address.js';
+import type { HeldCredentials } from '../http-access.js';
 import type { MetricsServer } from '../metrics-server.js';
 import { DEFAULT_TIMES, startNode } from '../node.js';
 import type { RedisNode } from '../redis-node.js';
@@ -71,10 +72,15 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     engine,
   });
   let metrics: MetricsServer | undefined;
+  let redis: RedisNode | undefined;
+  // With TLS the endpoint requires a certificate of the cluster, so the node's own key needs no further guard.
+  const credentials = (): HeldCredentials => {
+    return { password: redis?.password ?? '', hasClusterKey: false, hasServerKey: false };
+  };
   try {
-    const source = { stats: () => nodeStats(node), health: () => healthOf(node) };
+    const source = { stats: () => nodeStats(node), health: () => healthOf(node), credentials };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
-    const redis = await startRedis(options);
+    redis = await startRedis(options);
     return {
       address: node.server.address,
       metricsUrl: metrics?.url,

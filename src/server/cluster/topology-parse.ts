@@ -5,6 +5,7 @@
 import { parseBytes } from '../../base/byte-size.js';
 import { closestName } from '../../base/closest-name.js';
 import { REGION_BYTES_MIN } from '../../base/limits.js';
+import { jsonErrorReason } from '../../base/secrets.js';
 import { decodeText } from '../../base/text.js';
 import { addressOf } from '../../rpc/address.js';
 import type { Topology } from './topology.js';
@@ -58,7 +59,8 @@ export function parseTopology(bytes: Uint8Array, file: string): Topology {
   try {
     value = JSON.parse(decodeText(bytes, file));
   } catch (error) {
-    if (error instanceof SyntaxError) throw invalid(file, '', `it is no JSON: ${error.message}`);
+    if (error instanceof SyntaxError)
+      throw invalid(file, '', `it is no JSON: ${jsonErrorReason(error)}`);
     throw error;
   }
   const check = new Checker(file);

@@ -9,18 +9,16 @@
  * certificates before that. Without a secret a page of somebody else must not read it through a browser of this machine, under a name that
  * leads here: only names of this machine are answered at a loopback address.
  */
-import { equalBytes } from '../../base/bytes.js';
-import type { SharedSecret } from '../../base/env.js';
-import { sharedSecretOf } from '../../env/shared-secret.js';
 import { MEASURES } from '../../pd/traffic-history.js';
 import { CLUSTER_VIEW } from '../../pd/views.js';
 import { isLoopback } from '../../rpc/server.js';
+import { BASIC_CHALLENGE, hasPassword, nameOfHost } from '../http-access.js';
 import type { Site, SiteAnswer, SiteHeaders } from '../metrics-server.js';
 import type { PageFiles } from './page-files.js';
 
 export interface PdSiteHost {
   readonly files: PageFiles;
-  readonly secret: SharedSecret | undefined;
+  readonly secret: string | undefined;
   /** Does it listen for this machine only? */
   readonly isNear: boolean;
   /** A view, by the member that leads. @throws (rejects) NokvError */
@@ -76,15 +74,14 @@ export class PdSite implements Site {
   #refusal({ authorization, host }: SiteHeaders): SiteAnswer | undefined {
     const { secret, isNear } = this.#host;
     if (secret !== undefined) {
-      if (knows(secret, authorization)) return undefined;
+      if (hasPassword(authorization, secret)) return undefined;
       const refused = answerOf(
         401,
         'The password is the secret of the cluster; any name will do\n',
       );
-      const challenge = { 'www-authenticate': 'Basic realm="NoKV", charset="UTF-8"' };
-      return { ...refused, headers: { ...refused.headers, ...challenge } };
+      return { ...refused, headers: { ...refused.headers, ...BASIC_CHALLENGE } };
     }
-    if (!isNear || isLoopback(nameOf(host))) return undefined;
+    if (!isNear || isLoopback(nameOfHost(host))) return undefined;
     return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
   }
 }
@@ -92,19 +89,3 @@ export class PdSite implements Site {
 const answerOf = (status: number, body: string, type = 'text/plain'): SiteAnswer => {
   return { status, body, headers: { ...HEADERS, 'content-type': `${type}; charset=utf-8` } };
 };
-
-/** "localhost" of "localhost:2381", "::1" of "[::1]:2381". */
-const nameOf = (host = ''): string => host.replace(/:\d*$/, '').replace(/^\[(.*)\]$/, '$1');
-
-const PROBE = new TextEncoder().encode('page of the control plane');
-
-/** Proofs are compared, not texts: how long it takes tells nothing. */
-function knows(secret: SharedSecret, authorization = ''): boolean {
-  const [scheme = '', value = ''] = authorization.split(' ');
-  if (scheme.toLowerCase() !== 'basic') return false;
-  const given = Buffer.from(value, 'base64').toString('utf8');
-  const password = given.slice(given.indexOf(':') + 1);
-  if (password === '') return false;
-  const [own, other] = [secret.proof(PROBE), sharedSecretOf(password).proof(PROBE)];
-  return own.length === other.length && equalBytes(own, 0, other, 0, own.length);
-}

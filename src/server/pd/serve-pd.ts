@@ -1,5 +1,4 @@
 /** `nokv pd`: a member of the control plane with its files, and its HTTP endpoint. */
-import type { SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
@@ -71,7 +70,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     if (options.isJoining) {
       await joinPd(member, options.member, addresses, { env, ...credentialsOf(options, tls) });
     }
-    const source = { ...sourceOf(member, link), ...siteOf(link, options, secret) };
+    const source = { ...sourceOf(member, link), ...siteOf(link, options) };
     const http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
     return {
       address: member.server.address,
@@ -110,8 +109,7 @@ function sourceOf(member: PdMember, link: PdLink | undefined): StatsSource {
 
 function siteOf(
   link: PdLink | undefined,
-  { http }: ServePdOptions,
-  secret: SharedSecret | undefined,
+  { http, secret }: ServePdOptions,
 ): Pick<StatsSource, 'site'> {
   if (link === undefined || http === undefined) return {};
   const at = addressOf(http);

@@ -60,7 +60,7 @@ beforeAll(async () => {
     ))
   );
   const view = (name: string): Promise<string> => asking.view(name);
-  const site = new PdSite({ files: pageFiles(), secret, isNear: true, view });
+  const site = new PdSite({ files: pageFiles(), secret: SECRET, isNear: true, view });
   http = await startMetricsServer({ stats: () => ({}), site });
   browser = await Browser.open(path);
   await browser.go(http.url.replace('//', `//me:${encodeURIComponent(SECRET)}@`));

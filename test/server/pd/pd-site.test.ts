@@ -1,6 +1,5 @@
 import type { IncomingHttpHeaders } from 'node:http';
 import { describe, expect, it } from 'vitest';
-import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { PdSite } from '../../../src/server/pd/pd-site.js';
 
 const files = { html: '<html>', style: 'a{}', script: 'go()' };
@@ -35,7 +34,7 @@ describe('the page of the control plane', () => {
   });
 
   it('asks for the secret, on every path of its own', async () => {
-    const secret = sharedSecretOf('näh:er');
+    const secret = 'näh:er';
     const site = new PdSite({ files, secret, isNear: true, view });
     for (const path of ['/', '/page.js', '/api/cluster']) {
       expect((await site.answer(path, {}))?.headers['www-authenticate']).toMatch(/^Basic /);

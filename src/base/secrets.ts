@@ -1,0 +1,83 @@
+/**
+ * Recognizes secrets in a command line and in environment variables, and removes them from text. All code that shows arguments
+ * (the lock file, /debug/vars, errors, standard error) goes through this module.
+ */
+
+export const HIDDEN = '(hidden)';
+
+/** Matches a flag or variable whose value is a secret. It also covers the flags of a program that embeds the database. */
+const SECRET_NAME = /^(--?|NOKV_)[\w-]*(secret|password|passwd|pass)$/i;
+
+/** Each pattern has three groups: the text before a password in an address, the password, and the text after it. */
+const PASSWORD_IN_ADDRESS: readonly RegExp[] = [
+  // A password that was not percent-encoded may contain "/" and "@".
+  /(:\/\/[^/:]*:)(.+)(@)/s,
+  // redis-cli takes a lone user name for the password.
+  /(\brediss?:\/\/)([^:]+)(@)/i,
+  /^([^/:]*:)(?!\/\/)(.+)(@[\w.-]+:\d+)/s,
+  /([?&](?:password|secret)=)([^&]+)()/i,
+];
+
+/** A shorter value is hidden only beside its flag or in its URL. Elsewhere it would match ordinary words and numbers. */
+const BARE_LENGTH_MIN = 4;
+
+export interface FoundSecret {
+  /** The flag or variable that gives the secret. Empty for a password in an address. */
+  readonly name: string;
+  readonly value: string;
+}
+
+/** Returns the arguments with every secret replaced by HIDDEN. */
+export function hideSecrets(argv: readonly string[]): string[] {
+  return argv.map((word, i) => {
+    if (SECRET_NAME.test(argv[i - 1] ?? '')) return HIDDEN;
+    const assigned = assignedSecret(word);
+    if (assigned !== undefined) return `${assigned.name}=${HIDDEN}`;
+    return PASSWORD_IN_ADDRESS.reduce((text, form) => text.replace(form, `$1${HIDDEN}$3`), word);
+  });
+}
+
+/** Returns the secrets among the arguments, followed by those in the NOKV_ variables. */
+export function findSecrets(
+  argv: readonly string[],
+  variables: Readonly<Record<string, string | undefined>>,
+): FoundSecret[] {
+  const own = Object.entries(variables).filter(([name]) => name.startsWith('NOKV_'));
+  const words = [...argv, ...own.map(([name, value = '']) => `${name}=${value}`)];
+  const found = words.flatMap((word, i): FoundSecret[] => {
+    const name = i < argv.length ? (argv[i - 1] ?? '') : '';
+    if (SECRET_NAME.test(name)) return [{ name, value: word }];
+    const assigned = assignedSecret(word);
+    if (assigned !== undefined) return [assigned];
+    return PASSWORD_IN_ADDRESS.map((form) => ({ name: '', value: form.exec(word)?.[2] ?? '' }));
+  });
+  return found.filter(({ value }) => value !== '');
+}
+
+function assignedSecret(word: string): FoundSecret | undefined {
+  const at = word.indexOf('=');
+  if (at < 0 || !SECRET_NAME.test(word.slice(0, at))) return undefined;
+  return { name: word.slice(0, at), value: word.slice(at + 1) };
+}
+
+/** Returns the text with each of the secrets replaced by HIDDEN, except where a secret is only a part of a longer word. */
+export function redact(text: string, secrets: readonly FoundSecret[]): string {
+  if (secrets.length === 0) return text;
+  const patterns = secrets
+    .toSorted((a, b) => b.value.length - a.value.length)
+    .map(({ name, value }) => {
+      const literal = value.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+      if (value.length >= BARE_LENGTH_MIN) return `(?<![a-zA-Z0-9])${literal}(?![a-zA-Z0-9])`;
+      return name === '' ? `(?<=[:/])${literal}(?=@)` : `(?<=${name}[= ])${literal}`;
+    });
+  return text.replace(new RegExp(patterns.join('|'), 'g'), HIDDEN);
+}
+
+/**
+ * Returns the reason of an error of JSON.parse without the excerpt of the input that V8 adds. The input may be the wrong file,
+ * such as a secret or a private key.
+ */
+export function jsonErrorReason(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error);
+  return message.endsWith('is not valid JSON') ? 'Unexpected token' : message;
+}
