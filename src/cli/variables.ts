@@ -90,7 +90,7 @@ export function applyVariables(parsed: Parsed, flags: FlagInput): string[] {
   const given = new Set(parsed.raw.map(({ flag }) => flag));
   // Both flags name the same setting, so either one on the command line overrides the variable of the other.
   if (given.has('secret') !== given.has('secret-file')) {
-    delete parsed.flags[given.has('secret') ? 'secret-file' : 'secret'];
+    parsed.flags[given.has('secret') ? 'secret-file' : 'secret'] = undefined;
   }
   const notes: string[] = [];
   for (const [name, flag] of Object.entries(flags)) {

@@ -293,7 +293,7 @@ describe('standard streams', () => {
   });
 
   it('show no code that a terminal obeys, whatever a message quotes', () => {
-    const rows = join(base, 'codes.jsonl');
+    const rows = join(base, '\u001b[31mred.jsonl');
     writeFileSync(rows, '\u001b[31mred\n{"key":"a","value":"b"}\n');
     const refused = nokv(['import', rows, '-w', join(base, 'codes')]);
     expect(refused.status).toBe(2);

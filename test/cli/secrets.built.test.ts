@@ -27,7 +27,8 @@ async function start(line: string, env: Record<string, string> = {}): Promise<vo
     env: cleanEnv({ DEBUG: '*', ...env }),
   });
   children.push(child);
-  for (const stream of [child.stdout, child.stderr]) stream.on('data', (data) => (printed += data));
+  for (const stream of [child.stdout, child.stderr])
+    stream.on('data', (data) => (printed += String(data)));
   await Promise.race([once(child.stdout, 'data'), once(child, 'close')]);
   expect(child.exitCode, printed.slice(-500)).toBeNull();
 }
@@ -119,7 +120,7 @@ describe('servers', () => {
   it('show no password in the replies of Redis commands', async () => {
     const login = `AUTH ${PASSWORD}`;
     let seen = '';
-    const monitor = connect(embedded, '127.0.0.1').on('data', (data) => (seen += data));
+    const monitor = connect(embedded, '127.0.0.1').on('data', (data) => (seen += String(data)));
     monitor.write(`${login}\r\nMONITOR\r\n`);
     await expect.poll(() => seen).toContain('+OK\r\n+OK');
     await redis(
