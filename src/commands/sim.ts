@@ -113,7 +113,8 @@ export default class Sim extends BaseCommand<typeof Sim> {
     if (!this.jsonEnabled()) await this.output.line(line);
   }
 
-  async #show({ seeds, counts, cpuSeconds, hash, failure, quiet }: SimReport): Promise<void> {
+  async #show(report: SimReport): Promise<void> {
+    const { seeds, counts, branches, cpuSeconds, hash, failure, quiet } = report;
     const perMinute = perMinuteOf(cpuSeconds);
     const { operations, unknown, failed, elections, copies, faults } = counts;
     await this.#text(
@@ -128,6 +129,8 @@ export default class Sim extends BaseCommand<typeof Sim> {
     );
     const kinds = Object.entries(plainCounts(counts)).map(([name, count]) => `${name} ${count}`);
     await this.#text(kinds.join(', '));
+    const taken = Object.entries(branches).map(([name, count]) => `${name} ${count}`);
+    await this.#text(`rare branches: ${taken.join(', ')}`);
     if (seeds === 1) await this.#text(`trace ${hash}`);
     if (failure !== undefined) {
       for (const line of failure.lines) await this.#text(`  ${line}`);

@@ -1,7 +1,7 @@
 /** Money that clients move between accounts in transactions: whatever strikes, every look at all of them shows the same sum. */
-import { NokvError } from '../base/errors.js';
 import type { Prng } from '../base/prng.js';
 import type { Counts } from './counts.js';
+import { isExpected } from './expected-errors.js';
 import { ACCOUNTS } from './keys.js';
 import { type Look, LOOKS, type SimBank } from './program.js';
 import { Violation } from './violation.js';
@@ -71,7 +71,7 @@ async function tried(work: () => Promise<unknown>): Promise<boolean> {
     await work();
     return true;
   } catch (error) {
-    if (error instanceof NokvError) return false;
+    if (isExpected(error)) return false;
     throw error;
   }
 }

@@ -50,6 +50,8 @@ export class Cluster {
   readonly pdMembers: readonly Store[];
   /** Machines of clients. */
   readonly clients: Machine[];
+  /** The clients that run workloads, without the operators. */
+  readonly users: Machine[];
   readonly #world: World;
   readonly #program: ClusterProgram;
   readonly #counts: Counts;
@@ -110,6 +112,7 @@ export class Cluster {
       machine: this.#newMachine(plan, `pd-${i + 1}`, `10.0.3.${i + 1}`),
     }));
     this.clients = [];
+    this.users = [];
     this.#addresses = addressesOf(this.stores);
     this.#pdAddresses = addressesOf(this.pdMembers);
     this.#firstAddresses = new Map([...this.#addresses].slice(0, plan.stores));

@@ -10,6 +10,14 @@ export class Counts {
   transfers = 0;
   /** Recorded ones that were answered. */
   transactions = 0;
+  /** Acknowledged increments of counters, by transactions and by Redis commands. */
+  increments = 0;
+  /** Changes that watchers received. */
+  changes = 0;
+  /** Seeds that ran the API workloads. */
+  apiSeeds = 0;
+  /** Seeds that drew their own constants and timeouts. */
+  knobSeeds = 0;
   elections = 0;
   /** Whole copies that members took over which were too far behind. */
   copies = 0;
@@ -47,6 +55,12 @@ export class Counts {
   pdFaults = 0;
   /** In the middle of a commit. */
   clientKills = 0;
+  /** All nodes died at once. */
+  blackouts = 0;
+  /** The replies to all clients were lost for a while. */
+  replyLosses = 0;
+  /** PD died before a commit in a cluster without other faults. */
+  pdOutages = 0;
   /** Disks that were read and compared. */
   replicas = 0;
   /** Keys whose history was too hard to decide. */
@@ -76,7 +90,10 @@ export class Counts {
       this.fullDisks +
       this.lostDisks +
       this.pdFaults +
-      this.clientKills
+      this.clientKills +
+      this.blackouts +
+      this.replyLosses +
+      this.pdOutages
     );
   }
 }

@@ -26,3 +26,21 @@ export function drawCuts(random: Prng, registers: number, count: number): readon
   while (cuts.size < count - 1) cuts.add(pickOf(keys));
   return [...cuts].sort((a, b) => (a < b ? -1 : 1));
 }
+
+const numbered = (prefix: string, count: number): readonly string[] =>
+  Array.from({ length: count }, (_, i) => `${prefix}${String(i).padStart(2, '0')}`);
+
+/** The rows of the API workloads that share one history, ascending. */
+export const ROWS = numbered('row', 16);
+
+/** The first row of each counter pair, which is the primary key of its transactions. */
+export const COUNTER_PRIMARIES = numbered('ca/', 12);
+/** All second rows sort after this key, and all first rows before it. */
+export const COUNTER_CUT = 'cm';
+export const secondaryOf = (primary: string): string => primary.replace('ca/', 'cz/');
+
+/** Ascending keys just below the primary keys of all counters. A split at the next one moves the primary keys to a new region. */
+export const belowPrimaries = (number: number): string => `ca.${String(number).padStart(6, '0')}`;
+
+/** The keys at which the regions of the API workloads are split. */
+export const API_CUTS: readonly string[] = [COUNTER_CUT, ...ROWS.slice(1)];

@@ -120,6 +120,7 @@ export class Machine implements NetHost {
     const disk = this.#disk;
     this.#watch(disk, process);
     const log = new StoryLog(this.#world, name);
+    const { simulation } = this.#world;
     const shared = {
       clock,
       random: this.#world.random(`program ${name}`),
@@ -127,6 +128,7 @@ export class Machine implements NetHost {
       log,
       host: { bootId: `sim-boot-${disk.bootCount}`, pid: 100 + disk.processCount, name: this.name },
       net: this.#net.netOf(process, this),
+      ...(simulation && { simulation }),
     };
     const executors: InlineExecutor[] = [];
     const newEnv = (): Env => {

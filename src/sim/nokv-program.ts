@@ -31,7 +31,6 @@ import type {
   StoreStart,
 } from './program.js';
 
-const CALL_MS = 5000;
 const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, restTicks: 15 };
 /** Stores are away for seconds here. */
 const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
@@ -43,6 +42,7 @@ export const NOKV_PROGRAM: ClusterProgram = {
   runStore,
   runPd,
   connect,
+  hasApi: true,
   operate,
   migration: NOKV_MIGRATION,
   readReplicas,
@@ -144,8 +144,9 @@ async function connect(
   env: Env,
   addresses: readonly string[],
   isSplit: boolean,
+  timeoutMs: number,
 ): Promise<SimClient> {
-  const client = await connectWithEnv(env, addresses, { timeoutMs: CALL_MS });
+  const client = await connectWithEnv(env, addresses, { timeoutMs });
   return {
     get: async (key) => decodeValue(await client.get(key)),
     set: (key, value) =>

@@ -15,11 +15,13 @@ export class PdStorm {
   readonly #cluster: Cluster;
   readonly #counts: Counts;
   readonly #random: Prng;
+  readonly #hasTrueClocks: boolean;
 
-  constructor(world: World, cluster: Cluster, counts: Counts) {
+  constructor(world: World, cluster: Cluster, counts: Counts, hasTrueClocks: boolean) {
     this.#world = world;
     this.#cluster = cluster;
     this.#counts = counts;
+    this.#hasTrueClocks = hasTrueClocks;
     this.#random = world.random('storm of the control plane');
   }
 
@@ -55,7 +57,7 @@ export class PdStorm {
         this.#cut(members, this.#some(stores, 1 + this.#random.below(stores.length)), ms);
         return;
       case 5:
-        if (this.#random.chance(1, 2)) this.#jumpClock(one);
+        if (this.#random.chance(1, 2) && !this.#hasTrueClocks) this.#jumpClock(one);
         else this.#cut([one], pdMembers, ms);
     }
   }

@@ -3,8 +3,10 @@
  * switched off, since a fault hides bugs that need quiet from it.
  */
 import type { Prng } from '../base/prng.js';
+import { drawKnobs, type Knobs } from './hooks.js';
 import { drawCuts } from './keys.js';
 import type { LinkOptions } from './net/link.js';
+import { pick } from './pick.js';
 
 export const FAULT_KINDS = [
   'kill',
@@ -20,12 +22,42 @@ export const FAULT_KINDS = [
   'members',
   'migrate',
   'pd',
+  'blackout',
+  'replies',
+  'knobs',
+  'api',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
-/** What strikes from outside. The others are an operator who changes the members, and a cluster that begins as a database. */
-export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate'>;
+/** The faults that are aimed at commits in flight. */
+const COMMIT_FAULTS = ['blackout', 'replies'] as const;
+export type CommitFault = (typeof COMMIT_FAULTS)[number];
+/** These kinds change how the clients fare, and are drawn on top of a plan for the cluster. */
+export const CLIENT_KINDS: readonly FaultKind[] = [...COMMIT_FAULTS, 'knobs', 'api'];
+/** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
+export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | CommitFault | 'knobs' | 'api'>;
 
-export interface Plan {
+/** Every API seed reads and writes rows. It draws some of these workloads in addition. */
+export const API_WORKLOADS = ['counters', 'idle', 'watch', 'redis', 'extremes', 'outage'] as const;
+export type ApiWorkload = (typeof API_WORKLOADS)[number];
+
+export interface ApiPlan {
+  readonly workloads: readonly ApiWorkload[];
+  /** True if all machines know the time of day, so that the checker knows when rows must expire. */
+  readonly hasTrueClocks: boolean;
+}
+
+export interface Plan extends ClusterPlan {
+  /** Undefined if the clients use registers, the bank and recorded transactions. */
+  readonly api: ApiPlan | undefined;
+  readonly commitFaults: readonly CommitFault[];
+  /** The timeout of a client's calls. */
+  readonly timeoutMs: number;
+  readonly knobs: Knobs;
+  /** The chance of an injected event at each point that offers one, out of 100. */
+  readonly buggifyPercent: number;
+}
+
+interface ClusterPlan {
   readonly stores: number;
   readonly clients: number;
   readonly keys: number;
@@ -65,13 +97,48 @@ const REGIONS_MAX = 8;
 const LOSS_MAX = 10;
 const SPREAD_STORES = 5;
 
-const pick = <T>(random: Prng, ...choices: readonly T[]): T =>
-  choices[random.below(choices.length)] as T;
+export const USUAL_TIMEOUT_MS = 5000;
 
 const isStrike = (kind: FaultKind): kind is StrikeKind => kind !== 'members' && kind !== 'migrate';
 
+/** About how long a transaction across regions takes without faults, in milliseconds. */
+export function commitMsOf({ link, syncUs }: Plan): number {
+  return Math.ceil((20 * (link.delayUs + link.jitterUs / 2) + 15 * syncUs) / 1000) + 5;
+}
+
 /** `allowed`: the kinds that may be drawn. */
 export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: number): Plan {
+  const ofCluster = allowed.filter((kind) => !CLIENT_KINDS.includes(kind));
+  const cluster = drawCluster(random, ofCluster, stormMs);
+  const has = (kind: FaultKind, percent: number): boolean =>
+    allowed.includes(kind) && (allowed.length <= FEW_KINDS || random.chance(percent, 100));
+  const isApi = has('api', 50);
+  const hasKnobs = has('knobs', isApi ? 90 : 40);
+  return {
+    ...cluster,
+    api: isApi ? drawApi(random) : undefined,
+    commitFaults: COMMIT_FAULTS.filter((kind) => has(kind, isApi ? 70 : 20)),
+    timeoutMs: hasKnobs ? pick(random, 300, 600, 1000, 2000, 10_000) : USUAL_TIMEOUT_MS,
+    knobs: hasKnobs ? drawKnobs(random) : {},
+    buggifyPercent: hasKnobs ? pick(random, 0, 5, 25, 25) : 0,
+  };
+}
+
+const WORKLOAD_PERCENT: Readonly<Record<ApiWorkload, number>> = {
+  counters: 85,
+  idle: 70,
+  watch: 50,
+  redis: 45,
+  extremes: 0,
+  outage: 50,
+};
+
+function drawApi(random: Prng): ApiPlan {
+  const workloads = API_WORKLOADS.filter((name) => random.chance(WORKLOAD_PERCENT[name], 100));
+  return { workloads, hasTrueClocks: random.chance(3, 4) };
+}
+
+function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: number): ClusterPlan {
   const link: LinkOptions = {
     delayUs: pick(random, 30, 100, 500, 3000),
     jitterUs: pick(random, 20, 200, 2000, 10_000),

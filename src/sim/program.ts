@@ -184,7 +184,14 @@ export interface ClusterProgram {
   /** Likewise for a member of the control plane. Absent: there is none, and one region has all keys. */
   runPd?(start: PdStart, onLeader: OnLeader): Promise<never>;
   /** `isSplit`: there are several regions. */
-  connect(env: Env, addresses: readonly string[], isSplit: boolean): Promise<SimClient>;
+  connect(
+    env: Env,
+    addresses: readonly string[],
+    isSplit: boolean,
+    timeoutMs: number,
+  ): Promise<SimClient>;
+  /** True if the stores are the product's, so that its client can run the API workloads. */
+  readonly hasApi?: boolean;
   /** Absent: its members are always the same. */
   operate?(env: Env, addresses: readonly string[]): SimOperator;
   /** Absent: it always begins with empty disks. */

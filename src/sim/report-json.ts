@@ -15,7 +15,7 @@ export const plainCounts = (counts: Counts): Readonly<Record<string, number>> =>
   Object.fromEntries(Object.entries(counts).map(([name, count]) => [snake(name), Number(count)]));
 
 export function plainReport(report: SimReport): Plain {
-  const { seeds, counts, cpuSeconds, hash, failure, quiet } = report;
+  const { seeds, counts, branches, cpuSeconds, hash, failure, quiet } = report;
   const perMinute = perMinuteOf(cpuSeconds);
   return {
     seeds,
@@ -24,6 +24,7 @@ export function plainReport(report: SimReport): Plain {
     faults: counts.faults,
     operations_per_cpu_minute: perMinute(counts.operations),
     faults_per_cpu_minute: perMinute(counts.faults),
+    rare_branches: branches,
     trace_hash: hash,
     too_quiet: quiet,
     failure: failure ?? null,

@@ -5,6 +5,7 @@
 import { NokvError } from '../base/errors.js';
 import { runAgain } from '../env/node-processes.js';
 import { Counts } from './counts.js';
+import { addBranches, type BranchCounts, noBranches } from './hooks.js';
 import { FAULT_KINDS } from './plan.js';
 import { addPlain, failureOf } from './report-json.js';
 import { quietnessOf, type SimReport, type SimSettings } from './run-seeds.js';
@@ -57,9 +58,11 @@ export async function runSeedsBeside(
 
 function merged(reports: readonly Plain[], settings: SimSettings): SimReport {
   const counts = new Counts();
+  const branches = noBranches();
   let [seeds, cpuSeconds] = [0, 0];
   for (const report of reports) {
     addPlain(counts, report);
+    addBranches(branches, report['rare_branches'] as BranchCounts);
     seeds += Number(report['seeds']);
     cpuSeconds += Number(report['cpu_seconds']);
   }
@@ -68,9 +71,10 @@ function merged(reports: readonly Plain[], settings: SimSettings): SimReport {
   return {
     seeds,
     counts,
+    branches,
     cpuSeconds: Math.round(cpuSeconds * 10) / 10,
     hash: String(last['trace_hash']),
     failure,
-    quiet: failure === undefined ? quietnessOf(counts, seeds, settings) : [],
+    quiet: failure === undefined ? quietnessOf(counts, branches, seeds, settings) : [],
   };
 }

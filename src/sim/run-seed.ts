@@ -2,12 +2,16 @@
  * One seed: a cluster starts, clients use it while faults strike, the faults end, everything must work again; then the
  * history and the disks are judged.
  */
+import { fitToApi } from './api/api-plan.js';
+import { type ApiRun, startApi } from './api/api-run.js';
 import { Cluster, type Store } from './cluster.js';
+import { CommitStorm } from './commit-storm.js';
 import { Counts } from './counts.js';
+import { type BranchCounts, SeedHooks } from './hooks.js';
 import { Machine } from './machine.js';
 import { Migration, type MigrationHost } from './migration.js';
 import { Operator, type OperatorHost } from './operator.js';
-import { drawPlan, type FaultKind, type Plan } from './plan.js';
+import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, USUAL_TIMEOUT_MS } from './plan.js';
 import type { ClusterProgram, SimOperator } from './program.js';
 import { mergeRegions, splitRegions } from './splitter.js';
 import { Storm } from './storm.js';
@@ -29,6 +33,7 @@ export interface SeedResult {
   readonly seed: number;
   readonly plan: Plan;
   readonly counts: Counts;
+  readonly branches: Readonly<BranchCounts>;
   /** Of every event, disk call and byte sent. */
   readonly hash: string;
   readonly violation: Violation | undefined;
@@ -55,9 +60,11 @@ export async function runSeed(
     (kind) =>
       (kind !== 'members' || canOperate) &&
       (kind !== 'migrate' || canMigrate) &&
+      (!CLIENT_KINDS.includes(kind) || program.hasApi === true) &&
       (kind !== 'pd' || program.runPd !== undefined),
   );
-  const plan = drawPlan(world.random('plan'), faults, options.stormMs);
+  const drawn = drawPlan(world.random('plan'), faults, options.stormMs);
+  const plan = fitToApi(drawn, world.random('api plan'), faults.includes('pd'));
   world.note(JSON.stringify(plan));
   const run = new SeedRun(world, plan, program);
   let violation: Violation | undefined;
@@ -69,14 +76,26 @@ export async function runSeed(
       error instanceof Violation ? error : new Violation('store-runs', `nobody handled: ${text}`);
   }
   run.counts.ordered = plan.pdMembers > 0 ? 1 : 0;
+  run.counts.apiSeeds = plan.api === undefined ? 0 : 1;
+  run.counts.knobSeeds = plan.timeoutMs === USUAL_TIMEOUT_MS ? 0 : 1;
   run.counts.events = world.events;
   run.counts.simulatedSeconds = Math.round(world.nowUs / 1e6);
   const { hash } = world.trace;
-  return { seed, plan, counts: run.counts, hash, violation, lines: world.trace.lines() };
+  const { counts, hooks } = run;
+  return {
+    seed,
+    plan,
+    counts,
+    branches: hooks.branches,
+    hash,
+    violation,
+    lines: world.trace.lines(),
+  };
 }
 
 class SeedRun {
   readonly counts: Counts;
+  readonly hooks: SeedHooks;
   readonly #world: World;
   readonly #plan: Plan;
   readonly #program: ClusterProgram;
@@ -85,6 +104,8 @@ class SeedRun {
 
   constructor(world: World, plan: Plan, program: ClusterProgram) {
     this.counts = new Counts();
+    this.hooks = new SeedHooks(plan.knobs, world.random('buggify'));
+    world.simulation = this.hooks;
     this.#world = world;
     this.#plan = plan;
     this.#program = program;
@@ -99,26 +120,53 @@ class SeedRun {
     await this.#beginCluster();
     const storm = new Storm(this.#world, this.#cluster, this.#plan, this.counts);
     let isOver = false;
-    const running = this.#users.beginAll(() => isOver);
+    const users = this.#users.beginAll(() => isOver);
+    const api = this.#beginApi();
+    const running = (): number => users() + (api?.running() ?? 0);
     storm.begin();
+    this.hooks.buggifyPercent = this.#plan.buggifyPercent;
+    const isCommitStormGone = this.#beginCommitStorm(api, () => isOver);
     const isOperatorGone = this.#beginOperator(() => isOver);
     const isSplitterGone = this.#beginSplitter(() => isOver);
     const isMergerGone = this.#beginMerger(() => isOver);
     await this.#pass(stormMs);
     isOver = true;
     storm.end();
+    api?.end();
+    this.hooks.buggifyPercent = 0;
     await this.#pass(QUIET_MS);
     this.#cluster.startAll();
-    await this.#pass(READY_MS_MAX, () => isSplitterGone() && isMergerGone());
+    await this.#pass(READY_MS_MAX, () => isSplitterGone() && isMergerGone() && isCommitStormGone());
     await this.#pass(WHOLE_MS_MAX, isOperatorGone);
     if (!isOperatorGone()) throw new Violation('progress', 'the members do not become whole again');
     await this.#mustWork('the cluster without faults');
-    await this.#pass(READY_MS_MAX, () => running() === 0);
-    if (running() > 0) throw new Violation('progress', `${running()} calls of clients never ended`);
+    await this.#mustEnd(running);
+    api?.startCalm();
+    await this.#mustEnd(running);
     if (this.#isSplit) await this.#mustEndTransactions();
     this.counts.undecided = this.#users.history.check();
     await this.#cluster.compareReplicas();
     this.#users.transactions?.check(this.#cluster.written, this.#plan.isSerializable);
+  }
+
+  /** @throws Violation */
+  async #mustEnd(running: () => number): Promise<void> {
+    await this.#pass(READY_MS_MAX, () => running() === 0);
+    if (running() > 0) throw new Violation('progress', `${running()} calls of clients never ended`);
+  }
+
+  #beginApi(): ApiRun | undefined {
+    if (this.#plan.api === undefined) return undefined;
+    const [world, plan, cluster] = [this.#world, this.#plan, this.#cluster];
+    return startApi({ world, plan, cluster, counts: this.counts });
+  }
+
+  /** Returns a function that says whether the last of its faults has ended. */
+  #beginCommitStorm(api: ApiRun | undefined, isOver: () => boolean): () => boolean {
+    if (this.#plan.commitFaults.length === 0) return () => true;
+    return this.#beginActor('commit-storm', '10.0.2.20', (host, program) =>
+      new CommitStorm(host, program, (ms) => api?.rush(ms)).run(isOver),
+    );
   }
 
   get #isSplit(): boolean {
@@ -217,6 +265,7 @@ class SeedRun {
       async (user) => {
         works = user !== undefined && (await check(user));
       },
+      USUAL_TIMEOUT_MS,
     );
     await this.#pass(2 * READY_MS_MAX, () => works !== undefined);
     if (works !== true) {

@@ -1,6 +1,8 @@
 /** Many seeds, one after the other, up to the first that breaks a promise; what they did altogether, and whether that was enough. */
+import { RARE_BRANCHES } from '../base/simulation.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
+import { addBranches, type BranchCounts, noBranches } from './hooks.js';
 import { NOKV_PROGRAM } from './nokv-program.js';
 import { FAULT_KINDS, type FaultKind, type Plan } from './plan.js';
 import type { ClusterProgram } from './program.js';
@@ -35,6 +37,7 @@ export interface SimFailure {
 export interface SimReport {
   readonly seeds: number;
   readonly counts: Counts;
+  readonly branches: Readonly<BranchCounts>;
   readonly cpuSeconds: number;
   /** Of the last seed: the same on every machine and version of Node. */
   readonly hash: string;
@@ -54,6 +57,7 @@ export async function runSeeds(
   const meter = new ProcessMeter();
   const startMs = meter.cpuMs();
   const counts = new Counts();
+  const branches = noBranches();
   let hash = '';
   let failure: SimFailure | undefined;
   let done = 0;
@@ -62,6 +66,7 @@ export async function runSeeds(
     const seed = first + done;
     const result = await runSeed(seed, program, { faults, stormMs, onLine });
     counts.add(result.counts);
+    addBranches(branches, result.branches);
     hash = result.hash;
     done++;
     onSeed?.(done);
@@ -78,8 +83,8 @@ export async function runSeeds(
     };
   }
   const cpuSeconds = Math.round((meter.cpuMs() - startMs) / 100) / 10;
-  const quiet = failure === undefined ? quietnessOf(counts, done, settings) : [];
-  return { seeds: done, counts, cpuSeconds, hash, failure, quiet };
+  const quiet = failure === undefined ? quietnessOf(counts, branches, done, settings) : [];
+  return { seeds: done, counts, branches, cpuSeconds, hash, failure, quiet };
 }
 
 function replayOf(seed: number, { faults, stormMs }: SimSettings): string {
@@ -93,6 +98,8 @@ const OPERATIONS_LEAST = 50;
 const FAULTS_LEAST = 3;
 /** From so many seeds on every kind of fault that may strike must have struck. */
 const SEEDS_FOR_KINDS = 30;
+/** A run with all kinds of faults, and this many seeds of the default length, must take every rare branch. */
+const SEEDS_FOR_BRANCHES = 500;
 
 const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   kill: 'kills',
@@ -108,11 +115,16 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   members: 'additions',
   migrate: 'migrations',
   pd: 'pdFaults',
+  blackout: 'blackouts',
+  replies: 'replyLosses',
+  knobs: 'knobSeeds',
+  api: 'apiSeeds',
 };
 
 /** What there was too little of. */
 export function quietnessOf(
   counts: Counts,
+  branches: Readonly<BranchCounts>,
   seeds: number,
   { faults, stormMs }: SimSettings,
 ): string[] {
@@ -127,6 +139,11 @@ export function quietnessOf(
   if (seeds < SEEDS_FOR_KINDS) return problems;
   for (const kind of faults) {
     if (counts[COUNT_OF_KIND[kind]] === 0) problems.push(`no fault of the kind ${kind}`);
+  }
+  if (Math.min(seeds, share) < SEEDS_FOR_BRANCHES || faults.length < FAULT_KINDS.length)
+    return problems;
+  for (const branch of RARE_BRANCHES) {
+    if (branches[branch] === 0) problems.push(`the branch "${branch}" was never taken`);
   }
   return problems;
 }

@@ -1,6 +1,6 @@
 /** Who splits regions while faults strike, at keys that clients use or between them; and who makes one of two again. */
 import { NokvError } from '../base/errors.js';
-import { ACCOUNTS, RECORDED, registerName } from './keys.js';
+import { ACCOUNTS, API_CUTS, RECORDED, registerName } from './keys.js';
 import type { OperatorHost } from './operator.js';
 import type { SimOperator } from './program.js';
 
@@ -10,7 +10,7 @@ export async function splitRegions(
   isOver: () => boolean,
 ): Promise<void> {
   const registers = Array.from({ length: plan.keys }, (_, i) => registerName(i));
-  const keys = [...registers, ...ACCOUNTS, ...RECORDED];
+  const keys = plan.api === undefined ? [...registers, ...ACCOUNTS, ...RECORDED] : API_CUTS;
   for (;;) {
     await sleep(random.below(2 * plan.splitEveryMs));
     if (isOver()) return;

@@ -34,7 +34,7 @@ export class Storm {
     this.#plan = plan;
     this.#counts = counts;
     this.#random = world.random('storm');
-    this.#pd = new PdStorm(world, cluster, counts);
+    this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
     this.#isOver = false;
   }
 

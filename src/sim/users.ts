@@ -86,15 +86,16 @@ export class Users {
   }
 
   /** A user on a machine of its own. */
-  begin(isOver: () => boolean, use: Use): void {
+  begin(isOver: () => boolean, use: Use, timeoutMs = this.#host.plan.timeoutMs): void {
     const { world, cluster } = this.#host;
     const name = `c${++this.#count}`;
     const machine = new Machine(world, cluster.net, name, `10.0.1.${this.#count}`);
     cluster.clients.push(machine);
+    cluster.users.push(machine);
     const { env } = machine.start();
     const workload = this.workload((ms) => env.clock.sleep(ms), isOver);
     const start = async (): Promise<void> => {
-      const client = await this.#connect(env, isOver);
+      const client = await this.#connect(env, isOver, timeoutMs);
       const random = world.random(`user ${name}`);
       const user = client && new SimUser(name, client, workload, random);
       await use(user, machine);
@@ -107,11 +108,15 @@ export class Users {
   }
 
   /** Again until a store answers; undefined when nobody needs it any more. */
-  async #connect(env: Env, isOver: () => boolean): Promise<SimClient | undefined> {
+  async #connect(
+    env: Env,
+    isOver: () => boolean,
+    timeoutMs: number,
+  ): Promise<SimClient | undefined> {
     const { program, cluster, plan } = this.#host;
     while (!isOver()) {
       try {
-        return await program.connect(env, cluster.addresses, plan.pdMembers > 0);
+        return await program.connect(env, cluster.addresses, plan.pdMembers > 0, timeoutMs);
       } catch (error) {
         if (!(error instanceof NokvError)) throw error;
         await env.clock.sleep(100);

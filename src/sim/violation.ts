@@ -4,6 +4,12 @@ export type Promised =
   | 'linearizable'
   /** Transactions happen whole or not at all, and see others whole or not at all. */
   | 'transactions'
+  /** A call takes effect at most once, and never after it has reported the outcome "none". */
+  | 'outcomes'
+  /** A read shows one instant between its call and its result: every acknowledged write, and no expired row. */
+  | 'fresh-reads'
+  /** A watcher gets every change once and in order. */
+  | 'watch'
   /** Replicas with the same applied index hold the same rows. */
   | 'replicas-equal'
   /** Of each term. */

@@ -3,6 +3,7 @@
  * leaves; then the next one comes, and time moves to it. The same seed gives the same trace.
  */
 import type { Prng } from '../base/prng.js';
+import type { SimulationHooks } from '../base/simulation.js';
 import { runTicks } from '../env/sim-ticks.js';
 import { EventQueue, type SimEvent } from './event-queue.js';
 import { type Schedule, SimProcess } from './process.js';
@@ -17,6 +18,8 @@ export class World implements Schedule {
   readonly trace: Trace;
   /** Hears what an event of a process threw; unset, run() throws it. */
   onUncaught: ((process: SimProcess, error: unknown) => void) | undefined;
+  /** The hooks that every process gets in its Env. */
+  simulation: SimulationHooks | undefined;
   readonly #queue: EventQueue;
   #nowUs: number;
   #processes: number;
@@ -26,6 +29,7 @@ export class World implements Schedule {
     this.seed = seed;
     this.trace = trace;
     this.onUncaught = undefined;
+    this.simulation = undefined;
     this.#queue = new EventQueue();
     this.#nowUs = 0;
     this.#processes = 0;

@@ -1,6 +1,7 @@
 /** Seeds in several processes say what they would say one after the other. */
 import { expect, it } from 'vitest';
 import { Counts } from '../../src/sim/counts.js';
+import { noBranches } from '../../src/sim/hooks.js';
 import { FAULT_KINDS } from '../../src/sim/plan.js';
 import { plainReport } from '../../src/sim/report-json.js';
 import { type RunCommand, runSeedsBeside } from '../../src/sim/run-beside.js';
@@ -20,7 +21,9 @@ const runner =
     for (const name of Object.keys(counts) as (keyof Counts)[]) (counts[name] as number) = seeds;
     counts.operations = 1000 * seeds;
     const failure = bad === undefined ? undefined : { seed: bad };
-    const report = { seeds, counts, cpuSeconds: seeds, hash: `of ${first}`, failure, quiet: [] };
+    const branches = { ...noBranches(), 'commit in doubt': 2 * seeds };
+    const hash = `of ${first}`;
+    const report = { seeds, counts, branches, cpuSeconds: seeds, hash, failure, quiet: [] };
     return JSON.parse(JSON.stringify(plainReport(report as never))) as Record<string, unknown>;
   };
 
@@ -29,6 +32,7 @@ it('adds up what they did', async () => {
   const report = await runSeedsBeside(SETTINGS, 3, runner([], asked));
   expect(report).toMatchObject({ seeds: 44, cpuSeconds: 44, hash: 'of 45', quiet: [] });
   expect([report.counts.operations, report.counts.slowLinks]).toEqual([44_000, 44]);
+  expect(report.branches['commit in doubt']).toBe(88);
   expect(asked[0]).toBe('sim --seed 5 --seeds 10 --faults all --seconds 20');
   expect(asked).toHaveLength(5);
 });

@@ -1,7 +1,7 @@
 /** The product in simulated clusters; `nokv sim --seeds 100` runs more of them. */
 import { describe, expect, it } from 'vitest';
 import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
-import { FAULT_KINDS } from '../../../src/sim/plan.js';
+import { CLIENT_KINDS, FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
@@ -12,7 +12,7 @@ const ALL = { faults: FAULT_KINDS, stormMs: 20_000 };
 const SEEDS_FOR_A_BUG = 60;
 
 /** Seeds that were found before there were changes of members, or several regions. */
-const LATER: readonly string[] = ['members', 'pd'];
+const LATER: readonly string[] = ['members', 'pd', ...CLIENT_KINDS];
 const STRIKES = { ...ALL, faults: FAULT_KINDS.filter((kind) => !LATER.includes(kind)) };
 
 /** A second of CPU each seed, on a machine that others use, too. */

@@ -1,0 +1,54 @@
+/** A commit across regions that loses PD before it has a commit timestamp. Calls on single rows must go on, also on the rows that it locked. */
+import { ROWS } from '../keys.js';
+import { encodeValue } from '../nokv-rows.js';
+import { Violation } from '../violation.js';
+import { RowReader } from './row-reader.js';
+import { RowWriter } from './row-writer.js';
+import { type Actor, PATIENT_MS, type Stage } from './stage.js';
+
+/** The default timeout of a client. A lock that is not extended lasts half as long. */
+const SINGLE_ROW_MS = 10_000;
+
+/** Requires a cluster with PD that no other fault strikes. */
+export function startOutage(stage: Stage): void {
+  stage.spawn('outage', (actor) => commitWithoutPd(stage, actor));
+}
+
+async function commitWithoutPd(stage: Stage, actor: Actor): Promise<void> {
+  const { cluster, rows, world, counts } = stage;
+  const patient = await stage.connect(actor, PATIENT_MS);
+  const db = await stage.connect(actor, SINGLE_ROW_MS);
+  const reader = new RowReader(stage, actor, db);
+  const writer = new RowWriter(stage, actor, db, reader);
+  const keys = [ROWS[0], ROWS.at(-1)] as [string, string];
+  let txn = patient.begin();
+  await stage.insist(actor, async () => {
+    txn.rollback();
+    txn = patient.begin();
+    await txn.getMany(keys);
+  });
+  const values = new Map(keys.map((key) => [key, writer.newValue()]));
+  for (const [key, value] of values) txn.put(key, encodeValue(value));
+
+  world.note('PD dies before a commit, and stays away');
+  counts.pdOutages++;
+  for (const member of cluster.pdMembers) cluster.kill(member, { kind: 'kill' }, 2 * PATIENT_MS);
+  const write = rows.begin('the commit without PD', values);
+  const commit = async (): Promise<void> => {
+    rows.end(write, await stage.attempt(() => txn.commit()));
+  };
+  const useSingleRows = async (): Promise<void> => {
+    await actor.env.clock.sleep(500);
+    for (const key of keys) {
+      const read = await stage.attempt(() => reader.read('get', key));
+      const put = read === 'done' && (await writer.write(new Map([[key, writer.newValue()]])));
+      if (put === 'done') continue;
+      const call = read === 'done' ? 'put' : 'get';
+      throw new Violation('progress', `a ${call} of ${key} fails while PD is away`);
+    }
+    cluster.startAll();
+  };
+  await Promise.all([commit(), useSingleRows()]);
+  for (const key of keys) await stage.insist(actor, () => reader.read('view', key));
+  await Promise.all([patient.close(), db.close()]);
+}

@@ -1,0 +1,61 @@
+/** The simulator's side of `env.simulation`: the constants of one seed, its injected events, and the rare branches that it took. */
+import type { Prng } from '../base/prng.js';
+import {
+  type Knob,
+  RARE_BRANCHES,
+  type RareBranch,
+  type SimulationHooks,
+} from '../base/simulation.js';
+
+/** The constants that differ from production in one seed. */
+export type Knobs = Readonly<Partial<Record<Knob, number>>>;
+
+/** How often each rare branch was taken. */
+export type BranchCounts = Record<RareBranch, number>;
+
+export const noBranches = (): BranchCounts =>
+  Object.fromEntries(RARE_BRANCHES.map((branch) => [branch, 0])) as BranchCounts;
+
+export function addBranches(sum: BranchCounts, more: Readonly<BranchCounts>): void {
+  for (const branch of RARE_BRANCHES) sum[branch] += more[branch];
+}
+
+/** A seed keeps the production value of a knob, or takes one of these. */
+const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
+  scanPageRows: [1, 1, 2, 2, 3, 5],
+};
+
+export function drawKnobs(random: Prng): Knobs {
+  const drawn = Object.entries(KNOB_VALUES).flatMap(([name, values]) => {
+    const value = values[random.below(values.length + 1)];
+    return value === undefined ? [] : [[name, value] as const];
+  });
+  return Object.fromEntries(drawn);
+}
+
+export class SeedHooks implements SimulationHooks {
+  readonly branches: BranchCounts;
+  /** The chance of each injected event, out of 100. The run raises it only while faults strike. */
+  buggifyPercent: number;
+  readonly #knobs: Knobs;
+  readonly #random: Prng;
+
+  constructor(knobs: Knobs, random: Prng) {
+    this.branches = noBranches();
+    this.buggifyPercent = 0;
+    this.#knobs = knobs;
+    this.#random = random;
+  }
+
+  buggify(): boolean {
+    return this.buggifyPercent > 0 && this.#random.chance(this.buggifyPercent, 100);
+  }
+
+  knob(name: Knob, usual: number): number {
+    return this.#knobs[name] ?? usual;
+  }
+
+  reach(branch: RareBranch): void {
+    this.branches[branch]++;
+  }
+}
