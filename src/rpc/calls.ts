@@ -233,7 +233,7 @@ export interface MembersCall {
   readonly kind: 'members';
   readonly isAdded: boolean;
   readonly storeId: number;
-  /** Of one that is added: as its store has drawn it. Else 0. */
+  /** The new replica's id. In a removal, PD names the replica that it means, and an operator sends 0. */
   readonly peerId: number;
   /** Where others reach the store; '': as they know it. */
   readonly address: string;

@@ -166,7 +166,7 @@ export class Applier {
     );
     await this.#commit(operations, isChanged ? 'disk' : 'os');
     for (const { peer, message, row, entries, decoded, taken } of works) {
-      if (row.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, row);
+      if (row.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, peer.row, row);
       peer.applied(entries, row, decoded, taken, rows.get(peer) === row);
       for (const source of taken.values()) this.#host.onTaken(source);
       this.#host.onApplied(peer, message);
@@ -196,11 +196,17 @@ export class Applier {
   }
 }
 
-/** By the ids of their stores. */
-function logMembers(log: Log, { regionId: region, stores, members }: RegionRow): void {
-  const storesOf = (ids: readonly number[]): string => ids.map((id) => stores.get(id)).join(', ');
-  const [voters, learners] = [storesOf(members.voters), storesOf(members.learners)];
-  log.write('info', 'region has other members', { region, voters, learners });
+/** Logs the members by the ids of their stores. */
+function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
+  const storesOf = ({ stores, members }: RegionRow, role: 'voters' | 'learners'): string =>
+    members[role].map((id) => stores.get(id)).join(', ');
+  log.write('info', 'region has other members', {
+    region: row.regionId,
+    voters: storesOf(row, 'voters'),
+    learners: storesOf(row, 'learners'),
+    votersBefore: storesOf(previous, 'voters'),
+    memberVersion: row.memberVersion,
+  });
 }
 
 /** Adds the changes of the entries to the batch. @throws RaftError when the replica must not go on */

@@ -1,4 +1,4 @@
-/** Which changes of members a leader proposes, from what it knows of them. Pure. */
+/** Plans the configuration changes of a leader. The functions are pure; change-guard.ts decides whether a change is safe. */
 import { isEverywhere } from '../../rpc/address.js';
 import type { MembersCall } from '../../rpc/calls.js';
 import {
@@ -13,40 +13,57 @@ import {
 } from '../core/index.js';
 import { encodeContext } from '../region/member-change.js';
 import type { RegionRow } from '../region/region-row.js';
+import type { VoterChange } from './change-safety.js';
 
-/** Entries that a new member may be behind when it begins to vote. */
+/** The leader tries to promote a learner that lags by at most this many entries. */
 const PROMOTED_WITHIN = 100;
 
 /** What the leader's store knows of the others. */
 export interface KnownStores {
-  isConnected(storeId: number): boolean;
   /** '': not known. */
   addressOf(storeId: number): string;
 }
+
+/** A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole replacement. */
+export interface PlannedChange extends VoterChange {
+  readonly change: AnyConfChange;
+  /** True if the order itself shows that it comes from PD. */
+  readonly isAutomatic?: boolean;
+}
+
+const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
 
 /** The end of a sentence when it may not be; undefined when it is under way. */
 export function memberChangeOf(
   row: RegionRow,
   call: MembersCall,
   known: KnownStores,
-): AnyConfChange | string | undefined {
+): PlannedChange | string | undefined {
   const { isAdded, storeId } = call;
   const found = memberOn(row, storeId);
   if (isAdded)
     return found === undefined ? addition(row, call, known) : `store ${storeId} is a member`;
   if (found === undefined) return `store ${storeId} is no member`;
+  if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
   if (found === row.peerId) return leaderStays(row, storeId);
   if (row.members.learners.includes(found)) {
-    return row.leaving.has(found) ? undefined : changeOf([remove(found)], row, known);
+    return row.leaving.has(found) ? undefined : learnerRemoval(row, storeId, known);
   }
-  const voters = row.members.voters.filter((id) => id !== found);
-  const active = voters.filter(
-    (id) => id === row.peerId || known.isConnected(row.stores.get(id) as number),
-  );
-  if (2 * active.length <= voters.length) return 'too few of the others answer';
   // Members that have not heard of it yet count its vote: it stays at hand until a majority without it has.
   const leaving = new Map([...row.leaving, [found, found]]);
-  return changeOf([demote(found)], { ...row, leaving }, known);
+  const change = changeOf([demote(found)], { ...row, leaving }, known);
+  return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
+}
+
+/** Plans the removal of the learner on a store; undefined if the store has no learner. */
+export function learnerRemoval(
+  row: RegionRow,
+  storeId: number,
+  known: KnownStores,
+): PlannedChange | undefined {
+  const learner = row.members.learners.find((id) => row.stores.get(id) === storeId);
+  if (learner === undefined) return undefined;
+  return { ...SAME_VOTERS, change: changeOf([remove(learner)], row, known) };
 }
 
 const promote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_NODE, nodeId });
@@ -67,7 +84,7 @@ function addition(
   row: RegionRow,
   { storeId, peerId, replaces = 0 }: MembersCall,
   known: KnownStores,
-): AnyConfChange | string {
+): PlannedChange | string {
   if (row.stores.has(peerId)) return `another member has the peer id ${peerId}`;
   if (known.addressOf(storeId) === '') return `nobody knows the address of store ${storeId}`;
   for (const store of [storeId, row.stores.get(row.peerId) ?? 0]) {
@@ -83,7 +100,9 @@ function addition(
     if (!row.members.voters.includes(before)) return `store ${replaces} does not vote`;
     leaving.set(before, peerId);
   }
-  return changeOf([{ type: CONF_ADD_LEARNER, nodeId: peerId }], { ...row, stores, leaving }, known);
+  const learner = { type: CONF_ADD_LEARNER, nodeId: peerId } as const;
+  const change = changeOf([learner], { ...row, stores, leaving }, known);
+  return replaces === 0 ? { ...SAME_VOTERS, change } : { joins: storeId, leaves: replaces, change };
 }
 
 /** Several at once take a joint configuration. `row`: with the stores, and who leaves, as they are to be. */
@@ -120,33 +139,37 @@ export function nextChangeOf(
   row: RegionRow,
   status: Status,
   known: KnownStores,
-): AnyConfChange | number | undefined {
-  const { members, leaving, peerId } = row;
+  isSilent: (peerId: number) => boolean,
+): PlannedChange | number | undefined {
+  const { members, leaving, peerId, stores } = row;
   const { voters, learners, votersOutgoing } = members;
   if (votersOutgoing.length > 0) return leaveJoint(row, status);
   const demoted = learners.find((id) => leaving.has(id));
-  if (demoted !== undefined) return changeOf([remove(demoted)], row, known);
-  const ready = status.progress.all.find(
-    ({ id, match, recentActive }) =>
-      learners.includes(id) &&
-      recentActive &&
-      // Nothing is there before its copy is.
-      match > 0 &&
-      match + PROMOTED_WITHIN >= status.hardState.commit,
-  )?.id;
-  const pair = [...leaving].find(([, next]) => next === ready || voters.includes(next));
-  if (pair === undefined) return ready && changeOf([promote(ready)], row, known);
+  if (demoted !== undefined) return learnerRemoval(row, stores.get(demoted) ?? 0, known);
+  const current = status.progress.all
+    // A replica has no match index before its snapshot is installed.
+    .filter(({ match }) => match > 0 && match + PROMOTED_WITHIN >= status.hardState.commit)
+    .map(({ id }) => id)
+    .filter((id) => !isSilent(id));
+  // Peer ids; `before` is 0 if no voter leaves.
+  const step = (next: number, before: number): PlannedChange => {
+    const promotion = learners.includes(next) ? [promote(next)] : [];
+    const change = changeOf(before === 0 ? promotion : [...promotion, demote(before)], row, known);
+    return { joins: stores.get(next) ?? 0, leaves: stores.get(before) ?? 0, change };
+  };
+  const pair = [...leaving].find(([, next]) => current.includes(next));
+  if (pair === undefined) {
+    const ready = current.find((id) => learners.includes(id));
+    return ready === undefined ? undefined : step(ready, 0);
+  }
   const [before, next] = pair;
-  const changes = next === ready ? [promote(next), demote(before)] : [demote(before)];
-  if (before !== peerId) return changeOf(changes, row, known);
-  const heir = status.progress.all.find(
-    ({ id, recentActive }) => id !== peerId && voters.includes(id) && recentActive,
-  );
-  if (heir !== undefined) return heir.id;
-  return next === ready ? changeOf([promote(next)], row, known) : undefined;
+  if (before !== peerId) return step(next, before);
+  const heir = current.find((id) => id !== peerId && voters.includes(id));
+  return heir ?? (learners.includes(next) ? step(next, 0) : undefined);
 }
 
 /** The core does it by itself, unless the lead was about to move: then nothing is under way. */
-function leaveJoint({ applied }: RegionRow, { id, progress }: Status): AnyConfChange | undefined {
-  return progress.get(id)?.match === applied ? confChangeV2([]) : undefined;
+function leaveJoint({ applied }: RegionRow, { id, progress }: Status): PlannedChange | undefined {
+  if (progress.get(id)?.match !== applied) return undefined;
+  return { ...SAME_VOTERS, change: confChangeV2([]) };
 }

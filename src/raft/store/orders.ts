@@ -15,11 +15,17 @@ import type {
   Transport,
 } from '../../rpc/calls.js';
 import { NokvError } from '../../base/errors.js';
-import type { AnyConfChange } from '../core/index.js';
 import { mergeRefusal } from '../region/merge.js';
 import type { Tie } from '../region/region-row.js';
 import { found, NOT_LEADER, refused, refusedFor, type Reply } from './answers.js';
-import { memberChangeOf, nextChangeOf, voterOn } from './member-changes.js';
+import { ChangeGuard, type GuardHost, refusalOf } from './change-guard.js';
+import {
+  learnerRemoval,
+  memberChangeOf,
+  nextChangeOf,
+  type PlannedChange,
+  voterOn,
+} from './member-changes.js';
 import type { Peer } from './peer.js';
 import { nodeStatus, type StatusHost } from './store-status.js';
 
@@ -28,15 +34,23 @@ type Order = LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall;
 export const isOrder = (call: Call): call is Order =>
   ['lead', 'members', 'drop-history', 'split', 'merge'].includes(call.kind);
 
-export interface OrdersHost extends StatusHost {
+export interface OrdersHost extends StatusHost, Omit<GuardHost, 'pd' | 'wake'> {
   readonly transport: Transport;
 }
 
 export class Orders {
   readonly #host: OrdersHost;
+  readonly #guard: ChangeGuard;
+  /** Leaders whose next step waits for the guard. */
+  readonly #stepping: Set<Peer>;
 
   constructor(host: OrdersHost) {
     this.#host = host;
+    const wake = (peer: Peer): void => {
+      host.regions.onWork(peer);
+    };
+    this.#guard = new ChangeGuard({ ...host, pd: host.regions.timestamps, wake });
+    this.#stepping = new Set();
   }
 
   status(): Reply {
@@ -48,7 +62,7 @@ export class Orders {
   }
 
   /** Of a replica that leads. `rangeVersion`: as who orders it knows it; 0: any. */
-  take(peer: Peer, call: Order, rangeVersion: number): Reply {
+  take(peer: Peer, call: Order, rangeVersion: number): Reply | Promise<Reply> {
     if (call.kind === 'merge' && call.into === 0) return this.status();
     if (!peer.isLeader || peer.row.appliedTerm !== peer.term) return NOT_LEADER;
     if (rangeVersion !== 0 && rangeVersion !== peer.row.rangeVersion) {
@@ -69,8 +83,12 @@ export class Orders {
     if (typeof change === 'string') {
       return refused('NOKV_INVALID', `Cannot change the members: ${change}`);
     }
-    if (change !== undefined) this.#propose(peer, change);
-    return this.status();
+    return change === undefined ? this.status() : this.#change(peer, change);
+  }
+
+  async #change(peer: Peer, planned: PlannedChange): Promise<Reply> {
+    const hazard = await this.#guard.propose(peer, planned);
+    return hazard === undefined ? this.status() : refusalOf(hazard, planned);
   }
 
   #merge(peer: Peer, into: number): Reply | undefined {
@@ -116,20 +134,27 @@ export class Orders {
 
   /** Of a replica that leads, at every tick. */
   goOn(peer: Peer): void {
+    const { activity, book } = this.#host;
+    activity.tick(peer);
     const { learners, votersOutgoing } = peer.row.members;
     if (learners.length + votersOutgoing.length + peer.row.leaving.size === 0) return;
     const status = peer.node.status();
-    if (status.leadTransferee !== 0) return;
-    const next = nextChangeOf(peer.row, status, this.#host.book);
-    if (typeof next === 'object') this.#propose(peer, next);
+    if (status.leadTransferee !== 0 || this.#stepping.has(peer)) return;
+    if (peer.row.appliedTerm !== peer.term) return;
+    const next = nextChangeOf(peer.row, status, book, (id) => activity.isSilent(peer, id));
+    if (typeof next === 'object') void this.#step(peer, next);
     else if (next !== undefined) peer.attempt(() => peer.node.transferLeader(next));
   }
 
-  #propose(peer: Peer, change: AnyConfChange): void {
-    if (peer.isHeld) return;
-    peer.attempt(() => {
-      peer.node.proposeConfChange(change);
-    });
+  /** A step that the guard refuses comes up again at a later tick. */
+  async #step(peer: Peer, planned: PlannedChange): Promise<void> {
+    this.#stepping.add(peer);
+    if ((await this.#guard.propose(peer, planned)) === 'hosts') {
+      // Waiting does not help here, so the leader cancels the replacement. Typically a store that PD took for dead has come back.
+      const cancellation = learnerRemoval(peer.row, planned.joins, this.#host.book);
+      if (cancellation !== undefined) await this.#guard.propose(peer, cancellation);
+    }
+    this.#stepping.delete(peer);
   }
 
   /** A replica waits for its region from now on, or does not any more. */

@@ -8,6 +8,7 @@ import {
   type StateType,
 } from '../core/index.js';
 import type { RegionRow } from '../region/region-row.js';
+import type { FollowerActivity } from './follower-activity.js';
 import type { Peer } from './peer.js';
 import type { Regions } from './regions.js';
 import type { AddressBook } from './address-book.js';
@@ -23,6 +24,7 @@ const ROLES: Readonly<Record<StateType, RegionStatus['role']>> = {
 export interface StatusHost {
   readonly regions: Regions;
   readonly book: AddressBook;
+  readonly activity: FollowerActivity;
   readonly sizes: StoreSizes;
   /** As NodeStatus has it. */
   readonly host: string;
@@ -39,7 +41,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
   const peers = [...regions.peers.values()];
   const stores = book.list(new Set(peers.flatMap(({ row }) => [...row.stores.values()])));
   const running = peers.map((peer) => {
-    const status = regionStatus(peer, (id) => book.isConnected(id));
+    const status = regionStatus(peer, from);
     const bytes = sizes.bytesOf(peer.row);
     const traffic = peer.traffic.rates(nowMs);
     return { ...status, bytes, traffic, problem: status.problem || trouble };
@@ -53,6 +55,12 @@ export function nodeStatus(from: StatusHost): NodeStatus {
   }));
   const { freeBytes } = sizes;
   return { clusterId, storeId, host, freeBytes, stores, regions: [...running, ...waiting] };
+}
+
+/** True for the leader itself, and for a follower that answers it. A broken connection shows sooner than silence does. */
+function isActive({ book, activity }: StatusHost, leader: Peer, peerId: number): boolean {
+  if (peerId === leader.row.peerId) return true;
+  return book.isConnected(leader.storeOf(peerId)) && !activity.isSilent(leader, peerId);
 }
 
 export function membersOf({ members, stores }: RegionRow): Member[] {
@@ -76,10 +84,7 @@ function roleOf({ problem, role, row }: Peer): RegionStatus['role'] {
   return row.members.learners.includes(row.peerId) ? 'learner' : ROLES[role];
 }
 
-function regionStatus(
-  peer: Peer,
-  isConnected: (storeId: number) => boolean,
-): Omit<RegionStatus, 'bytes' | 'traffic'> {
+function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' | 'traffic'> {
   const { row, log } = peer;
   const { progress } = peer.node.status();
   return {
@@ -99,7 +104,7 @@ function regionStatus(
     applied: row.applied,
     progress: progress.all.map(({ id, match }) => {
       const storeId = row.stores.get(id) ?? 0;
-      return { storeId, match, isActive: id === row.peerId || isConnected(storeId) };
+      return { storeId, match, isActive: isActive(from, peer, id) };
     }),
     keepsHistory: row.keepsHistory,
     maxVersion: row.maxVersion,

@@ -29,6 +29,7 @@ import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply, STOPPING } from
 import type { AddressBook } from './address-book.js';
 import { Applier } from './applier.js';
 import { findPeer } from './find-peer.js';
+import { FollowerActivity } from './follower-activity.js';
 import { handOver } from './hand-over.js';
 import { giveNumbers, passOn } from './store-timestamps.js';
 import { CopyInstaller } from './copy-installer.js';
@@ -68,6 +69,7 @@ export class Store implements StoreService {
   readonly #regions: Regions;
   readonly book: AddressBook;
   readonly #orders: Orders;
+  readonly #activity: FollowerActivity;
   readonly #keeper: LogKeeper;
   readonly #applier: Applier;
   readonly #sender: CopySender;
@@ -106,7 +108,9 @@ export class Store implements StoreService {
     this.book = book;
     for (const { row } of regions.peers.values()) book.fill(row.addresses);
     this.#transport = transport;
+    this.#activity = new FollowerActivity(options.times.electionTicks);
     this.#orders = new Orders({
+      ...{ clock: env.clock, times: options.times, activity: this.#activity },
       regions,
       book,
       transport,
@@ -287,6 +291,7 @@ export class Store implements StoreService {
       return;
     }
     this.#due.add(peer);
+    this.#activity.receive(peer, message);
     peer.step(message);
   }
 
@@ -326,7 +331,8 @@ export class Store implements StoreService {
   }
 
   /** What needs no replica, or finds none. */
-  #refusalOf({ call, regionId, rangeVersion }: Request, peer: Peer | undefined): Reply | undefined {
+  #refusalOf(request: Request, peer: Peer | undefined): Reply | Promise<Reply> | undefined {
+    const { call, regionId, rangeVersion } = request;
     if (call.kind === 'status') return this.#orders.status();
     if (this.#isClosed) return STOPPING;
     if (this.failure !== '') return refused('NOKV_READ_ONLY', this.failure, { isRetryable: true });

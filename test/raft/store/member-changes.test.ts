@@ -30,7 +30,6 @@ const rowOf = (stores: ReadonlyMap<number, number>): RegionRow => ({
   keepFrom: 0,
 });
 const knownAt = (...addresses: string[]) => ({
-  isConnected: () => true,
   addressOf: (storeId: number) => addresses[storeId - 1] ?? '',
 });
 const added = { kind: 'members', isAdded: true, storeId: 2, peerId: 202, address: '' } as const;
