@@ -1,7 +1,7 @@
 /** The cluster as the control plane has heard of it, drawn for the schedulers, and for people. */
 import type { ReportedStore, StoreState } from '../rpc/stores-report.js';
 import type { RegionStatus } from '../rpc/calls.js';
-import type { KnownStore, Registry } from './registry.js';
+import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
 import { type Picture, type PicturedRegion, SILENT_MS } from './schedule/picture.js';
 
@@ -70,7 +70,11 @@ function seenNow(
   };
 }
 
-const NEVER_HEARD = { facts: undefined, heardMs: 0 };
+/** Returns what the store has reported, unless that is too old to act on. */
+function recentFacts(registry: Registry, storeId: number, nowMs: number): StoreFacts | undefined {
+  const facts = registry.known.get(storeId)?.facts;
+  return facts !== undefined && nowMs - facts.reportedMs <= SILENT_MS ? facts : undefined;
+}
 
 /** Of regions whose leaders have reported. */
 export function pictureOf(
@@ -83,26 +87,30 @@ export function pictureOf(
     storeId,
     host: facts?.host ?? '',
     silentMs: nowMs - heardMs,
+    isReporting: recentFacts(registry, storeId, nowMs) !== undefined,
     isDrained: drained.has(storeId),
     freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
   }));
-  const regions = registry.routes.flatMap(({ route, status }): PicturedRegion[] => {
+  const regions = registry.routes.flatMap(({ route, status, heardMs }): PicturedRegion[] => {
     if (status === undefined) return [];
     const { regionId, members, leaderStore: leader } = route;
     const idsOf = (role: string): number[] =>
       members.flatMap((member) => (member.role === role ? [member.storeId] : []));
+    // A store that has reported again without this region has lost the leadership, and its successor has not reported.
+    const leaderReportedMs = registry.known.get(leader)?.facts?.reportedMs ?? heardMs;
     return [
       {
         regionId,
         bytes: status.bytes,
         leader,
+        isStale: nowMs - heardMs > SILENT_MS || leaderReportedMs > heardMs,
         voters: idsOf('voter'),
         ready: readyOf(status),
-        lost: members.flatMap(({ peerId, storeId, role }) => {
-          const { facts, heardMs } = registry.known.get(storeId) ?? NEVER_HEARD;
-          // Else the region may have been merged away since its leader spoke.
-          const isLater = heardMs < (registry.known.get(leader)?.heardMs ?? 0);
-          const isLost = isLater && role === 'voter' && facts?.peerIds.has(peerId) === false;
+        lost: members.flatMap(({ peerId, storeId }) => {
+          // An old report may predate the replica. A report that is newer than the leader's may follow a merge of the region.
+          const facts = recentFacts(registry, storeId, nowMs);
+          const isLost =
+            facts !== undefined && facts.reportedMs < heardMs && !facts.peerIds.has(peerId);
           return isLost ? [storeId] : [];
         }),
         learners: idsOf('learner'),

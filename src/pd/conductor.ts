@@ -5,7 +5,7 @@
  */
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import type { ForgetCall, JoinCall, LeadCall, MembersCall, NodeStatus } from '../rpc/calls.js';
 import type { OperatorState, ReportedOperator } from '../rpc/stores-report.js';
 import { PastRegions, pictureOf } from './cluster-picture.js';
@@ -48,6 +48,8 @@ interface Running {
   isTaken: boolean;
   /** Of the new replica, once its store has drawn it. */
   peerId: number;
+  /** The replica on the store `from` when the operator was planned. A later replica on that store is not meant. */
+  readonly removedPeerId: number;
   problem: string;
 }
 
@@ -127,6 +129,7 @@ export class Conductor {
       isAsking: false,
       isTaken: false,
       peerId: 0,
+      removedPeerId: route.members.find(({ storeId }) => storeId === operator.from)?.peerId ?? 0,
       problem: '',
     };
     this.#running.set(operator.regionId, running);
@@ -182,7 +185,9 @@ export class Conductor {
       running.problem = '';
     } catch (error) {
       running.problem = error instanceof Error ? error.message : String(error);
-      const isFinal = !(error instanceof NokvError && error.retryable) && !running.isTaken;
+      // The leader may cancel a move that it has taken, and then refuses the repeated order as unsafe.
+      const isRefused = !running.isTaken || hasCode(error, 'NOKV_REFUSED');
+      const isFinal = isRefused && !(error instanceof NokvError && error.retryable);
       if (isFinal && this.#running.get(route.regionId) === running) {
         this.#fail(running, route, running.problem, this.#host.env.clock.monotonicMs());
       }
@@ -193,9 +198,7 @@ export class Conductor {
   async #callOf(running: Running): Promise<LeadCall | MembersCall> {
     const { kind, from, to, regionId } = running.operator;
     if (kind === 'lead') return { kind: 'lead', storeId: to };
-    if (kind === 'remove') {
-      return { kind: 'members', isAdded: false, storeId: from, peerId: 0, address: '' };
-    }
+    if (kind === 'remove') return removalOf(from, running.removedPeerId);
     const { caller, clusterId } = this.#host;
     const address = this.#addressOf(to);
     // The new store draws the id of its replica, which waits from then on.
@@ -235,11 +238,11 @@ export class Conductor {
     if (!isCopy(operator) || peerId === 0) return;
     const { caller } = this.#host;
     const member = route.members.find(({ storeId }) => storeId === to);
-    const removal = { isAdded: false, storeId: to, peerId: 0, address: '' } as const;
+    if (member?.role === 'voter') return;
     const asking =
       member === undefined
         ? caller.ask(this.#addressOf(to), { kind: 'forget', peerId }, regionId)
-        : caller.ask(this.#addressOf(route.leaderStore), { kind: 'members', ...removal }, regionId);
+        : caller.ask(this.#addressOf(route.leaderStore), removalOf(to, peerId), regionId);
     await asking.catch(() => undefined);
   }
 
@@ -275,6 +278,11 @@ function reported(
 ): ReportedOperator {
   return { regions: 1, ...operator, state, problem: '', agoMs: 0, tookMs: 0, ...times };
 }
+
+/** An order that names the replica tells the leader that no operator asked for the removal. */
+const removalOf = (storeId: number, peerId: number): MembersCall => {
+  return { kind: 'members', isAdded: false, storeId, peerId, address: '' };
+};
 
 const roleOn = ({ members }: Route, storeId: number): string | undefined =>
   members.find((member) => member.storeId === storeId)?.role;

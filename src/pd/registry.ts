@@ -32,6 +32,8 @@ export interface KnownStore {
 export interface StoreFacts extends Pick<NodeStatus, 'host' | 'freeBytes'> {
   /** Of all replicas, those that have not begun included. */
   readonly peerIds: ReadonlySet<number>;
+  /** When the store reported these facts; monotonic. Unlike `heardMs`, a pardon does not move it. */
+  readonly reportedMs: number;
 }
 
 export class Registry {
@@ -82,7 +84,7 @@ export class Registry {
     const { storeId, stores, regions } = status;
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
     if (isAddress(address) && !isEverywhere(address)) {
-      this.#stores.set(storeId, { address, heardMs: nowMs, facts: factsOf(status) });
+      this.#stores.set(storeId, { address, heardMs: nowMs, facts: factsOf(status, nowMs) });
     }
     for (const region of regions) if (isLed(region, storeId)) this.#routes.hear(region, nowMs);
   }
@@ -144,8 +146,8 @@ export interface Change {
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;
 
-const factsOf = ({ host, freeBytes, regions }: NodeStatus): StoreFacts => {
-  return { host, freeBytes, peerIds: new Set(regions.map(({ peerId }) => peerId)) };
+const factsOf = ({ host, freeBytes, regions }: NodeStatus, reportedMs: number): StoreFacts => {
+  return { host, freeBytes, reportedMs, peerIds: new Set(regions.map(({ peerId }) => peerId)) };
 };
 
 const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;

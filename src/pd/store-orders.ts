@@ -4,6 +4,7 @@ import type { ReportedStore, StoresCall } from '../rpc/stores-report.js';
 import { reportStores } from './cluster-picture.js';
 import { drainedRow, isDrained, type PdRow, readNumber } from './pd-rows.js';
 import type { Registry } from './registry.js';
+import { coverAll } from './routes.js';
 import { SILENT_MS } from './schedule/picture.js';
 
 export class StoreOrders {
@@ -43,7 +44,7 @@ export class StoreOrders {
         hint: 'See nokv stores',
       });
     }
-    if (step === 'remove') mustBeEmpty(store);
+    if (step === 'remove') mustBeEmpty(store, coverAll(this.#registry.routes));
     const isSo = step === 'drain';
     if (isSo !== this.#drained.has(storeId)) await this.#write([drainedRow(storeId, isSo)]);
     if (isSo) this.#drained.add(storeId);
@@ -52,12 +53,18 @@ export class StoreOrders {
   }
 }
 
-/** @throws NokvError NOKV_INVALID */
-function mustBeEmpty({ storeId, replicas, silentMs }: ReportedStore): void {
+/** `isComplete`: the leaders of all regions have reported. @throws NokvError NOKV_INVALID */
+function mustBeEmpty({ storeId, replicas, silentMs }: ReportedStore, isComplete: boolean): void {
   if (replicas > 0) {
     const some = replicas === 1 ? '1 replica' : `${replicas} replicas`;
     throw new NokvError('NOKV_INVALID', `Cannot remove store ${storeId}: it has ${some}`, {
       hint: `First: nokv stores drain ${storeId} --wait 10m`,
+    });
+  }
+  if (!isComplete) {
+    const message = `Cannot remove store ${storeId}: it may have replicas of regions that have not reported`;
+    throw new NokvError('NOKV_INVALID', message, {
+      hint: 'Try again when "nokv regions" shows a leader for every region',
     });
   }
   if (silentMs <= SILENT_MS) {

@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { PastRegions, pictureOf } from '../../src/pd/cluster-picture.js';
 import { Registry } from '../../src/pd/registry.js';
+import type { Picture } from '../../src/pd/schedule/picture.js';
+import { StoreOrders } from '../../src/pd/store-orders.js';
 import { regionOf, statusOf } from './reports.js';
 
 it('takes no burst for work that lasts, and no new leader for an idle one', () => {
@@ -35,4 +37,45 @@ it('takes no replica for lost before the leader of its region has spoken once mo
   expect(lostAt(1600)).toEqual([]);
   registry.hear(statusOf(1, [region]), 2000);
   expect(lostAt(2100)).toEqual([2]);
+});
+
+const THREE = [1, 2, 3].map((storeId) => ({
+  peerId: 10 + storeId,
+  storeId,
+  role: 'voter' as const,
+}));
+const pictureAt = (registry: Registry, nowMs: number): Picture =>
+  pictureOf(registry, new Set(), new PastRegions(), nowMs);
+
+it('takes no replica for lost because of an old report, even after a pardon', () => {
+  const registry = new Registry([], 0);
+  // Store 2 reports for the last time, and then a split creates the region.
+  registry.hear(statusOf(2, []), 1_000);
+  registry.pardon(29_000);
+  registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
+  const { regions, stores } = pictureAt(registry, 30_000);
+  expect(regions[0]?.lost).toEqual([]);
+  expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
+});
+
+it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
+  const registry = new Registry([], 0);
+  registry.hear(statusOf(1, [regionOf(1, '', '')]), 1_000);
+  const isStaleAt = (nowMs: number): boolean | undefined =>
+    pictureAt(registry, nowMs).regions[0]?.isStale;
+  expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
+  registry.hear(statusOf(1, []), 2_000);
+  expect(isStaleAt(2_000)).toBe(true);
+});
+
+it('forgets no store while regions that may be on it have not reported', async () => {
+  const registry = new Registry([], 0);
+  const orders = new StoreOrders(registry, [], 60_000, () => Promise.resolve());
+  const removal = { kind: 'stores', step: 'remove', storeId: 2 } as const;
+  registry.hear(statusOf(2, []), 0);
+  registry.hear(statusOf(1, [regionOf(1, '', 'm')]), 20_000);
+  await expect(orders.take(removal, 20_000)).rejects.toThrow('regions that have not reported');
+  registry.hear(statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
+  await orders.take(removal, 21_000);
+  expect([...registry.known.keys()]).toEqual([1]);
 });

@@ -52,7 +52,7 @@ function bestRegion(
   let bestValue = 0;
   for (const region of plan.regions) {
     const weight = weightOf(region);
-    if (weight > weightMax || !plan.isFree(region)) continue;
+    if (weight > weightMax || !plan.isSteady(region)) continue;
     const { voters, leader } = region;
     // It is to have another one first.
     if (voters.length < plan.options.replicas) continue;

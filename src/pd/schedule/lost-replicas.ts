@@ -3,7 +3,10 @@ import { placeFor, takeFrom } from './place.js';
 import { SILENT_MS } from './picture.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 
-/** Somebody who changes members by hand is given so long for the next step. */
+/**
+ * An operator who changes members by hand has this long for the next step. It must exceed SILENT_MS, so that every report which still
+ * counts was sent after the members became what they are.
+ */
 const SETTLED_MS = 20_000;
 /** A copy does not get to a store that is silent for longer. */
 const LOST_COPY_MS = 60_000;
@@ -61,7 +64,13 @@ function explain(plan: Plan, region: PlannedRegion): void {
     plan.refuse(region, { kind: 'lead', from: 0, reason });
     return;
   }
+  if (region.isStale) return;
   for (const id of region.learners) {
+    if (region.lost.includes(id) && region.settledMs >= SETTLED_MS) {
+      const reason = `store ${id} has lost the replica that was to get a copy`;
+      plan.propose(region, { kind: 'remove', from: id, to: 0, reason });
+      return;
+    }
     const silentMs = plan.stores.get(id)?.silentMs ?? 0;
     if (silentMs <= LOST_COPY_MS) continue;
     const reason = `its copy cannot get there: silent for ${durationText(silentMs)}`;

@@ -10,6 +10,8 @@ export interface PicturedStore {
   readonly host: string;
   /** Since it reported last. */
   readonly silentMs: number;
+  /** True if a recent report exists. `silentMs` does not show that: it restarts at 0 when PD has been away or has a new leader. */
+  readonly isReporting: boolean;
   /** An operator empties it. */
   readonly isDrained: boolean;
   /** Of its disk; undefined: not known. */
@@ -23,11 +25,13 @@ export interface PicturedRegion {
   readonly load: number;
   /** Store id. 0: nobody leads. */
   readonly leader: number;
+  /** True if no current leader reports the region, so that everything here may be out of date. */
+  readonly isStale: boolean;
   /** Store ids. */
   readonly voters: readonly number[];
   /** Those of them that could lead at once: the leader hears them, and they have nearly all that it has. */
   readonly ready: readonly number[];
-  /** Stores of voters that run, and know nothing of it: their disks were lost. */
+  /** Stores of members whose recent reports lack the replica: their disks were lost. */
   readonly lost: readonly number[];
   /** They get their copy, or are about to leave. */
   readonly learners: readonly number[];

@@ -51,15 +51,36 @@ function isLess(a: readonly number[], b: readonly number[]): boolean {
   return i >= 0 && (a[i] as number) < (b[i] as number);
 }
 
-/** The replica of this store goes to another one, or just goes when there are more than enough. */
-export function takeFrom(plan: Plan, region: PlannedRegion, storeId: number, reason: string): void {
-  if (region.voters.length > plan.options.replicas) {
-    plan.propose(region, { kind: 'remove', from: storeId, to: 0, reason });
-    return;
-  }
-  const place = placeFor(plan, region, storeId);
-  if (place === undefined) {
+/** True if the region is on as many hosts after the move as before. */
+export function keepsHosts(
+  plan: Plan,
+  region: PlannedRegion,
+  from: number,
+  to: PicturedStore,
+): boolean {
+  return new Set([...hostsOf(plan, region, from), hostOf(to)]).size >= hostsOf(plan, region).size;
+}
+
+/**
+ * Moves the replica of a dead or drained store to another store, or removes it if the region has enough others. A store that PD takes for
+ * dead may only be cut off from PD. As long as its replica is healthy, the region must not lose a replica or a host for it.
+ */
+export function takeFrom(plan: Plan, region: PlannedRegion, from: number, reason: string): void {
+  const { replicas } = plan.options;
+  const isHealthy = plan.isHealthy(region, from);
+  const mayLose = !isHealthy || plan.stores.get(from)?.isDrained === true;
+  const others = region.voters.filter((id) => id !== from);
+  const counted = isHealthy ? others.filter((id) => plan.isHealthy(region, id)) : others;
+  const place = placeFor(plan, region, from);
+  const otherHosts = hostsOf(plan, region, from);
+  const gainsHost =
+    place !== undefined && otherHosts.size < replicas && !otherHosts.has(hostOf(place));
+  if (mayLose && counted.length >= replicas && !gainsHost) {
+    plan.propose(region, { kind: 'remove', from, to: 0, reason });
+  } else if (place !== undefined && (mayLose || keepsHosts(plan, region, from, place))) {
+    plan.propose(region, { kind: 'move', from, to: place.storeId, reason });
+  } else {
     const why = `${reason}, and no other store can take its replicas`;
-    plan.refuse(region, { kind: 'move', from: storeId, reason: why });
-  } else plan.propose(region, { kind: 'move', from: storeId, to: place.storeId, reason });
+    plan.refuse(region, { kind: 'move', from, reason: why });
+  }
 }

@@ -8,7 +8,6 @@ import {
   type PicturedRegion,
   type PicturedStore,
   type ScheduleOptions,
-  SILENT_MS,
   weightOf,
 } from './picture.js';
 
@@ -91,17 +90,25 @@ export class Plan {
   }
 
   /** Do its members stay as they are, and does one of them lead, so that something can be done with it? */
-  isFree({ isBusy, learners, leader }: PlannedRegion): boolean {
-    return !isBusy && learners.length === 0 && this.#isLed(leader);
+  isFree({ isBusy, learners, leader, isStale }: PlannedRegion): boolean {
+    return !isBusy && learners.length === 0 && leader !== 0 && !isStale;
   }
 
-  #isLed(leader: number): boolean {
-    return leader !== 0 && (this.stores.get(leader)?.silentMs ?? 0) <= SILENT_MS;
+  /** True if the replica on this store answers its leader and has caught up. */
+  isHealthy({ ready, lost }: PlannedRegion, storeId: number): boolean {
+    return ready.includes(storeId) && !lost.includes(storeId);
+  }
+
+  /** True if the region may be moved or merged without need: all its replicas are healthy, and their stores report where they are. */
+  isSteady(region: PlannedRegion): boolean {
+    const isSound = (id: number): boolean =>
+      this.isHealthy(region, id) && this.stores.get(id)?.isReporting === true;
+    return this.isFree(region) && region.voters.every(isSound);
   }
 
   /** May something go there? */
   isOpen(store: PlannedStore | undefined): store is PlannedStore {
-    return store !== undefined && !store.isDrained && store.silentMs <= SILENT_MS;
+    return store !== undefined && !store.isDrained && store.isReporting;
   }
 
   /** Has the region this operator now? False: its stores have too much to do, or there is no room in the plan. */

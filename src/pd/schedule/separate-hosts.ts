@@ -4,7 +4,7 @@ import type { Plan, PlannedStore } from './plan.js';
 
 export function separateHosts(plan: Plan): void {
   for (const region of plan.regions) {
-    if (!plan.isFree(region)) continue;
+    if (!plan.isSteady(region)) continue;
     const stores = region.voters.flatMap((id) => plan.stores.get(id) ?? []);
     if (hostsOf(plan, region).size === stores.length) continue;
     const fullest = crowded(stores);

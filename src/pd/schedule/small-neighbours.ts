@@ -4,6 +4,7 @@
  */
 import { MIB } from '../../base/limits.js';
 import { WHOLE_REGION } from '../../raft/region/first-region.js';
+import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 
 /** Both together: far below what is split again. */
@@ -16,7 +17,7 @@ export function joinNeighbours(plan: Plan): void {
   const replicas = open.reduce((sum, store) => sum + store.replicas, 0);
   if (replicas < regionsMin * open.length) return;
   const isDue = (region: PlannedRegion): boolean =>
-    plan.isFree(region) && region.unsplitMs >= mergeMs && region.load <= QUIET_ROWS;
+    plan.isSteady(region) && region.unsplitMs >= mergeMs && region.load <= QUIET_ROWS;
   plan.regions.forEach((region, i) => {
     const next = plan.regions[i + 1];
     if (next === undefined || region.bytes + next.bytes > SMALL_BYTES) return;
@@ -32,11 +33,21 @@ export function joinNeighbours(plan: Plan): void {
 
 function join(plan: Plan, region: PlannedRegion, into: PlannedRegion): void {
   const reason = `it is small, and so is region ${into.regionId} beside it`;
-  const from = region.voters.find((id) => !into.voters.includes(id));
-  const to = into.voters.find((id) => !region.voters.includes(id));
-  if (from === undefined && to === undefined) {
+  const sources = region.voters.filter((id) => !into.voters.includes(id));
+  const targets = into.voters.filter((id) => !region.voters.includes(id));
+  if (sources.length + targets.length === 0) {
     plan.merge(region, into, reason);
-  } else if (from !== undefined && to !== undefined && plan.isOpen(plan.stores.get(to))) {
+    return;
+  }
+  // The region ends up on the stores of its neighbour, so those must be as safe as its own.
+  if (sources.length !== targets.length) return;
+  if (hostsOf(plan, into).size < hostsOf(plan, region).size) return;
+  for (const to of targets) {
+    const store = plan.stores.get(to);
+    if (!plan.isOpen(store) || !hasRoom(store, region)) return;
+    const from = sources.find((id) => keepsHosts(plan, region, id, store));
+    if (from === undefined) continue;
     if (plan.propose(region, { kind: 'move', from, to, reason })) into.isBusy = true;
+    return;
   }
 }

@@ -5,11 +5,18 @@
  *     region 7 20 on 1* 2 3! 4?       20 MiB; store 1 leads, does not hear store 3, store 4 learns
  *                                     (3x: store 3 runs, and has lost its replica); young=10s when its members changed 10 s ago
  *                                     rows=900 a second, for clients; split=10m when its range changed 10 min ago
+ *                                     3+: store 3 is silent towards PD, but answers the leader; stale: no current leader reports
+ *     store 2 unheard                 the store has not reported to this leader of PD
  */
 import { MIB } from '../../../src/base/limits.js';
 import type { Operator, Refusal } from '../../../src/pd/schedule/operator.js';
 import { placeText } from '../../../src/pd/schedule/operator.js';
-import type { Picture, PicturedRegion, PicturedStore } from '../../../src/pd/schedule/picture.js';
+import {
+  type Picture,
+  type PicturedRegion,
+  type PicturedStore,
+  SILENT_MS,
+} from '../../../src/pd/schedule/picture.js';
 
 const LONG_MS = 3_600_000;
 const UNITS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000 };
@@ -17,13 +24,23 @@ const UNITS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_0
 export function readDrawing(lines: readonly string[]): Picture {
   const stores: PicturedStore[] = [];
   const regions: PicturedRegion[] = [];
+  const cutOff: number[][] = [];
   for (const line of lines) {
     const [what, id, ...words] = line.split(/\s+/);
+    const marked = words.filter((word) => word.endsWith('+'));
+    if (what === 'region') cutOff.push(marked.map((word) => Number.parseInt(word)));
     if (what === 'store') stores.push(storeOf(Number(id), words));
     else if (what === 'region') regions.push(regionOf(Number(id), words));
     else throw new Error(`no such thing: ${line}`);
   }
-  return { stores, regions };
+  const isSilent = (id: number): boolean =>
+    stores.some(({ storeId, silentMs }) => storeId === id && silentMs > SILENT_MS);
+  const heard = (region: PicturedRegion, i: number): PicturedRegion => ({
+    ...region,
+    isStale: region.isStale || isSilent(region.leader),
+    ready: region.ready.filter((id) => !isSilent(id) || cutOff[i]?.includes(id)),
+  });
+  return { stores, regions: regions.map(heard) };
 }
 
 const valueOf = (words: readonly string[], name: string): string | undefined =>
@@ -35,10 +52,12 @@ export function readMs(text: string): number {
 
 function storeOf(storeId: number, words: readonly string[]): PicturedStore {
   const free = valueOf(words, 'free');
+  const silentMs = readMs(valueOf(words, 'silent') ?? '0s');
   return {
     storeId,
     host: valueOf(words, 'host') ?? '',
-    silentMs: readMs(valueOf(words, 'silent') ?? '0s'),
+    silentMs,
+    isReporting: !words.includes('unheard') && silentMs <= SILENT_MS,
     isDrained: words.includes('drained'),
     freeBytes: free === undefined ? undefined : Number(free) * MIB,
   };
@@ -52,9 +71,10 @@ function regionOf(regionId: number, [size, , ...words]: readonly string[]): Pict
     bytes: Number(size) * MIB,
     load: Number(valueOf(words, 'rows') ?? 0),
     leader: idOf(members.find((word) => word.endsWith('*')) ?? '0'),
+    isStale: words.includes('stale'),
     voters: members.filter((word) => !word.endsWith('?')).map(idOf),
     ready: members.filter((word) => !/[?!x]$/.test(word)).map(idOf),
-    lost: members.filter((word) => word.endsWith('x')).map(idOf),
+    lost: members.filter((word) => word.includes('x')).map(idOf),
     learners: members.filter((word) => word.endsWith('?')).map(idOf),
     settledMs: readMs(valueOf(words, 'young') ?? `${LONG_MS / 1000}s`),
     unsplitMs: readMs(valueOf(words, 'split') ?? `${LONG_MS / 1000}s`),

@@ -78,6 +78,7 @@ const storeOf = (storeId: number): Picture['stores'][number] => ({
   storeId,
   host: '',
   silentMs: 0,
+  isReporting: true,
   isDrained: false,
   freeBytes: undefined,
 });
@@ -90,6 +91,7 @@ function randomPicture(random: Prng, stores: number, regions: number): Picture {
       regionId: i + 1,
       bytes: (10 + random.below(90)) * MIB,
       leader: random.chance(2, 3) ? 1 : 2,
+      isStale: false,
       load: 0,
       voters: [1, 2, 3],
       ready: [1, 2, 3],
