@@ -2,6 +2,7 @@
  * Makes a workdir standalone again that was migrated and has no other replica: with the rows that it has now, those included that were
  * written while it was a cluster. Killed anywhere, it is run again, and goes on.
  */
+import { compareArrays } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
@@ -31,6 +32,8 @@ import { systemDelete, systemPut } from '../raft/store/applier.js';
 import { clearDirectory } from '../raft/store/clear-directory.js';
 import { writeProgress } from './progress-file.js';
 
+const FIRST_KEY = new Uint8Array(0);
+
 export interface RollbackOptions {
   /** Of programs that keep rows of the system family: what changes for them. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
@@ -38,7 +41,10 @@ export interface RollbackOptions {
   settle(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
 }
 
-/** Returns false when it is standalone already. @throws NokvError NOKV_REFUSED with other replicas; as initMember */
+/**
+ * Returns false when it is standalone already.
+ * @throws NokvError NOKV_REFUSED with other replicas, or without all regions; as initMember
+ */
 export async function rollBack(
   newEnv: () => Env,
   workdir: string,
@@ -55,6 +61,7 @@ export async function rollBack(
   if (MEMBER_MODES.includes(found.mode)) {
     await options.settle(found, async (db) => {
       mustBeAlone(db);
+      mustHaveAllKeys(db);
       // Who goes on from there does not look into the raft log, which may be the only place of what was written last.
       await db.db.sync();
       // From here on nobody serves it.
@@ -104,6 +111,25 @@ function mustBeAlone(db: ClusterDb): void {
       hint: `Members are stores ${others}: remove the others first with "nokv migrate remove-peer"`,
     });
   }
+}
+
+/** The store's regions must cover all keys, or the database would silently lack the other rows. @throws NokvError NOKV_REFUSED */
+function mustHaveAllKeys(db: ClusterDb): void {
+  const startOf = ({ start }: RegionRow): Uint8Array => start ?? FIRST_KEY;
+  const rows = regionRows(db).sort((a, b) => compareArrays(startOf(a), startOf(b)));
+  let next: Uint8Array | undefined = FIRST_KEY;
+  for (const row of rows) {
+    if (next === undefined || compareArrays(startOf(row), next) !== 0) break;
+    next = row.end;
+  }
+  if (next === undefined) return;
+  const message = 'Cannot roll back: the store has only some of the regions, so rows are missing';
+  throw new NokvError('NOKV_REFUSED', message, {
+    details: { workdir: db.db.workdir, regions: rows.map(({ regionId }) => regionId).join(', ') },
+    hint:
+      'Start the cluster, give this store every region with "nokv regions add-peer", and remove the other replicas; ' +
+      '"nokv export" reads the rows that are here',
+  });
 }
 
 /** Of a replica that was removed, or never got its copy: what the others wrote since would be missing without a word. */
