@@ -59,6 +59,7 @@ async function runStore(start: StoreStart, onLeader: OnLeader): Promise<never> {
       clusterId: isNew ? CLUSTER_ID : '',
       storeId,
       listen: addressOf(stores.get(storeId) ?? ''),
+      host: start.host,
       stores: list,
       pd,
       ...(regions === undefined ? {} : { regions: regions.map(firstRegion) }),
@@ -94,7 +95,7 @@ function runPd(start: PdStart, onLeader: OnLeader): Promise<never> {
       allowEverybody: true,
       times: PATIENT_TIMES,
       engine: ENGINE,
-      schedule: isSpreading ? SCHEDULE : undefined,
+      schedule: isSpreading ? { ...SCHEDULE, ...start.schedule } : undefined,
     };
     startPdMember({ ...env, log }, options).catch(reject);
   });

@@ -96,6 +96,8 @@ export interface SimRegion {
 export interface StoreStart {
   readonly env: Env;
   readonly storeId: number;
+  /** The host label; absent: the store's address. */
+  readonly host?: string;
   /** Address and port of every store, by id. */
   readonly stores: ReadonlyMap<number, string>;
   /** Absent: one has all keys. */
@@ -124,6 +126,13 @@ export interface PdStart {
   readonly isNew: boolean;
   /** It moves regions. */
   readonly isSpreading: boolean;
+  /** Overrides the simulator's usual scheduling options. */
+  readonly schedule?: {
+    readonly deadMs: number;
+    readonly isBalancing?: boolean;
+    readonly mergeMs?: number;
+    readonly regionsMin?: number;
+  };
   /** It has moved one, or its leader. */
   onMove(): void;
 }

@@ -9,6 +9,8 @@ import { CommitStorm } from './commit-storm.js';
 import { Counts } from './counts.js';
 import { type BranchCounts, SeedHooks } from './hooks.js';
 import { Machine } from './machine.js';
+import { runMembershipDrill } from './membership-drills.js';
+import { MembershipWatch } from './membership-watch.js';
 import { Migration, type MigrationHost } from './migration.js';
 import { Operator, type OperatorHost } from './operator.js';
 import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, USUAL_TIMEOUT_MS } from './plan.js';
@@ -70,6 +72,7 @@ export async function runSeed(
   let violation: Violation | undefined;
   try {
     await run.run();
+    await runMembershipDrill(world, program, faults);
   } catch (error) {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     violation =
@@ -108,8 +111,9 @@ class SeedRun {
     world.simulation = this.hooks;
     this.#world = world;
     this.#plan = plan;
-    this.#program = program;
-    this.#cluster = new Cluster(world, plan, program, this.counts);
+    const watch = new MembershipWatch((violation) => this.#cluster.fail(violation));
+    this.#program = watch.around(program);
+    this.#cluster = new Cluster(world, plan, this.#program, this.counts);
     const { counts } = this;
     this.#users = new Users({ world, plan, program, cluster: this.#cluster, counts });
   }

@@ -18,6 +18,8 @@ export type Promised =
   | 'removed-for-good'
   /** A database has all its rows when it becomes a cluster, there, and when it goes back. */
   | 'migrated-whole'
+  /** No membership change costs a region its majority, or replicas or hosts that the operator did not give up. */
+  | 'safe-changes'
   /** Who was added has its copy. */
   | 'copy-first'
   /** No replica has the peer id of another one, of now or before. */

@@ -1,0 +1,29 @@
+/** The membership drills alone; every seed of `nokv sim` that has one runs it after its storm. */
+import { describe, expect, it } from 'vitest';
+import { ChangeGuard } from '../../../src/raft/store/change-guard.js';
+import { runMembershipDrill } from '../../../src/sim/membership-drills.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
+import { FAULT_KINDS } from '../../../src/sim/plan.js';
+import { World } from '../../../src/sim/world.js';
+import { patch } from '../../patch.js';
+
+const drill = (seed: number): Promise<void> =>
+  runMembershipDrill(new World(seed), NOKV_PROGRAM, FAULT_KINDS);
+
+describe('a membership drill', { timeout: 120_000 }, () => {
+  it.each([6, 7, 8, 12, 13, 14])('passes with seed %d', async (seed) => {
+    await expect(drill(seed)).resolves.toBeUndefined();
+  });
+
+  it('finds a leader that proposes every change', async () => {
+    const undo = patch(ChangeGuard.prototype, 'propose', () => (peer, { change }) => {
+      peer.attempt(() => peer.node.proposeConfChange(change));
+      return Promise.resolve(undefined);
+    });
+    try {
+      await expect(drill(7)).rejects.toMatchObject({ promise: 'safe-changes' });
+    } finally {
+      undo();
+    }
+  });
+});
