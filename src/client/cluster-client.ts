@@ -305,7 +305,10 @@ export class ClusterClient {
   /** Begins a transaction; end it by commit or rollback. Costs nothing before its first read. @throws TypeError, RangeError */
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
-    return new ClusterTransaction(this.#host, beginOptionsOf(options));
+    return new ClusterTransaction(
+      this.#host,
+      beginOptionsOf(options, this.#nodes.record.isolation),
+    );
   }
 
   /**
@@ -365,9 +368,12 @@ export class ClusterClient {
 }
 
 /** @throws TypeError, RangeError */
-function beginOptionsOf(given: ClusterBeginOptions): Required<ClusterBeginOptions> {
+function beginOptionsOf(
+  given: ClusterBeginOptions,
+  ofCluster: Required<ClusterBeginOptions>['isolation'],
+): Required<ClusterBeginOptions> {
   checkNames(given, BEGIN_NAMES);
-  const { readOnly = false, isolation = 'snapshot', timeoutMs = 0, detectConflicts = true } = given;
+  const { readOnly = false, isolation = ofCluster, timeoutMs = 0, detectConflicts = true } = given;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {
     throw new TypeError('Cannot begin: readOnly and detectConflicts must be true or false');
   }

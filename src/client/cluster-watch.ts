@@ -50,7 +50,8 @@ export class ClusterWatch implements Watch, Questioner {
     checkNames(options, NAMES);
     const { after, signal, ...range } = options;
     const family = familyOf(options);
-    const place = after === undefined ? undefined : placeOf(after, family);
+    const place =
+      after === undefined ? undefined : placeOf(after, family, calls.nodes.record.identity);
     this.questions = new Map();
     this.#calls = calls;
     this.#family = family;
@@ -83,9 +84,13 @@ export class ClusterWatch implements Watch, Questioner {
 
   get token(): string | undefined {
     if (this.#at === this.#rows.length && this.#to !== undefined) {
-      return tokenOf(this.#to, this.#family);
+      return this.#tokenOf(this.#to);
     }
     return this.#token;
+  }
+
+  #tokenOf(place: ChangePlace): string {
+    return tokenOf(place, this.#family, this.#calls.nodes.record.identity);
   }
 
   /** The next change. @throws (rejects) NokvError NOKV_HISTORY_GONE; ClosedError; the reason of the signal */
@@ -138,7 +143,7 @@ export class ClusterWatch implements Watch, Questioner {
     const { version, value, expiresAt } = row;
     const isWhole = next === undefined ? this.#to?.key === undefined : next.version !== version;
     const key = detach(row.key, 0, row.key.length);
-    const token = tokenOf({ version, key: isWhole ? undefined : key }, this.#family);
+    const token = this.#tokenOf({ version, key: isWhole ? undefined : key });
     this.#token = token;
     if (value === undefined) return { type: 'del', key, token, isWhole };
     const expiry = expiresAt === 0 ? {} : { expiresAt };

@@ -7,6 +7,7 @@ import { addressOf } from '../rpc/address.js';
 import type { Answer, NodeStatus, Request, StoreAddress } from '../rpc/calls.js';
 import type { Caller, CallerIdentity } from '../rpc/caller.js';
 import { type Asker, ClientConnection } from '../rpc/client-connection.js';
+import { ClientRecord, type ClusterRecord, type RecordHolder } from '../rpc/cluster-record.js';
 import { TurnOutbox } from '../rpc/turn-outbox.js';
 import { Routes } from './routes.js';
 
@@ -47,6 +48,8 @@ export class Nodes {
   readonly #env: Env;
   readonly #outbox: TurnOutbox;
   #identity: CallerIdentity;
+  /** Binds all connections to one cluster. */
+  readonly #records: RecordHolder;
   readonly #places: Place[];
   readonly routes: Routes;
   /** Of the next place to ask while nobody is known to lead. */
@@ -68,7 +71,8 @@ export class Nodes {
   ) {
     this.#env = env;
     this.#outbox = new TurnOutbox(env.clock);
-    this.#identity = identity;
+    this.#records = identity.records ?? new ClientRecord();
+    this.#identity = { ...identity, records: this.#records };
     this.#places = addresses.map((address) => new Place(address, 0));
     this.#next = env.random.u32() % addresses.length;
     this.routes = new Routes();
@@ -77,6 +81,11 @@ export class Nodes {
     this.lastFailure = undefined;
     this.#isClosed = false;
     this.#onReady = onReady;
+  }
+
+  /** The cluster record as the nodes have sent it. They send every change within a second. */
+  get record(): ClusterRecord {
+    return this.#records.record;
   }
 
   /** Resolves when one of the addresses has told of the cluster. @throws what the last one failed with, when none did */

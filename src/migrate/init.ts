@@ -20,16 +20,14 @@ import type { OpenOptions } from '../engine/options.js';
 import { hasOwnVersions } from '../engine/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
+import { drawIdentity } from '../raft/region/cluster-identity.js';
 import { encodeRegionRow, NONE_REFUSED, type RegionRow } from '../raft/region/region-row.js';
-import {
-  encodeStoreRow,
-  KEPT_HISTORY_KEY,
-  regionKey,
-  STORE_KEY,
-} from '../raft/region/store-rows.js';
+import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raft/region/store-rows.js';
 import { TIMESTAMP_MIN, timestampOf } from '../raft/region/timestamp.js';
 import { systemDelete, systemPut } from '../raft/store/applier.js';
 import { clearDirectory } from '../raft/store/clear-directory.js';
+import { recordPut, storePut } from '../raft/store/first-rows.js';
+import { type ClusterRecord, newClusterRecord } from '../rpc/cluster-record.js';
 import { type Progress, writeProgress } from './progress-file.js';
 
 /** Who the workdir becomes. */
@@ -95,7 +93,8 @@ export async function initMember(
       // What is moved gets the next sequence numbers, and reads of the region have to see it.
       const maxVersion = db.highestVersion + moved.length;
       const row = firstRow(member, maxVersion, env.clock.nowMs(), keepsHistory);
-      await db.db.commit([...moved, ...rowsOf(member, row)], 'disk');
+      const record = newClusterRecord(drawIdentity(env.random));
+      await db.db.commit([...moved, ...rowsOf(member, row, record)], 'disk');
     }
     note('local-catalog-persisted');
   } finally {
@@ -174,10 +173,15 @@ function firstRow(
   };
 }
 
-function rowsOf({ clusterId, storeId, regionId }: NewMember, row: RegionRow): BatchOperation[] {
+function rowsOf(
+  { clusterId, storeId, regionId }: NewMember,
+  row: RegionRow,
+  record: ClusterRecord,
+): BatchOperation[] {
   return [
     systemDelete(KEPT_HISTORY_KEY),
-    systemPut(STORE_KEY, encodeStoreRow({ clusterId, storeId, regions: [regionId] })),
+    storePut({ clusterId, storeId, regions: [regionId] }, record.version),
+    recordPut({ record, proposal: 0 }),
     systemPut(regionKey(regionId), encodeRegionRow(row)),
   ];
 }

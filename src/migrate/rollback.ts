@@ -19,6 +19,7 @@ import {
   writeMode,
 } from '../engine/mode-file.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
+import { RECORD_KEY } from '../raft/region/record-row.js';
 import { decodeRegionRow, type RegionRow } from '../raft/region/region-row.js';
 import {
   decodeStoreRow,
@@ -160,5 +161,5 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
   const kept = rows.some(({ keepsHistory }) => keepsHistory)
     ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))]
     : [];
-  return [...[LOG_KEY, ...keys, STORE_KEY].map(systemDelete), ...kept];
+  return [...[LOG_KEY, RECORD_KEY, ...keys, STORE_KEY].map(systemDelete), ...kept];
 }

@@ -3,6 +3,7 @@ import type { Env } from '../base/env.js';
 import { addressOf } from '../rpc/address.js';
 import type { CallerIdentity } from '../rpc/caller.js';
 import { type Asker, ClientConnection } from '../rpc/client-connection.js';
+import { BLANK_RECORD, type ClusterRecord, type RecordHolder } from '../rpc/cluster-record.js';
 import type { TurnOutbox } from '../rpc/turn-outbox.js';
 
 /** Between two attempts to connect; each wait is twice as long as the one before. */
@@ -15,6 +16,7 @@ export class PdConnection {
   readonly #outbox: TurnOutbox;
   readonly #identity: () => CallerIdentity;
   readonly #onOpen: () => void;
+  readonly #records: Promise<RecordHolder> | undefined;
   #connection: ClientConnection | undefined;
   /** Somebody gave up waiting then: until it says something it is as good as gone. Monotonic; -1: nobody did. */
   #silentMs: number;
@@ -29,12 +31,14 @@ export class PdConnection {
     address: string,
     identity: () => CallerIdentity,
     onOpen: () => void,
+    records: Promise<RecordHolder> | undefined,
   ) {
     this.address = address;
     this.#env = env;
     this.#outbox = outbox;
     this.#identity = identity;
     this.#onOpen = onOpen;
+    this.#records = records;
     this.#connection = undefined;
     this.#silentMs = -1;
     this.#backoffMs = BACKOFF_MS_MIN;
@@ -54,6 +58,16 @@ export class PdConnection {
     return this.#connection?.caller.node.storeId ?? 0;
   }
 
+  /** The last cluster record that the member sent. */
+  get record(): ClusterRecord {
+    return this.#connection?.caller.record ?? BLANK_RECORD;
+  }
+
+  /** Why the last connection failed; '' while one is open. */
+  get failure(): string {
+    return this.#toldReason;
+  }
+
   /** Requires: isTalking. */
   ask(asker: Asker): void {
     this.#connection?.ask(asker);
@@ -67,12 +81,14 @@ export class PdConnection {
   }
 
   async #connect(): Promise<void> {
+    const records = this.#records && (await this.#records);
+    if (this.#isClosed) return;
     try {
       const connection = await ClientConnection.open(
         this.#env,
         this.#outbox,
         addressOf(this.address),
-        this.#identity(),
+        { ...this.#identity(), records },
         (_, reason) => {
           this.#lost(reason);
         },

@@ -10,6 +10,7 @@ import { ClosedError, NokvError, TimeoutError } from '../base/errors.js';
 import type { Answer, Failure, NodeStatus, Pd, Result, SafePoints } from '../rpc/calls.js';
 import type { StoresCall, StoresReport } from '../rpc/stores-report.js';
 import type { CallerIdentity } from '../rpc/caller.js';
+import type { ClusterRecord, RecordHolder } from '../rpc/cluster-record.js';
 import { TurnOutbox } from '../rpc/turn-outbox.js';
 import { PdConnection } from './pd-connection.js';
 import {
@@ -24,7 +25,11 @@ export interface PdLinkOptions {
   /** Of all members. */
   readonly addresses: readonly string[];
   /** Who asks: of which cluster may change. */
-  readonly identity: () => Omit<CallerIdentity, 'wantedStoreId' | 'address'>;
+  readonly identity: () => Omit<CallerIdentity, 'wantedStoreId' | 'address' | 'records'>;
+  /** Checks the cluster record of each member. Connections wait for it. */
+  readonly records?: Promise<RecordHolder>;
+  /** Receives the cluster record of the PD leader whenever it has accepted a report. */
+  readonly onReported?: (record: ClusterRecord) => void;
   /** How long timestamps are waited for; default 500. */
   readonly timestampMs?: number;
 }
@@ -42,6 +47,9 @@ export class PdLink implements Pd, QuestionOwner {
   readonly #env: Env;
   readonly #timestampMs: number;
   readonly #connections: readonly PdConnection[];
+  readonly #onReported: PdLinkOptions['onReported'];
+  /** Why PD refused the last report. Each reason is logged once. */
+  #refusal: string;
   #leader: PdConnection | undefined;
   /** Who is asked next while nobody is known to lead. */
   #next: number;
@@ -53,7 +61,10 @@ export class PdLink implements Pd, QuestionOwner {
   #isClosed: boolean;
 
   /** Connects at once, and until `close`. Requires addresses that `addressOf` reads. */
-  constructor(env: Env, { addresses, identity, timestampMs = TIMESTAMP_MS }: PdLinkOptions) {
+  constructor(env: Env, options: PdLinkOptions) {
+    const { addresses, identity, records, timestampMs = TIMESTAMP_MS } = options;
+    this.#onReported = options.onReported;
+    this.#refusal = '';
     this.#env = env;
     this.#timestampMs = timestampMs;
     this.#leader = undefined;
@@ -68,7 +79,7 @@ export class PdLink implements Pd, QuestionOwner {
       this.#goOn();
     };
     this.#connections = addresses.map(
-      (address) => new PdConnection(env, outbox, address, caller, onOpen),
+      (address) => new PdConnection(env, outbox, address, caller, onOpen, records),
     );
   }
 
@@ -195,12 +206,19 @@ export class PdLink implements Pd, QuestionOwner {
     const { connection } = question;
     if (result !== undefined) {
       this.#leader = connection;
+      if (result.kind === 'report' && connection !== undefined) {
+        this.#onReported?.(connection.record);
+      }
       if (this.#settle(question)) question.resolve(result);
       return;
     }
     if (question.isSettled || failure === undefined) return;
     const error = errorOf(failure);
     question.lastFailure = error;
+    if (failure.code === 'NOKV_REFUSED' && failure.message !== this.#refusal) {
+      this.#refusal = failure.message;
+      this.#env.log.write('error', 'refused by the control plane', { reason: failure.message });
+    }
     if (failure.code === 'NOKV_BUSY') {
       this.#askLater(question);
     } else if (failure.isRetryable) {
@@ -257,7 +275,11 @@ export class PdLink implements Pd, QuestionOwner {
     if (!this.#settle(question)) return;
     const { connection, askedMs, lastFailure } = question;
     if (connection?.doubt(askedMs) === true) this.#follow(connection, 0);
-    const why = lastFailure?.message ?? 'no answer in time';
+    const unreached = this.#connections.every(({ failure }) => failure !== '');
+    const why =
+      lastFailure?.message ??
+      (unreached ? this.#connections[0]?.failure : undefined) ??
+      'no answer in time';
     const hint =
       'What needs no order between regions goes on; see that "nokv pd" runs, and its log';
     const init = { hint, outcome: 'none', retryable: true, cause: lastFailure } as const;

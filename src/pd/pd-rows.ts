@@ -15,6 +15,8 @@ const utf8 = new TextEncoder();
 export const TIMESTAMPS_ROW = 'timestamps';
 export const IDS_ROW = 'ids';
 export const SAFE_POINTS_ROW = 'safe-points';
+/** The identity of the cluster that this PD serves. */
+export const IDENTITY_ROW = 'identity';
 
 const STORES = 'store/';
 const REGIONS = 'region/';

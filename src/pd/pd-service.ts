@@ -5,11 +5,15 @@
 import type { Env } from '../base/env.js';
 import type { OpenedStore } from '../raft/store/open-store.js';
 import { found, refused, refusedFor, type Reply } from '../raft/store/answers.js';
+import type { ClusterState } from '../raft/store/cluster-state.js';
+import { answerRecordCall } from '../raft/store/record-calls.js';
 import type { Store } from '../raft/store/store.js';
 import type { Answer, NodeStatus, Request, Result, StoreService } from '../rpc/calls.js';
+import type { Remote } from '../rpc/cluster-record.js';
 import type { PeerNote } from '../rpc/peer-notes.js';
 import { Leadership, type Scheduling } from './leadership.js';
 import { OwnRegion } from './own-region.js';
+import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from './pd-region.js';
 import { Registry } from './registry.js';
 
@@ -22,6 +26,8 @@ const NO_DATA = refused('NOKV_NOT_LEADER', 'Cannot answer: the control plane has
 });
 
 export class PdService implements StoreService {
+  readonly records: PdIdentity;
+  readonly #cluster: ClusterState;
   readonly #env: Env;
   readonly #store: Store;
   readonly #region: OwnRegion;
@@ -40,6 +46,8 @@ export class PdService implements StoreService {
     this.#scheduling = scheduling;
     this.#store = opened.store;
     this.#region = new OwnRegion(env, opened);
+    this.#cluster = opened.cluster;
+    this.records = new PdIdentity(env, opened.cluster, this.#region);
     this.#leadership = undefined;
     this.#latest = undefined;
     this.#read = undefined;
@@ -59,7 +67,7 @@ export class PdService implements StoreService {
     if (isPdStore(fromStore)) this.#store.receive(fromStore, notes);
   }
 
-  async handle(request: Request, isGone: () => boolean): Promise<Answer> {
+  async handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer> {
     const { call, regionId, term } = request;
     switch (call.kind) {
       case 'timestamp':
@@ -72,8 +80,15 @@ export class PdService implements StoreService {
         return this.#numbers((leadership) => leadership.ids(call.count));
       case 'report':
         return this.#answer(async () => {
-          return { kind: 'report', ...(await this.#lead()).report(call) };
+          const leadership = await this.#lead();
+          if (caller !== undefined && caller.storeId !== 0) {
+            const routes = () => leadership.registry.routes;
+            await this.records.admit(leadership.term, caller, call.status, routes);
+          }
+          return { kind: 'report', ...leadership.report(call) };
         });
+      case 'record':
+        return answerRecordCall(this.#cluster, this.#env.clock, call);
       case 'stores':
         return this.#answer(async () => {
           return { kind: 'stores', ...(await (await this.#lead()).stores(call)) };

@@ -2,6 +2,7 @@
 import type { Details, NokvErrorCode } from '../base/errors.js';
 import type { Answer, Failure, FoundRow, FoundValue, Result } from './calls.js';
 import { readChanges, writeChanges } from './changes-codec.js';
+import { readRecord, writeRecord } from './cluster-record.js';
 import type { DigestTotals } from './digest-totals.js';
 import type { FieldReader } from './field-reader.js';
 import { KIND_ANSWER } from './format.js';
@@ -27,6 +28,7 @@ const RESULT_STORES = 10;
 const RESULT_VIEW = 11;
 const RESULT_CHANGES = 12;
 const RESULT_ESTIMATE = 13;
+const RESULT_RECORD = 14;
 
 const NO_FAILURE: Failure = {
   code: 'NOKV_IO',
@@ -120,7 +122,10 @@ function writeResult(writer: FrameWriter, result: Result): void {
   }
 }
 
-type PdResult = Extract<Result, { readonly kind: 'numbers' | 'report' | 'stores' | 'view' }>;
+type PdResult = Extract<
+  Result,
+  { readonly kind: 'numbers' | 'report' | 'stores' | 'view' | 'record' }
+>;
 
 function writePdResult(writer: FrameWriter, result: PdResult): void {
   switch (result.kind) {
@@ -136,6 +141,11 @@ function writePdResult(writer: FrameWriter, result: PdResult): void {
     case 'stores':
       writer.u8(RESULT_STORES);
       writeStores(writer, result);
+      return;
+    case 'record':
+      writer.u8(RESULT_RECORD);
+      writeRecord(writer, result.record);
+      writer.varint(result.versionMax);
       return;
     case 'view':
       writer.u8(RESULT_VIEW);
@@ -232,6 +242,8 @@ function readResult(reader: FieldReader, kind: number): Result {
       return { kind: 'report', safePoint: reader.read(), released: reader.read() };
     case RESULT_STORES:
       return { kind: 'stores', ...readStores(reader) };
+    case RESULT_RECORD:
+      return { kind: 'record', record: readRecord(reader), versionMax: reader.read() };
     case RESULT_VIEW:
       return { kind: 'view', json: reader.text() };
     default:

@@ -5,12 +5,14 @@
 import type { ClientTls, Env, ListenAddress, SharedSecret, Timer } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
 import { Channel, type ChannelHost } from './channel.js';
+import type { ClusterRecord, RecordHolder } from './cluster-record.js';
 import type { FieldReader } from './field-reader.js';
 import {
   FRAME_BYTES_MAX_ANSWER,
   KIND_PING,
   KIND_PONG,
   KIND_PROOF,
+  KIND_RECORD,
   KIND_REFUSAL,
   KIND_WELCOME,
   NODE_SILENCE_MS_MAX,
@@ -32,6 +34,7 @@ import {
   readWelcome,
   type Welcome,
 } from './greeting.js';
+import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
 /** Who calls whom. */
@@ -44,6 +47,8 @@ export interface CallerIdentity {
   readonly wantedStoreId: number;
   /** Where others reach the caller; absent: nobody calls it. */
   readonly address?: string;
+  /** Checks the cluster record of the node. Without it, every identity is accepted. */
+  readonly records?: RecordHolder | undefined;
   readonly tls: ClientTls | undefined;
   readonly secret: SharedSecret | undefined;
 }
@@ -98,6 +103,8 @@ export class Caller implements ChannelHost {
   /** undefined until the node has said who it is. */
   #welcome: Welcome | undefined;
   #expectedProof: Uint8Array | undefined;
+  /** Set when the connection opens. */
+  #records: RecordExchange | undefined;
   #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined;
   #isOpen: boolean;
   #timer: Timer | undefined;
@@ -116,6 +123,7 @@ export class Caller implements ChannelHost {
     this.#hello = new Uint8Array(0);
     this.#welcome = undefined;
     this.#expectedProof = undefined;
+    this.#records = undefined;
     this.#opening = undefined;
     this.#isOpen = false;
     this.#timer = undefined;
@@ -129,6 +137,11 @@ export class Caller implements ChannelHost {
   /** Who answers. Requires: open. */
   get node(): Welcome {
     return this.#welcome as Welcome;
+  }
+
+  /** The last cluster record that the node sent. Requires: open. */
+  get record(): ClusterRecord {
+    return (this.#records as RecordExchange).remote.record;
   }
 
   /** A moment of our monotonic clock in the node's, never later than it was. */
@@ -170,6 +183,10 @@ export class Caller implements ChannelHost {
       this.#open(kind, fields);
       return;
     }
+    if (kind === KIND_RECORD) {
+      this.#records?.receive(fields);
+      return;
+    }
     if (kind !== KIND_PONG) {
       this.#host.receive(kind, fields);
       return;
@@ -206,11 +223,32 @@ export class Caller implements ChannelHost {
     ) {
       throw refused('the node does not know the secret', 'Check the address and the secret');
     }
+    this.#exchangeRecords();
     this.channel.allow(FRAME_BYTES_MAX_ANSWER);
     this.#isOpen = true;
     this.#timer?.cancel();
     this.#lookSoon();
     this.#opening?.resolve();
+  }
+
+  /** Runs after the proofs, so that only an authenticated node can change the holder's record. */
+  #exchangeRecords(): void {
+    const { storeId, version: protocol, record } = this.node;
+    const { records = NO_HOLDER, storeId: ownStoreId } = this.#identity;
+    this.#records = new RecordExchange(records, { storeId, protocol, record }, ownStoreId !== 0);
+    this.#records.check();
+    if (this.#records.isDue) this.speak();
+  }
+
+  /** The own record may have changed: the node gets it, and must still fit it. */
+  #recheckRecords(): void {
+    try {
+      this.#records?.check();
+      if (this.#records?.isDue === true) this.speak();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.close(error);
+    }
   }
 
   #check({ version, clusterId, storeId, needsProof }: Welcome): void {
@@ -240,6 +278,7 @@ export class Caller implements ChannelHost {
   #lookSoon(): void {
     this.#timer = this.#env.clock.setTimer(PING_MS, () => {
       this.#look();
+      if (!this.channel.isClosed) this.#recheckRecords();
       if (!this.channel.isClosed) this.#lookSoon();
     });
   }
@@ -263,6 +302,7 @@ export class Caller implements ChannelHost {
   }
 
   compose(writer: FrameWriter): void {
+    this.#records?.compose(writer);
     if (this.#hasPing) {
       this.#hasPing = false;
       writer.begin(KIND_PING);

@@ -9,10 +9,12 @@
 import type { Details, NokvErrorCode } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import type { ChangesCall, ChangesResult } from './changes.js';
+import type { RecordCall, RecordResult } from './cluster-record.js';
 import type { DigestTotals } from './digest-totals.js';
 import type { EstimateCall, EstimateResult } from './estimate.js';
 import type { StoresCall, StoresReport } from './stores-report.js';
-import type { PeerNote } from './peer-notes.js';
+
+export type { StoreService, Transport } from './services.js';
 
 /** Keys and values of one write, bytes. */
 export const WRITE_BYTES_MAX = 16 * MIB;
@@ -304,6 +306,7 @@ export type Call =
   | EstimateCall
   | ChangesCall
   | StatusCall
+  | RecordCall
   | LeadCall
   | MembersCall
   | JoinCall
@@ -385,6 +388,7 @@ export type Result =
     }
   | ChangesResult
   | EstimateResult
+  | RecordResult
   | { readonly kind: 'status'; readonly status: NodeStatus }
   | {
       readonly kind: 'digest';
@@ -555,31 +559,6 @@ export interface NodeStatus {
   /** Of all stores that the node knows, its own first. */
   readonly stores: readonly StoreAddress[];
   readonly regions: readonly RegionStatus[];
-}
-
-/** What a node's server calls; raft/store implements it. */
-export interface StoreService {
-  /** '': it belongs to none yet. */
-  readonly clusterId: string;
-  /** Another store has called, and says where it is reached; '': it does not say. */
-  greeted(storeId: number, address: string): void;
-  /** Never throws. */
-  receive(fromStore: number, notes: readonly PeerNote[]): void;
-  /** Never rejects. `isGone`: nobody waits for the answer any more. */
-  handle(request: Request, isGone: () => boolean): Promise<Answer>;
-}
-
-/** How a store reaches the others. Never throws, never waits; what cannot be sent is lost. */
-export interface Transport {
-  /** Who does not belong to it is not talked to. '': nobody knows it yet. */
-  clusterId: string;
-  /** A store that it did not know, or that has moved. Requires an address that `addressOf` reads. */
-  reach(toStore: number, address: string): void;
-  /** Sent together with what else comes in this turn. */
-  send(toStore: number, note: PeerNote): void;
-  /** Can messages to this store be expected to arrive? */
-  isConnected(toStore: number): boolean;
-  versionOf?(toStore: number): number | undefined; // of the protocol, at the last connection
 }
 
 /** What a store needs of the control plane. */

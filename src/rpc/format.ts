@@ -6,7 +6,7 @@ import { KIB, MIB } from '../base/limits.js';
 export const MAGIC = Uint8Array.from('NoKV-RPC', (letter) => letter.charCodeAt(0));
 /** The versions that this build speaks. */
 export const VERSION_MIN = 1;
-export const VERSION_MAX = 3;
+export const VERSION_MAX = 4;
 /** From this version on a node tells changes. */
 export const VERSION_OF_CHANGES = 2;
 /** From this version on a store estimates ranges, */
@@ -15,6 +15,8 @@ export const VERSION_OF_ESTIMATES = 3;
 export const VERSION_OF_RELAYED_VIEWS = 3;
 /** From this version on every store can apply a write of the empty key. */
 export const VERSION_OF_EMPTY_KEY = 3;
+/** From this version on, connections carry the cluster record. */
+export const VERSION_OF_CLUSTER_RECORD = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
@@ -39,6 +41,8 @@ export const KIND_PIECE = 13;
 export const KIND_REMOVAL = 14;
 export const KIND_MERGE = 15;
 export const KIND_REST = 16;
+export const KIND_RECORD = 17;
+export const KIND_IDENTITY = 18;
 
 /** Of a frame, while nobody knows who calls. */
 export const FRAME_BYTES_MAX_OPENING = 4 * KIB;

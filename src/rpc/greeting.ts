@@ -2,6 +2,7 @@
 import { equalBytes } from '../base/bytes.js';
 import type { Random, SharedSecret } from '../base/env.js';
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
+import { type ClusterRecord, LEGACY_RECORD, readRecord, writeRecord } from './cluster-record.js';
 import type { FieldReader } from './field-reader.js';
 import {
   FRAME_HEADER_BYTES,
@@ -15,6 +16,7 @@ import {
   PROOF_BYTES,
   VERSION_MAX,
   VERSION_MIN,
+  VERSION_OF_CLUSTER_RECORD,
 } from './format.js';
 import { FrameWriter } from './frame-writer.js';
 
@@ -37,6 +39,8 @@ export interface Welcome {
   readonly storeId: number;
   readonly clockMs: number;
   readonly needsProof: boolean;
+  /** The node's cluster record when the connection opened. An older protocol version implies LEGACY_RECORD. */
+  readonly record: ClusterRecord;
 }
 
 export type Prover = 'caller' | 'node';
@@ -97,6 +101,7 @@ export function welcomeFrame(welcome: Welcome, random: Random): Uint8Array {
     writer.clock(welcome.clockMs);
     writer.bool(welcome.needsProof);
     writer.raw(nonceOf(random));
+    if (welcome.version >= VERSION_OF_CLUSTER_RECORD) writeRecord(writer, welcome.record);
   });
 }
 
@@ -109,8 +114,9 @@ export function readWelcome(fields: FieldReader): Welcome {
     needsProof: fields.bool(),
   };
   fields.raw(NONCE_BYTES);
+  const record = welcome.version >= VERSION_OF_CLUSTER_RECORD ? readRecord(fields) : LEGACY_RECORD;
   fields.finish();
-  return welcome;
+  return { ...welcome, record };
 }
 
 /** Of the messages `hello` and `welcome`, each with its length and kind. */

@@ -10,6 +10,7 @@ import {
 } from '../raft/core/index.js';
 import type {
   FirstStartNote,
+  IdentityNote,
   MergeNote,
   MergeNoteState,
   PeerNote,
@@ -22,6 +23,7 @@ import type {
 import type { FieldReader } from './field-reader.js';
 import {
   KIND_FIRST_START,
+  KIND_IDENTITY,
   KIND_MERGE,
   KIND_PIECE,
   KIND_PULL,
@@ -65,6 +67,9 @@ export function writeNote(writer: FrameWriter, note: PeerNote): void {
       writer.varint(note.note.index);
       writer.end();
       return;
+    case 'identity':
+      writeIdentity(writer, note.note);
+      return;
     case 'merge':
       writeMerge(writer, note.note);
   }
@@ -85,6 +90,8 @@ export function readNote(kind: number, reader: FieldReader): PeerNote | undefine
       return readRemoval(reader);
     case KIND_MERGE:
       return readMerge(reader);
+    case KIND_IDENTITY:
+      return readIdentity(reader);
     case KIND_REST: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
       return { kind: 'rest', note: { regionId, term, index } };
@@ -92,6 +99,19 @@ export function readNote(kind: number, reader: FieldReader): PeerNote | undefine
     default:
       return undefined;
   }
+}
+
+function writeIdentity(writer: FrameWriter, note: IdentityNote): void {
+  writer.begin(KIND_IDENTITY);
+  for (const number of [note.regionId, note.from, note.to, note.identity]) writer.varint(number);
+  writer.bool(note.isDecided);
+  writer.end();
+}
+
+function readIdentity(reader: FieldReader): PeerNote {
+  const [regionId, from, to] = [reader.read(), reader.read(), reader.read()];
+  const note = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
+  return { kind: 'identity', note };
 }
 
 function writeRemoval(writer: FrameWriter, note: RemovalNote): void {

@@ -91,6 +91,17 @@ export interface RestNote {
   readonly index: number;
 }
 
+/** A store without a cluster identity asks another member of a region for it, or gets the answer (raft/store/identity-search.ts). */
+export interface IdentityNote {
+  readonly regionId: number;
+  /** The peer ids of the sender and the receiver. Only a store of the same cluster knows both. */
+  readonly from: number;
+  readonly to: number;
+  /** The identity if `isDecided` is set. Otherwise the sender's proposal, or 0. */
+  readonly identity: number;
+  readonly isDecided: boolean;
+}
+
 /** One-way, between stores; may be lost. */
 export type PeerNote =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
@@ -98,5 +109,6 @@ export type PeerNote =
   | { readonly kind: 'removal'; readonly note: RemovalNote }
   | { readonly kind: 'merge'; readonly note: MergeNote }
   | { readonly kind: 'rest'; readonly note: RestNote }
+  | { readonly kind: 'identity'; readonly note: IdentityNote }
   | { readonly kind: 'pull'; readonly note: PullNote }
   | { readonly kind: 'piece'; readonly note: PieceNote };

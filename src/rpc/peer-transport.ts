@@ -7,13 +7,19 @@ import { MIB } from '../base/limits.js';
 import type { StoreAddress, Transport } from './calls.js';
 import type { PeerNote } from './peer-notes.js';
 import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
+import type { RecordHolder } from './cluster-record.js';
 import { nonsense } from './format.js';
 import type { FrameWriter } from './frame-writer.js';
 import { addressOf, isEverywhere } from './address.js';
 import { writeNote } from './note-codec.js';
 import { TurnOutbox } from './turn-outbox.js';
 
-export interface PeerTransportOptions extends Omit<CallerIdentity, 'wantedStoreId' | 'address'> {
+export interface PeerTransportOptions extends Omit<
+  CallerIdentity,
+  'wantedStoreId' | 'address' | 'records'
+> {
+  /** Connections wait for it, so that a node never calls another one before it has read its own cluster record. */
+  readonly records?: Promise<RecordHolder>;
   /** Of the other stores, and where they reach this one. */
   readonly stores: readonly StoreAddress[];
 }
@@ -62,7 +68,7 @@ export class PeerTransport implements Transport {
       tls,
       secret,
     });
-    return new PeerLink(this.#env, this.#outbox, address, identity);
+    return new PeerLink(this.#env, this.#outbox, address, identity, this.#options.records);
   }
 
   send(toStore: number, note: PeerNote): void {
@@ -95,6 +101,7 @@ class PeerLink implements CallerHost {
   /** The one that is tried next comes first; one more may be left from before the store said that it had moved. */
   #addresses: readonly ListenAddress[];
   readonly #identity: () => CallerIdentity;
+  readonly #records: Promise<RecordHolder> | undefined;
   #caller: Caller | undefined;
   #notes: PeerNote[];
   #backoffMs: number;
@@ -107,6 +114,7 @@ class PeerLink implements CallerHost {
     outbox: TurnOutbox,
     address: ListenAddress,
     identity: () => CallerIdentity,
+    records: Promise<RecordHolder> | undefined,
   ) {
     this.version = undefined;
     this.#env = env;
@@ -114,6 +122,7 @@ class PeerLink implements CallerHost {
     this.#outbox = outbox;
     this.#addresses = [address];
     this.#identity = identity;
+    this.#records = records;
     this.#caller = undefined;
     this.#notes = [];
     this.#backoffMs = BACKOFF_MS_MIN;
@@ -153,8 +162,10 @@ class PeerLink implements CallerHost {
   }
 
   async #connect(): Promise<void> {
+    const records = this.#records && (await this.#records);
+    if (this.#isClosed) return;
     const [address, ...others] = this.#addresses as [ListenAddress, ...ListenAddress[]];
-    const identity = this.#identity();
+    const identity = { ...this.#identity(), records };
     try {
       const caller = await openCaller(this.#env, this.#outbox, address, identity, this);
       if (this.#isClosed || caller.channel.isClosed) {

@@ -26,6 +26,7 @@ import type {
   WriteCall,
 } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
+import { readRecord, type RecordCall, writeRecord } from './cluster-record.js';
 import type { StoresCall, StoresStep } from './stores-report.js';
 import type { FieldReader } from './field-reader.js';
 import { KIND_REQUEST } from './format.js';
@@ -56,6 +57,7 @@ const CALL_JOIN_FROM = 20;
 const CALL_VIEW = 21;
 const CALL_CHANGES = 22;
 const CALL_ESTIMATE = 23;
+const CALL_RECORD = 24;
 /** By their numbers on the wire. */
 const SETTLE_STEPS: readonly SettleStep[] = ['commit', 'roll-back', 'ask', 'extend'];
 const STORES_STEPS: readonly StoresStep[] = ['look', 'drain', 'return', 'remove'];
@@ -148,6 +150,7 @@ function writeCall(writer: FrameWriter, call: Call): void {
     case 'report':
     case 'stores':
     case 'view':
+    case 'record':
       writePdCall(writer, call);
   }
 }
@@ -201,7 +204,7 @@ function writeRegionCall(
 
 function writePdCall(
   writer: FrameWriter,
-  call: TimestampCall | IdsCall | ReportCall | StoresCall | ViewCall,
+  call: TimestampCall | IdsCall | ReportCall | StoresCall | ViewCall | RecordCall,
 ): void {
   switch (call.kind) {
     case 'timestamp':
@@ -221,6 +224,11 @@ function writePdCall(
       writer.u8(CALL_STORES);
       writer.u8(STORES_STEPS.indexOf(call.step));
       writer.varint(call.storeId);
+      return;
+    case 'record':
+      writer.u8(CALL_RECORD);
+      writer.bool(call.merge !== undefined);
+      if (call.merge !== undefined) writeRecord(writer, call.merge);
       return;
     case 'view':
       writer.u8(CALL_VIEW);
@@ -382,6 +390,8 @@ function readClusterCall(reader: FieldReader, kind: number): Call {
       return { kind: 'report', status: readStatus(reader), oldest: reader.read() };
     case CALL_STORES:
       return { kind: 'stores', step: reader.oneOf(STORES_STEPS), storeId: reader.read() };
+    case CALL_RECORD:
+      return { kind: 'record', merge: reader.bool() ? readRecord(reader) : undefined };
     case CALL_VIEW:
       return { kind: 'view', name: reader.text() };
     default:

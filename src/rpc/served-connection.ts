@@ -9,6 +9,13 @@ import { writeAnswer } from './answer-codec.js';
 import type { Answer, Call, Failure, Request, StoreService } from './calls.js';
 import type { PeerNote } from './peer-notes.js';
 import { Channel, type ChannelHost } from './channel.js';
+import {
+  BLANK_RECORD,
+  checkRemote,
+  type ClusterRecord,
+  LEGACY_RECORD,
+  type Remote,
+} from './cluster-record.js';
 import type { FieldReader } from './field-reader.js';
 import {
   CALLER_SILENCE_MS_MAX,
@@ -18,11 +25,13 @@ import {
   KIND_PING,
   KIND_PONG,
   KIND_PROOF,
+  KIND_RECORD,
   KIND_REQUEST,
   nonsense,
   OPENING_MS_MAX,
   VERSION_MAX,
   VERSION_MIN,
+  VERSION_OF_CLUSTER_RECORD,
 } from './format.js';
 import type { FrameWriter } from './frame-writer.js';
 import {
@@ -36,6 +45,7 @@ import {
   welcomeFrame,
 } from './greeting.js';
 import { readNote } from './note-codec.js';
+import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import { readRequest } from './request-codec.js';
 import type { RequestTimes } from './request-times.js';
 import type { TurnOutbox } from './turn-outbox.js';
@@ -95,6 +105,12 @@ export class ServedConnection implements ChannelHost {
   /** undefined until it has said who it is, and proved it. */
   #caller: Hello | undefined;
   #expected: { readonly hello: Hello; readonly proof: Uint8Array; own: Uint8Array } | undefined;
+  /** The cluster record that the welcome carried. */
+  #welcomed: ClusterRecord | undefined;
+  /** Set together with `#caller`. */
+  #records: RecordExchange | undefined;
+  /** False while the caller is a node that has not yet sent an acceptable cluster record. */
+  #isAdmitted: boolean;
   readonly #requests: Map<number, Served>;
   #answered: Served[];
   #pings: number[];
@@ -108,6 +124,9 @@ export class ServedConnection implements ChannelHost {
     this.#openedMs = state.env.clock.monotonicMs();
     this.#caller = undefined;
     this.#expected = undefined;
+    this.#welcomed = undefined;
+    this.#records = undefined;
+    this.#isAdmitted = false;
     this.#requests = new Map();
     this.#answered = [];
     this.#pings = [];
@@ -122,6 +141,12 @@ export class ServedConnection implements ChannelHost {
       this.#open(kind, fields);
       return;
     }
+    if (kind === KIND_RECORD && this.#caller.storeId !== 0) {
+      this.#records?.receive(fields);
+      if (!this.#isAdmitted) this.#admit(this.#caller);
+      return;
+    }
+    if (!this.#isAdmitted) throw nonsense('a message of a node before its cluster record');
     const note = readNote(kind, fields);
     if (note !== undefined) {
       if (this.#caller.storeId === 0) throw nonsense('a client that speaks as a store');
@@ -172,6 +197,7 @@ export class ServedConnection implements ChannelHost {
     const hello = readHello(fields);
     if (this.#isRefused(hello)) return;
     const { env, service, storeId, secret } = this.#state;
+    this.#welcomed = (service.records ?? NO_HOLDER).record;
     const welcome = welcomeFrame(
       {
         version: Math.min(hello.versionMax, VERSION_MAX),
@@ -179,6 +205,7 @@ export class ServedConnection implements ChannelHost {
         storeId,
         clockMs: env.clock.monotonicMs(),
         needsProof: secret !== undefined,
+        record: this.#welcomed,
       },
       env.random,
     );
@@ -209,9 +236,21 @@ export class ServedConnection implements ChannelHost {
     } else if (hello.storeId === 0 && clients >= connectionsMax) {
       this.#refuse('NOKV_BUSY', 'too many connections', 'Close some, or ask another node');
     } else {
-      return false;
+      return hello.storeId !== 0 && this.#isTooOld(hello);
     }
     return true;
+  }
+
+  /** An older node cannot check the cluster version itself, so the refusal tells it why. */
+  #isTooOld(hello: Hello): boolean {
+    try {
+      checkRemote((this.#state.service.records ?? NO_HOLDER).record, remoteOf(hello));
+      return false;
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.channel.closeWith(refusalFrame(error), error);
+      return true;
+    }
   }
 
   #refuse(code: 'NOKV_REFUSED' | 'NOKV_BUSY', reason: string, hint: string): void {
@@ -225,7 +264,28 @@ export class ServedConnection implements ChannelHost {
     if (hello.storeId === 0) this.#state.clients++;
     else this.#state.stores++;
     this.channel.allow(FRAME_BYTES_MAX_CALL);
-    if (hello.storeId !== 0) this.#state.service.greeted(hello.storeId, hello.address);
+    const { records = NO_HOLDER } = this.#state.service;
+    const remote = remoteOf(hello);
+    this.#records = new RecordExchange(records, remote, true, this.#welcomed);
+    if (hello.storeId !== 0 && remote.protocol >= VERSION_OF_CLUSTER_RECORD) return;
+    this.#records.check();
+    this.#admit(hello);
+  }
+
+  #admit({ storeId, address }: Hello): void {
+    this.#isAdmitted = true;
+    if (storeId !== 0) this.#state.service.greeted(storeId, address);
+  }
+
+  /** The own record may have changed: the caller gets it, and must still fit it. */
+  #recheckRecords(): void {
+    try {
+      if (this.#isAdmitted) this.#records?.check();
+      if (this.#records?.isDue === true) this.channel.speak();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.channel.close(error);
+    }
   }
 
   #request(fields: FieldReader): void {
@@ -243,7 +303,7 @@ export class ServedConnection implements ChannelHost {
       return;
     }
     state.service
-      .handle(withinLimits(asked), () => request.isGone)
+      .handle(withinLimits(asked), () => request.isGone, this.#records?.remote)
       .then(
         (answer) => this.#answer(request, answer),
         (error: unknown) => {
@@ -270,6 +330,7 @@ export class ServedConnection implements ChannelHost {
 
   compose(writer: FrameWriter): void {
     const { clock } = this.#state.env;
+    this.#records?.compose(writer);
     for (const number of this.#pings.splice(0)) {
       writer.begin(KIND_PONG);
       writer.varint(number);
@@ -299,6 +360,7 @@ export class ServedConnection implements ChannelHost {
       if (nowMs - this.#openedMs > OPENING_MS_MAX) this.close();
       return;
     }
+    this.#recheckRecords();
     if (this.#unreadMs === 0) {
       if (silentMs > CALLER_SILENCE_MS_MAX) this.close();
       if (bufferedBytes <= UNREAD_BYTES_MAX) return;
@@ -338,6 +400,13 @@ export class ServedConnection implements ChannelHost {
     refusals.set(text, nowMs);
     return true;
   }
+}
+
+/** The caller as its hello shows it, before it has sent a cluster record. */
+function remoteOf({ storeId, versionMax }: Hello): Remote {
+  const protocol = Math.min(versionMax, VERSION_MAX);
+  const record = protocol < VERSION_OF_CLUSTER_RECORD ? LEGACY_RECORD : BLANK_RECORD;
+  return { storeId, protocol, record };
 }
 
 /** One answer must not take all memory: who wants more asks again. */

@@ -11,8 +11,10 @@ import type { RaftTimes } from '../raft/store/peer.js';
 import { addressOf } from '../rpc/address.js';
 import { reachAs } from '../client/reach-cluster.js';
 import { LockJanitor } from './lock-janitor.js';
+import { NodeService } from './node-service.js';
 import { REGION_BYTES, REGION_ROWS, RegionSplitter } from './region-splitter.js';
 import type { StoreAddress } from '../rpc/calls.js';
+import { type ClusterRecord, pinnedTo, type RecordHolder } from '../rpc/cluster-record.js';
 import { PeerTransport } from '../rpc/peer-transport.js';
 import { checkReach, type RpcServer, serveRpc } from '../rpc/server.js';
 
@@ -72,12 +74,20 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   checkReach(options.listen, { tls, secret, allowEverybody });
   const { pd: addresses = [] } = options;
   addresses.forEach(addressOf);
-  const transport = new PeerTransport(env, { clusterId, storeId, stores, secret, tls: peerTls });
-  const identity = () => ({ clusterId: transport.clusterId, storeId, secret, tls: peerTls });
-  const pd = addresses.length === 0 ? undefined : new PdLink(env, { addresses, identity });
+  const { records, provide } = pendingRecords();
+  const own = { storeId, secret, tls: peerTls };
+  const transport = new PeerTransport(env, { ...own, clusterId, stores, records });
+  const identity = () => ({ ...own, clusterId: transport.clusterId });
+  let service: NodeService | undefined;
+  const onReported = (record: ClusterRecord) => service?.confirmedBy(record);
+  const pd =
+    addresses.length === 0
+      ? undefined
+      : new PdLink(env, { addresses, identity, records, onReported });
   let janitor: LockJanitor | undefined;
   let splitter: RegionSplitter | undefined;
   const close = (): void => {
+    service?.close();
     janitor?.close();
     splitter?.close();
     transport.close();
@@ -93,11 +103,14 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       pd,
     };
     opened = await openStore(env, options.workdir, storeOptions, transport);
+    service = new NodeService(env, opened, transport);
+    provide(service);
     const serverOptions = { storeId, tls, secret, allowEverybody };
-    const server = await serveRpc(env, options.listen, serverOptions, opened.store);
+    const server = await serveRpc(env, options.listen, serverOptions, service);
     const { store } = opened;
     if (pd !== undefined) {
-      const client = () => ({ ...identity(), storeId: 0, wantedStoreId: 0 });
+      const pinned = pinnedTo(opened.cluster);
+      const client = () => ({ ...identity(), storeId: 0, wantedStoreId: 0, records: pinned });
       const places = stores.map(({ address }) => address);
       const connect = () => reachAs(env, places, client(), CLIENT_MS);
       janitor = new LockJanitor({ env, store, connect });
@@ -109,6 +122,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
         credentials: {
           env,
           sharedSecret: secret,
+          records: pinned,
           ...(peerTls === undefined ? {} : { tls: peerTls }),
         },
         regionBytes: options.regionBytes ?? REGION_BYTES,
@@ -127,6 +141,16 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     await opened?.close().catch(() => undefined);
     throw error;
   }
+}
+
+/** The links of a node exist before its store is open. They wait for `records`, which `provide` resolves. */
+export function pendingRecords(): {
+  readonly records: Promise<RecordHolder>;
+  readonly provide: (holder: RecordHolder) => void;
+} {
+  let provide: (holder: RecordHolder) => void = () => undefined;
+  const records = new Promise<RecordHolder>((resolve) => (provide = resolve));
+  return { records, provide };
 }
 
 /** What is under way is answered before the connections close. */

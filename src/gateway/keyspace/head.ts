@@ -25,6 +25,11 @@ export const HEAD_BYTES_MIN = ID_LENGTH_AT + 1;
 /** No head of a collection is longer, so a longer value need not be read to know its type. */
 export const HEAD_BYTES_MAX = 8 * KIB;
 
+/** True if the value begins with the mark of a head, whether or not this build knows its type. */
+export function hasHeadMark(value: Uint8Array): boolean {
+  return value.length >= HEAD_BYTES_MIN && MARK.every((byte, i) => value[i] === byte);
+}
+
 /** Is bytes[start, start + length) a head? */
 export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boolean {
   if (length < HEAD_BYTES_MIN) return false;

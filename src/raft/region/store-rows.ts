@@ -6,6 +6,7 @@ import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
 import type { LogPosition } from '../../log/record-log.js';
+import { CLUSTER_VERSION_MIN } from '../../rpc/cluster-record.js';
 import { checkRowFormat } from './region-row.js';
 
 const utf8 = new TextEncoder();
@@ -21,6 +22,8 @@ export function regionKey(regionId: number): Uint8Array {
 }
 
 const FORMAT = 1;
+/** The store row once the cluster version is raised. Its fields are the same; the number makes older builds refuse the workdir. */
+const UPGRADED_FORMAT = 2;
 
 export interface StoreRow {
   /** As the topology file has it. */
@@ -30,9 +33,12 @@ export interface StoreRow {
   readonly regions: readonly number[];
 }
 
-export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow): Uint8Array {
+export function encodeStoreRow(
+  { clusterId, storeId, regions }: StoreRow,
+  clusterVersion = CLUSTER_VERSION_MIN,
+): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(FORMAT);
+  writer.u8(clusterVersion > CLUSTER_VERSION_MIN ? UPGRADED_FORMAT : FORMAT);
   writer.sized(utf8.encode(clusterId));
   writer.varint(storeId);
   writer.varint(regions.length);
@@ -43,7 +49,8 @@ export function encodeStoreRow({ clusterId, storeId, regions }: StoreRow): Uint8
 /** `file` says where the bytes were found. @throws FormatError, CorruptionError */
 export function decodeStoreRow(bytes: Uint8Array, file: string): StoreRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
-  checkRowFormat(reader.u8(), FORMAT, file);
+  const format = reader.u8();
+  if (format !== FORMAT) checkRowFormat(format, UPGRADED_FORMAT, file);
   const clusterId = new TextDecoder().decode(reader.sized());
   const storeId = reader.read();
   const regions: number[] = [];

@@ -1,9 +1,11 @@
 /** Rows of a store and of its regions as they begin. Pure. */
 import type { BatchOperation } from '../../engine/batch.js';
+import { BLANK_RECORD } from '../../rpc/cluster-record.js';
 import { ConfState } from '../core/index.js';
 import type { FirstRegion } from '../region/first-region.js';
 import type { IdSet } from '../region/first-start.js';
 import { drawPeerId } from '../region/peer-id.js';
+import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../region/record-row.js';
 import { encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/region-row.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from './applier.js';
@@ -23,11 +25,18 @@ export function firstRows(
       isJoining ? waitingRow(regionId, peerId, 0) : emptyRow(regionId, peerId, new Map()),
     );
   });
-  return [storePut(store), ...rows];
+  return [
+    storePut(store, BLANK_RECORD.version),
+    recordPut({ record: BLANK_RECORD, proposal: 0 }),
+    ...rows,
+  ];
 }
 
-export const storePut = (store: StoreRow): BatchOperation =>
-  systemPut(STORE_KEY, encodeStoreRow(store));
+export const storePut = (store: StoreRow, clusterVersion: number): BatchOperation =>
+  systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion));
+
+export const recordPut = (row: RecordRow): BatchOperation =>
+  systemPut(RECORD_KEY, encodeRecordRow(row));
 
 export const rowPut = (row: RegionRow): BatchOperation =>
   systemPut(regionKey(row.regionId), encodeRegionRow(row));

@@ -32,7 +32,8 @@ import {
 } from '../region/store-rows.js';
 import { AddressBook } from './address-book.js';
 import { systemPut } from './applier.js';
-import { firstRows, storePut } from './first-rows.js';
+import { ClusterState } from './cluster-state.js';
+import { firstRows } from './first-rows.js';
 import { Regions } from './regions.js';
 import { DEFAULT_LOG_LIMITS, LogShare } from './log-share.js';
 import type { StoreOptions } from './store-options.js';
@@ -49,6 +50,8 @@ export interface OpenStoreOptions extends StoreOptions {
   readonly isFirstStart: boolean;
   /** It does, and waits for a cluster that adds it: alone it begins nothing. */
   readonly isJoining?: boolean | undefined;
+  /** A PD member takes the cluster record from the stores, and never creates one. */
+  readonly isPdMember?: boolean | undefined;
   readonly engine?: OpenOptions | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
   /** Those in which the workdir may be. Default: that of a replica. */
@@ -57,6 +60,9 @@ export interface OpenStoreOptions extends StoreOptions {
 
 export interface OpenedStore {
   readonly store: Store;
+  readonly regions: Regions;
+  /** Has the cluster record: ask `cluster.allows(version)` before a newer format or call is used. */
+  readonly cluster: ClusterState;
   readonly db: ClusterDb;
   readonly log: RaftLog;
   close(): Promise<void>;
@@ -77,13 +83,16 @@ export async function openStore(
   const db = await openClusterDb(env, workdir, engine, options.modes);
   let log: RaftLog | undefined;
   try {
-    const row = await storeRow(env, db, workdir, options);
+    const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
+    if (cluster.store.clusterId === '' && options.clusterId !== '') {
+      await cluster.keepStore({ ...cluster.store, clusterId: options.clusterId });
+    }
     const position = db.reader.get(FAMILY_SYSTEM, LOG_KEY, 1);
     const synced = position === undefined ? undefined : decodeLogRow(position, workdir);
     log = RaftLog.open(env, workdir, synced, options.raftLog ?? DEFAULT_RAFT_LOG_OPTIONS);
     // The new segment is known before anything is written to it.
     await db.db.commit([systemPut(LOG_KEY, encodeLogRow(log.position))], 'disk');
-    transport.clusterId = row.clusterId;
+    transport.clusterId = cluster.store.clusterId;
     const known = new AddressBook(transport, options.storeId, options.addresses);
     const tell = (note: PeerNote, to = known.others): void => {
       for (const storeId of to) transport.send(storeId, note);
@@ -94,11 +103,13 @@ export async function openStore(
     const logShare = new LogShare(limits);
     const stored = new StoredChanges(db, env.clock);
     const common = { env, db, log, times, timestamps, logShare, stored };
-    const host = { ...common, firstRegions, tell, store: row };
-    const store = new Store(env, db, log, Regions.load(host), known, transport, options);
+    const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
+    const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
+    const regions = Regions.load({ ...common, firstRegions, foundingRegion, tell, cluster });
+    const store = new Store(env, db, log, regions, known, transport, options);
     const mode = readMode(env.fs, workdir);
     if (mode.mode === SEEDED) writeMode(env.fs, workdir, { ...mode, mode: CLUSTER });
-    return { store, db, log, close: closerOf(store, log, db) };
+    return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
   } catch (error) {
     log?.close();
     await db.db.close().catch(() => undefined);
@@ -180,11 +191,8 @@ async function storeRow(
   const row = decodeStoreRow(bytes, workdir);
   if (row.storeId !== storeId)
     throw foreign(workdir, 'store', String(row.storeId), String(storeId));
-  if (clusterId === '' || clusterId === row.clusterId) return row;
-  if (row.clusterId !== '') throw foreign(workdir, 'cluster', row.clusterId, clusterId);
-  const joined = { ...row, clusterId };
-  await db.db.commit([storePut(joined)], 'disk');
-  return joined;
+  if (clusterId === '' || row.clusterId === '' || clusterId === row.clusterId) return row;
+  throw foreign(workdir, 'cluster', row.clusterId, clusterId);
 }
 
 function foreign(workdir: string, what: string, found: string, wanted: string): NokvError {

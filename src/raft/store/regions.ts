@@ -4,12 +4,13 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
-import type { BatchOperation } from '../../engine/batch.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
 import type { ReplicaRole } from '../../rpc/calls.js';
+import { newClusterRecord } from '../../rpc/cluster-record.js';
 import type { FirstStartNote, PeerNote, RemovalNote } from '../../rpc/peer-notes.js';
 import { HardState, type Snapshot } from '../core/index.js';
 import type { RaftLog } from '../log/raft-log.js';
+import { identityOfFirstPeers } from '../region/cluster-identity.js';
 import type { FirstRegion } from '../region/first-region.js';
 import { FirstStart, LATE } from '../region/first-start.js';
 import { drawPeerId } from '../region/peer-id.js';
@@ -17,7 +18,9 @@ import { decodeRegionRow, isOrderedAlone, type RegionRow, type Tie } from '../re
 import { regionKey, type StoreRow } from '../region/store-rows.js';
 import { refused, type Reply } from './answers.js';
 import { systemDelete } from './applier.js';
-import { emptyRow, FIRST_MEMBERS, firstRow, rowPut, storePut, waitingRow } from './first-rows.js';
+import type { ClusterState } from './cluster-state.js';
+import { checkMembers, storeNames } from './first-members.js';
+import { emptyRow, FIRST_MEMBERS, firstRow, rowPut, waitingRow } from './first-rows.js';
 import { Leftovers } from './leftovers.js';
 import type { LogShare } from './log-share.js';
 import { Peer, type PeerHost } from './peer.js';
@@ -39,7 +42,9 @@ const STRANGERS_MAX = 100;
 
 export interface RegionsHost extends Omit<PeerHost, 'onWork'> {
   readonly log: RaftLog;
-  store: StoreRow;
+  readonly cluster: ClusterState;
+  /** The region whose first start creates the cluster record. A PD member has none. */
+  readonly foundingRegion: number | undefined;
   /** Those with which the cluster begins. */
   readonly firstRegions: readonly FirstRegion[];
   /** `to`: store ids; absent: all others. */
@@ -65,6 +70,7 @@ export interface WaitingReplica {
 
 export class Regions {
   readonly peers: Map<number, Peer>;
+  readonly cluster: ClusterState;
   readonly logShare: LogShare;
   /** undefined: the cluster has no control plane. */
   readonly timestamps: StoreTimestamps | undefined;
@@ -83,12 +89,11 @@ export class Regions {
   /** Peer ids that are no members, and were named in the log. */
   readonly #strangers: Set<number>;
   readonly #leftovers: Leftovers;
-  /** The last change of the store's row that was asked for. */
-  #changing: Promise<void>;
   #ticks: number;
 
   private constructor(host: RegionsHost) {
     this.#host = host;
+    this.cluster = host.cluster;
     this.logShare = host.logShare;
     this.timestamps = host.timestamps;
     this.peers = new Map();
@@ -100,22 +105,21 @@ export class Regions {
     this.#starting = new Map();
     this.#strangers = new Set();
     this.#leftovers = new Leftovers(host.log, (regionId) =>
-      this.#inTurn(() => this.#deleteRow(regionId)),
+      this.cluster.inTurn(() => this.#deleteRow(regionId)),
     );
-    this.#changing = Promise.resolve();
     this.#ticks = 0;
   }
 
   /** Starts what there are rows of. @throws CorruptionError when the log does not fit a row; NokvError NOKV_REFUSED for other members */
   static load(host: RegionsHost): Regions {
     const regions = new Regions(host);
-    for (const regionId of host.store.regions) {
+    for (const regionId of regions.store.regions) {
       const bytes = host.db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
       const file = `${host.db.db.workdir} (row of region ${regionId})`;
       if (bytes === undefined) throw new CorruptionError('region has no row', { file, offset: 0 });
       const row = decodeRegionRow(bytes, file);
       const first = regions.#firstRegion(regionId);
-      if (first?.members.includes(host.store.storeId)) checkMembers(row, first.members);
+      if (first?.members.includes(regions.store.storeId)) checkMembers(row, first.members);
       if (row.state === 'live') regions.#launch(row);
       else if (row.state === 'gone' && row.tie !== undefined) regions.#leftovers.clear(regionId);
       else if (row.state === 'gone') void regions.#beginAnew(row);
@@ -147,7 +151,12 @@ export class Regions {
 
   /** Who this store is. */
   get store(): StoreRow {
-    return this.#host.store;
+    return this.cluster.store;
+  }
+
+  /** True while this store waits for the first start that will create its cluster. */
+  get isFounding(): boolean {
+    return this.#starting.get(this.#host.foundingRegion ?? 0)?.problem === '';
   }
 
   /** Takes note of what another member says of a new region. */
@@ -371,11 +380,11 @@ export class Regions {
    * @throws NokvError NOKV_BUSY when it has one, NOKV_INVALID when it belongs to another cluster; as a commit of the engine
    */
   join(clusterId: string, regionId: number, tie?: Tie): Promise<void> {
-    return this.#inTurn(() => this.#join(clusterId, regionId, tie));
+    return this.cluster.inTurn(() => this.#join(clusterId, regionId, tie));
   }
 
   async #join(clusterId: string, regionId: number, tie?: Tie): Promise<void> {
-    const { store, env } = this.#host;
+    const [{ store }, { env }] = [this, this.#host];
     const isThere = store.regions.includes(regionId);
     if (isThere && this.#starting.get(regionId)?.first.isLate !== true) {
       throw new NokvError('NOKV_BUSY', 'Cannot join: the store does not wait to be added', {
@@ -389,11 +398,11 @@ export class Regions {
       throw new NokvError('NOKV_INVALID', message);
     }
     if (isThere) {
-      await this.#keepStore({ ...store, clusterId });
+      await this.cluster.keepStore({ ...store, clusterId });
       return;
     }
     const row = waitingRow(regionId, drawPeerId(env.random), 0, tie);
-    await this.#keepStore({ ...store, clusterId, regions: [...store.regions, regionId] }, [
+    await this.cluster.keepStore({ ...store, clusterId, regions: [...store.regions, regionId] }, [
       rowPut(row),
     ]);
     this.#await(row);
@@ -401,7 +410,7 @@ export class Regions {
 
   /** What has joined for a region that is not born does not wait any more. @throws (rejects) as a commit of the engine */
   forget(regionId: number, peerId: number): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.cluster.inTurn(async () => {
       const starting = this.#starting.get(regionId);
       const isWaiting = starting?.role === 'waiting' && starting.first.isLate && !starting.isBusy;
       if (!isWaiting || starting.first.peerId !== peerId) return;
@@ -415,22 +424,10 @@ export class Regions {
     });
   }
 
-  /** One change of the store's row begins when the last one has ended: each builds on what is durable. */
-  #inTurn(change: () => Promise<void>): Promise<void> {
-    const changed = this.#changing.then(change);
-    this.#changing = changed.catch(() => undefined);
-    return changed;
-  }
-
   #deleteRow(regionId: number): Promise<void> {
-    const { store } = this.#host;
+    const { store } = this;
     const regions = store.regions.filter((id) => id !== regionId);
-    return this.#keepStore({ ...store, regions }, [systemDelete(regionKey(regionId))]);
-  }
-
-  async #keepStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
-    await this.#host.db.db.commit([storePut(store), ...rows], 'disk');
-    this.#host.store = store;
+    return this.cluster.keepStore({ ...store, regions }, [systemDelete(regionKey(regionId))]);
   }
 
   /** Replicas that wait to be added, or for their region to be split off. */
@@ -479,12 +476,12 @@ export class Regions {
     // With other members than at first nobody can start any more: one waits until it is added.
     const isChanged = isStarted && memberVersion !== FIRST_MEMBERS;
     const kept = new Map(isChanged ? [] : [...stores].map(([peer, store]) => [store, peer]));
-    const { storeId } = this.#host.store;
+    const { storeId } = this.store;
     this.#host.tell({ kind: 'first-start', note: { regionId, storeId, peerId, kept, isStarted } });
   }
 
   #await(row: RegionRow): void {
-    const { store, log } = this.#host;
+    const [{ store }, { log }] = [this, this.#host];
     const members = this.#firstRegion(row.regionId)?.members ?? [];
     const ids = [...row.stores].map(([peerId, storeId]) => [storeId, peerId] as const);
     const kept = ids.length === 0 ? undefined : new Map(ids);
@@ -517,7 +514,7 @@ export class Regions {
       step.kind === 'keep'
         ? emptyRow(regionId, peerId, step.ids)
         : firstRow(regionId, peerId, step.ids, this.#firstRegion(regionId));
-    this.#keep(row).then(
+    this.#keepFirst(row).then(
       () => {
         starting.isBusy = false;
         if (step.kind === 'keep') {
@@ -536,6 +533,14 @@ export class Regions {
         this.#host.env.log.write('warn', 'first start waits', { message: String(error) });
       },
     );
+  }
+
+  /** The cluster record is durable before the founding region serves. After a crash in between, the same ids give the same record. */
+  async #keepFirst(row: RegionRow): Promise<void> {
+    if (row.state === 'live' && row.regionId === this.#host.foundingRegion) {
+      await this.cluster.merge(newClusterRecord(identityOfFirstPeers(row.stores.keys())));
+    }
+    await this.#keep(row);
   }
 
   #keep(row: RegionRow): Promise<void> {
@@ -576,25 +581,3 @@ export class Regions {
     this.peers.set(row.regionId, peer);
   }
 }
-
-/**
- * Who belongs to a region was settled by its first start. A store that was begun alone would otherwise serve alone among others that wait
- * for it, and acknowledge what is on one disk.
- */
-function checkMembers({ state, stores, memberVersion }: RegionRow, given: readonly number[]): void {
-  if (state === 'gone' || stores.size === 0 || memberVersion > FIRST_MEMBERS) return;
-  const members = [...stores.values()].sort((a, b) => a - b);
-  const wanted = [...new Set(given)].sort((a, b) => a - b);
-  if (members.join() === wanted.join()) return;
-  throw new NokvError(
-    'NOKV_REFUSED',
-    `Cannot start: the cluster was begun with ${storeNames(members)}, not with ${storeNames(wanted)}`,
-    {
-      details: { members: members.join(), wanted: wanted.join() },
-      hint: 'Start it with the stores that it had. If nothing is in it yet, delete the workdir, and begin anew with --init',
-    },
-  );
-}
-
-const storeNames = (ids: readonly number[]): string =>
-  `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;

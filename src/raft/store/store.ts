@@ -272,6 +272,8 @@ export class Store implements StoreService {
       case 'rest':
         this.#resting.hear(fromStore, note.note, this.#regions.peers.get(note.note.regionId));
         return;
+      case 'identity': // The node's IdentitySearch has handled it.
+        return;
       case 'merge':
         this.#merges.hear(fromStore, note.note);
     }

@@ -5,6 +5,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { isPdStore } from '../../pd/pd-region.js';
 import { addressOf } from '../../rpc/address.js';
 import type { Call, Failure, NodeStatus, Result, StoreAddress } from '../../rpc/calls.js';
+import type { RecordHolder } from '../../rpc/cluster-record.js';
 import type { Credentials } from '../connect-to.js';
 import { ANYBODY, NodeLink, TIMEOUT_MS, type WantedNode } from './node-link.js';
 
@@ -14,6 +15,8 @@ export interface Asking extends Credentials {
   readonly env?: Env;
   /** Of a node that asks others, in the place of `secret`. */
   readonly sharedSecret?: SharedSecret | undefined;
+  /** Refuses the nodes of other clusters. Default: every cluster is accepted. */
+  readonly records?: RecordHolder | undefined;
 }
 
 const NO_ANSWER = {

@@ -5,7 +5,8 @@ import { sharedSecretOf } from '../../env/shared-secret.js';
 import { addressOf } from '../../rpc/address.js';
 import type { Answer, Call } from '../../rpc/calls.js';
 import { ClientConnection } from '../../rpc/client-connection.js';
-import { VERSION_OF_RELAYED_VIEWS } from '../../rpc/format.js';
+import type { RecordHolder } from '../../rpc/cluster-record.js';
+import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_RELAYED_VIEWS } from '../../rpc/format.js';
 import { TurnOutbox } from '../../rpc/turn-outbox.js';
 import type { Credentials } from '../connect-to.js';
 
@@ -23,7 +24,16 @@ export interface WantedNode {
 export const ANYBODY: WantedNode = { clusterId: '', storeId: 0 };
 
 /** A node that asks others has its secret as a proof. */
-export type LinkCredentials = Credentials & { readonly sharedSecret?: SharedSecret | undefined };
+export type LinkCredentials = Credentials & {
+  readonly sharedSecret?: SharedSecret | undefined;
+  readonly records?: RecordHolder | undefined;
+};
+
+/** The first protocol version in which a store answers these calls. */
+const FIRST_VERSIONS: Partial<Record<Call['kind'], number>> = {
+  view: VERSION_OF_RELAYED_VIEWS,
+  record: VERSION_OF_CLUSTER_RECORD,
+};
 
 export class NodeLink {
   readonly address: string;
@@ -46,8 +56,10 @@ export class NodeLink {
    */
   async ask(call: Call, regionId = 0, timeoutMs = TIMEOUT_MS, rangeVersion = 0): Promise<Answer> {
     const connection = this.#connection?.isOpen === true ? this.#connection : await this.#open();
-    if (call.kind === 'view' && connection.caller.node.version < VERSION_OF_RELAYED_VIEWS) {
-      throw new NokvError('NOKV_REFUSED', `Cannot ask ${this.address}: its version is too old`);
+    if (connection.caller.node.version < (FIRST_VERSIONS[call.kind] ?? 0)) {
+      throw new NokvError('NOKV_REFUSED', `Cannot ask ${this.address}: its version is too old`, {
+        details: { protocol: connection.caller.node.version },
+      });
     }
     const request = {
       regionId,
@@ -75,10 +87,10 @@ export class NodeLink {
   }
 
   async #open(): Promise<ClientConnection> {
-    const { secret, tls, sharedSecret } = this.#credentials;
+    const { secret, tls, sharedSecret, records } = this.#credentials;
     const { clusterId, storeId: wantedStoreId } = this.#wanted;
     const shared = secret === undefined ? sharedSecret : sharedSecretOf(secret);
-    const identity = { clusterId, storeId: 0, wantedStoreId, tls, secret: shared };
+    const identity = { clusterId, storeId: 0, wantedStoreId, tls, secret: shared, records };
     const outbox = new TurnOutbox(this.#env.clock);
     const address = addressOf(this.address);
     this.#connection = await ClientConnection.open(this.#env, outbox, address, identity, ignore);

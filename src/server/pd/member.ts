@@ -7,9 +7,10 @@ import { PdService } from '../../pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/picture.js';
 import { openStore, type OpenedStore } from '../../raft/store/open-store.js';
 import type { RaftTimes } from '../../raft/store/peer.js';
+import { pinnedTo } from '../../rpc/cluster-record.js';
 import { PeerTransport } from '../../rpc/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/server.js';
-import { type ClusterNode, closerOf, DEFAULT_TIMES } from '../node.js';
+import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../node.js';
 import { storeCaller } from './store-caller.js';
 
 export interface PdMemberOptions {
@@ -57,7 +58,20 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
   const stores = [...options.addresses].map(([member, address]) => {
     return { storeId: pdStoreId(member), address };
   });
-  const transport = new PeerTransport(env, { clusterId, storeId, stores, secret, tls: peerTls });
+  const { records, provide } = pendingRecords();
+  const transport = new PeerTransport(env, {
+    clusterId,
+    storeId,
+    stores,
+    secret,
+    tls: peerTls,
+    records,
+  });
+  let service: PdService | undefined;
+  const close = (): void => {
+    service?.records.close();
+    transport.close();
+  };
   let opened: OpenedStore | undefined;
   try {
     const members = stores.map((store) => store.storeId);
@@ -70,6 +84,7 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
         addresses: new Map(stores.map((store) => [store.storeId, store.address])),
         members,
         regions: [pdRegion(members)],
+        isPdMember: true,
         isFirstStart: options.isFirstStart,
         isJoining: options.isJoining,
         times: options.times ?? DEFAULT_TIMES,
@@ -83,14 +98,15 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     const { schedule: wanted } = options;
     const scheduling = wanted && {
       options: { ...DEFAULT_SCHEDULE, ...wanted },
-      caller: storeCaller({ env, ...own }),
+      caller: storeCaller({ env, ...own, records: pinnedTo(opened.cluster) }),
     };
-    const service = new PdService(env, opened, scheduling);
+    service = new PdService(env, opened, scheduling);
+    provide(service.records);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
-    return { ...opened, service, server, close: closerOf(opened, server, () => transport.close()) };
+    return { ...opened, service, server, close: closerOf(opened, server, close) };
   } catch (error) {
-    transport.close();
+    close();
     await opened?.close().catch(() => undefined);
     throw error;
   }

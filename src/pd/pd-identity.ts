@@ -1,0 +1,115 @@
+/**
+ * How PD learns the identity of its cluster, and keeps out the stores of other clusters.
+ *
+ * PD never chooses an identity. Its leader takes that of the first store that reports one, and commits it as a row. Members adopt it
+ * only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt PD learns it in the same way.
+ */
+import type { Env, Timer } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import type { ClusterState } from '../raft/store/cluster-state.js';
+import { observeNode } from '../raft/store/record-calls.js';
+import type { NodeStatus } from '../rpc/calls.js';
+import {
+  BLANK_RECORD,
+  checkRemote,
+  type ClusterRecord,
+  type RecordHolder,
+  type Remote,
+} from '../rpc/cluster-record.js';
+import type { OwnRegion } from './own-region.js';
+import { IDENTITY_ROW, numberRow, readNumber } from './pd-rows.js';
+import type { KnownRoute } from './routes.js';
+
+/** How often a member without an identity looks for the row. */
+const POLL_MS = 500;
+
+export class PdIdentity implements RecordHolder {
+  readonly #env: Env;
+  readonly #cluster: ClusterState;
+  readonly #region: OwnRegion;
+  /** The identity that this leader has tried to commit. A write that failed may still commit, so a term never tries another one. */
+  #chosen: { readonly term: number; readonly identity: number } | undefined;
+  #timer: Timer | undefined;
+
+  constructor(env: Env, cluster: ClusterState, region: OwnRegion) {
+    this.#env = env;
+    this.#cluster = cluster;
+    this.#region = region;
+    this.#chosen = undefined;
+    this.#timer = undefined;
+    this.#poll();
+  }
+
+  get record(): ClusterRecord {
+    return this.#cluster.record;
+  }
+
+  observe(remote: Remote): void {
+    observeNode(this.#cluster, remote, false);
+  }
+
+  /**
+   * Checks a store before the leader of `term` uses its report.
+   * @throws (rejects) NokvError NOKV_REFUSED for a store of another cluster; as OwnRegion.write
+   */
+  async admit(
+    term: number,
+    store: Remote,
+    status: NodeStatus,
+    routes: () => readonly KnownRoute[],
+  ): Promise<void> {
+    const { identity } = store.record;
+    if (this.record.identity === 0 || identity === 0) checkReplicas(status, routes());
+    if (this.record.identity === 0 && identity !== 0) {
+      const committed = this.#committed() || (await this.#commit(term, identity));
+      await this.#cluster.merge(
+        committed === identity ? store.record : { ...BLANK_RECORD, identity: committed },
+      );
+    }
+    checkRemote(this.record, store);
+  }
+
+  async #commit(term: number, offered: number): Promise<number> {
+    if (this.#chosen?.term !== term) this.#chosen = { term, identity: offered };
+    const { identity } = this.#chosen;
+    await this.#region.write(term, [numberRow(IDENTITY_ROW, identity)]);
+    return identity;
+  }
+
+  /** The identity in this member's replica of the PD region, or 0. */
+  #committed(): number {
+    if (!this.#region.isThere) return 0;
+    return readNumber(this.#region.rows().find(({ name }) => name === IDENTITY_ROW));
+  }
+
+  #poll(): void {
+    if (this.record.identity !== 0) return;
+    this.#timer = this.#env.clock.setTimer(POLL_MS, () => {
+      try {
+        const identity = this.#committed();
+        if (identity !== 0) this.#cluster.learn({ ...BLANK_RECORD, identity });
+      } catch (error) {
+        this.#env.log.write('warn', 'cannot read the cluster identity', { message: String(error) });
+      }
+      this.#poll();
+    });
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+}
+
+/**
+ * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows its regions but none of
+ * their members. @throws NokvError NOKV_REFUSED
+ */
+function checkReplicas({ storeId, regions }: NodeStatus, routes: readonly KnownRoute[]): void {
+  const known = new Set(routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
+  const regionIds = new Set(routes.map(({ route }) => route.regionId));
+  const live = regions.filter(({ members }) => members.length > 0);
+  if (live.some(({ members }) => members.some(({ peerId }) => known.has(peerId)))) return;
+  if (!live.some(({ regionId }) => regionIds.has(regionId))) return;
+  const message = `Cannot accept store ${storeId}: its replicas belong to another cluster`;
+  throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
+}

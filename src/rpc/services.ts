@@ -1,0 +1,31 @@
+/** The two interfaces between a store and the network: the service that a server calls, and the transport to other stores. */
+import type { Answer, Request } from './calls.js';
+import type { RecordHolder, Remote } from './cluster-record.js';
+import type { PeerNote } from './peer-notes.js';
+
+/** What a node's server calls; raft/store implements it. */
+export interface StoreService {
+  /** '': it belongs to none yet. */
+  readonly clusterId: string;
+  /** Decides which nodes may connect. Without it, all nodes with the right cluster id may. */
+  readonly records?: RecordHolder;
+  /** Another store has called, and says where it is reached; '': it does not say. */
+  greeted(storeId: number, address: string): void;
+  /** Never throws. */
+  receive(fromStore: number, notes: readonly PeerNote[]): void;
+  /** Never rejects. `isGone`: nobody waits for the answer any more. `caller` is absent for a call within the process. */
+  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer>;
+}
+
+/** How a store reaches the others. Never throws, never waits; what cannot be sent is lost. */
+export interface Transport {
+  /** Who does not belong to it is not talked to. '': nobody knows it yet. */
+  clusterId: string;
+  /** A store that it did not know, or that has moved. Requires an address that `addressOf` reads. */
+  reach(toStore: number, address: string): void;
+  /** Sent together with what else comes in this turn. */
+  send(toStore: number, note: PeerNote): void;
+  /** Can messages to this store be expected to arrive? */
+  isConnected(toStore: number): boolean;
+  versionOf?(toStore: number): number | undefined; // of the protocol, at the last connection
+}
