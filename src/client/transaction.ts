@@ -46,7 +46,7 @@ export type ClusterIsolation = 'snapshot' | 'serializable';
 export interface ClusterBeginOptions {
   /** Refuses writes, and never conflicts. Default false. */
   readonly readOnly?: boolean;
-  /** Default `snapshot`. */
+  /** Default: the setting of the cluster, which is `serializable` in new clusters (docs/upgrading.md). */
   readonly isolation?: ClusterIsolation;
   /** Ends it when it is open for longer, milliseconds; 0, the default: never. */
   readonly timeoutMs?: number;

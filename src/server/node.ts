@@ -107,28 +107,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     provide(service);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
-    const { store } = opened;
-    if (pd !== undefined) {
-      const pinned = pinnedTo(opened.cluster);
-      const client = () => ({ ...identity(), storeId: 0, wantedStoreId: 0, records: pinned });
-      const places = stores.map(({ address }) => address);
-      const connect = () => reachAs(env, places, client(), CLIENT_MS);
-      janitor = new LockJanitor({ env, store, connect });
-      splitter = new RegionSplitter({
-        env,
-        store,
-        db: opened.db,
-        addresses: places,
-        credentials: {
-          env,
-          sharedSecret: secret,
-          records: pinned,
-          ...(peerTls === undefined ? {} : { tls: peerTls }),
-        },
-        regionBytes: options.regionBytes ?? REGION_BYTES,
-        regionRows: options.regionRows ?? REGION_ROWS,
-      });
-    }
+    if (pd !== undefined) ({ janitor, splitter } = startChores(env, options, opened));
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {
       // It reads the database, which closes before the links do.
@@ -141,6 +120,31 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     await opened?.close().catch(() => undefined);
     throw error;
   }
+}
+
+/** Starts the background work of a store with PD. It calls the cluster as a client, and never a node of another cluster. */
+function startChores(
+  env: Env,
+  options: NodeOptions,
+  { store, db, cluster }: OpenedStore,
+): { readonly janitor: LockJanitor; readonly splitter: RegionSplitter } {
+  const { secret, peerTls: tls } = options;
+  const records = pinnedTo(cluster);
+  const client = { storeId: 0, wantedStoreId: 0, secret, tls, records };
+  const addresses = options.stores.map(({ address }) => address);
+  const connect = () =>
+    reachAs(env, addresses, { ...client, clusterId: store.clusterId }, CLIENT_MS);
+  const janitor = new LockJanitor({ env, store, connect });
+  const splitter = new RegionSplitter({
+    env,
+    store,
+    db,
+    addresses,
+    credentials: { env, sharedSecret: secret, records, ...(tls === undefined ? {} : { tls }) },
+    regionBytes: options.regionBytes ?? REGION_BYTES,
+    regionRows: options.regionRows ?? REGION_ROWS,
+  });
+  return { janitor, splitter };
 }
 
 /** The links of a node exist before its store is open. They wait for `records`, which `provide` resolves. */

@@ -1,5 +1,6 @@
 /** During an upgrade, a leader logs nothing that an older member cannot apply. */
 import { expect, it, vi } from 'vitest';
+import type * as Records from '../../../src/rpc/cluster-record.js';
 import type * as Greeting from '../../../src/rpc/greeting.js';
 import { SplitWorld } from '../../client/split-world.js';
 
@@ -8,12 +9,18 @@ const oldStores = vi.hoisted(() => new Set<number>());
 
 vi.mock('../../../src/rpc/greeting.js', async (original) => {
   const greeting = await original<typeof Greeting>();
-  const welcomeFrame: typeof greeting.welcomeFrame = (welcome, random) =>
-    greeting.welcomeFrame(
-      oldStores.has(welcome.storeId) ? { ...welcome, version: 2 } : welcome,
-      random,
-    );
-  return { ...greeting, welcomeFrame };
+  const readHello: typeof greeting.readHello = (fields) => {
+    const hello = greeting.readHello(fields);
+    const isOld = oldStores.has(hello.storeId) || oldStores.has(hello.wantedStoreId);
+    return isOld ? { ...hello, versionMax: 2 } : hello;
+  };
+  return { ...greeting, readHello };
+});
+
+// Only a cluster of version 1 admits such stores.
+vi.mock('../../../src/rpc/cluster-record.js', async (original) => {
+  const records = await original<typeof Records>();
+  return { ...records, newClusterRecord: () => records.LEGACY_RECORD };
 });
 
 it('the empty key is refused until the last member is upgraded', async () => {

@@ -1,0 +1,48 @@
+import { clusterFlags } from '../../cli/flags.js';
+import { InspectingCommand } from '../../cli/inspecting-command.js';
+
+export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
+  static override summary = 'Show the identity, version and default isolation of a cluster.';
+  static override description =
+    'Also lists every store and member of the control plane with the newest cluster version that it supports. docs/upgrading.md';
+  static override examples = [
+    '<%= config.bin %> cluster info --cluster 127.0.0.1:20170',
+    '<%= config.bin %> cluster info --json',
+  ];
+  static override flags = clusterFlags;
+
+  override async run(): Promise<object> {
+    const [{ readSettings }, { credentialsOf, nodesOf }, { identityText }] = await Promise.all([
+      import('../../server/cluster/cluster-settings.js'),
+      import('../../server/connect-to.js'),
+      import('../../rpc/cluster-record.js'),
+    ]);
+    const settings = await readSettings(nodesOf(this.flags), credentialsOf(this.flags));
+    const { name, record, nodes, pdProblem } = settings;
+    const identity = record.identity === 0 ? null : identityText(record.identity);
+    await this.text(`cluster id  ${name}`);
+    await this.text(`identity    ${identity ?? 'none yet'}`);
+    await this.text(`version     ${record.version}`);
+    await this.text(`isolation   ${record.isolation}`);
+    for (const { name: node, address, versionMax, problem } of nodes) {
+      const state =
+        problem === '' ? `supports version ${versionMax}` : `cannot be asked: ${problem}`;
+      await this.text(`${node.padEnd(10)}  ${address}  ${state}`);
+    }
+    if (pdProblem !== '') await this.text(`pd          cannot be asked: ${pdProblem}`);
+    return {
+      cluster_id: name,
+      identity,
+      version: record.version,
+      isolation: record.isolation,
+      nodes: nodes.map((node) => ({
+        name: node.name,
+        address: node.address,
+        version: node.record?.version ?? null,
+        supported_version: node.problem === '' ? node.versionMax : null,
+        problem: node.problem,
+      })),
+      pd_problem: pdProblem,
+    };
+  }
+}

@@ -1,0 +1,26 @@
+import { clusterFlags } from '../../cli/flags.js';
+import { InspectingCommand } from '../../cli/inspecting-command.js';
+
+export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgrade> {
+  static override summary = 'Raise the cluster version after all nodes have been upgraded.';
+  static override description =
+    'Refused while a store or a member of the control plane runs an older version or cannot be asked. Afterwards the cluster refuses ' +
+    'older nodes, and older Redis gateways cannot change collections. This cannot be undone. docs/upgrading.md';
+  static override examples = [
+    '<%= config.bin %> cluster upgrade --cluster 127.0.0.1:20170',
+    '<%= config.bin %> cluster upgrade --json',
+  ];
+  static override flags = clusterFlags;
+
+  override async run(): Promise<{ version: number; changed: boolean }> {
+    const [{ raiseVersion }, { credentialsOf, nodesOf }] = await Promise.all([
+      import('../../server/cluster/cluster-settings.js'),
+      import('../../server/connect-to.js'),
+    ]);
+    const { before, after } = await raiseVersion(nodesOf(this.flags), credentialsOf(this.flags));
+    const { version } = after.record;
+    const changed = version !== before.record.version;
+    await this.text(`the cluster version is ${changed ? 'now' : 'already'} ${version}`);
+    return { version, changed };
+  }
+}
