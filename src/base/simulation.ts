@@ -12,7 +12,11 @@ export type BuggifyPoint =
 export type Knob = 'scanPageRows';
 
 /** Branches that a long simulation must take at least once; otherwise it has not tested them. */
-export const RARE_BRANCHES = ['commit in doubt'] as const;
+export const RARE_BRANCHES = [
+  'commit in doubt',
+  'commit in doubt meets a new epoch',
+  'scan moves to a timestamp',
+] as const;
 export type RareBranch = (typeof RARE_BRANCHES)[number];
 
 export interface SimulationHooks {

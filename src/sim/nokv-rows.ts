@@ -14,7 +14,7 @@ import { decodeRegionRow, type RegionRow } from '../raft/region/region-row.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../raft/region/store-rows.js';
 import { wallMsOf } from '../raft/region/timestamp.js';
 import { decodeLock } from '../raft/region/transaction-rows.js';
-import { holdsKey } from '../raft/store/region-range.js';
+import { holdsKey } from '../raft/region/holds.js';
 import type { Value } from './check/register.js';
 import { isTransactional } from './keys.js';
 import type { KeptRow, Replica, WrittenRow } from './program.js';

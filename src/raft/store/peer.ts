@@ -70,7 +70,7 @@ export interface RaftTimes {
 }
 
 export interface PeerHost {
-  readonly env: Pick<Env, 'clock' | 'random' | 'log'>;
+  readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
   readonly times: RaftTimes;
   readonly logShare: LogShare;
@@ -126,8 +126,6 @@ export class Peer {
   readonly #changes: RegionChanges;
   /** As RegionReadsHost has it. */
   #rowSeq: number;
-  /** In which it has led last. */
-  #ledTerm: number;
   /** When there may be news again, monotonic. */
   #newsMs: number;
 
@@ -152,7 +150,6 @@ export class Peer {
     this.#reads = this.#newReads(reader);
     this.#changes = this.#newChanges(from);
     this.#joined = new Map();
-    this.#ledTerm = 0;
     this.#newsMs = 0;
     this.problem = '';
     this.failedCopy = undefined;
@@ -249,7 +246,7 @@ export class Peer {
       get isOrdered() {
         return isOrdered();
       },
-      monotonicMs: () => this.#host.env.clock.monotonicMs(),
+      env: this.#host.env,
       readIndex: (context) => {
         this.attempt(() => {
           this.node.readIndex(context);
@@ -264,6 +261,11 @@ export class Peer {
       catchUp: () => {
         this.#writes.catchUp();
       },
+      timestamp: () => this.#timestamps?.next(1, 0) ?? Promise.resolve(0),
+      retry: (read) => {
+        this.handle(read);
+        this.#host.onWork(this);
+      },
     });
   }
 
@@ -272,7 +274,7 @@ export class Peer {
     const host = {
       ...{ clock: env.clock, peer: this, stored, logShare },
       nowMs: () => this.#clock.nowMs(),
-      isGiven: (version: number) => this.#timestamps?.isGiven(version) !== false,
+      isGiven: (ts: number) => this.#timestamps?.isGiven(ts, this.#clock.nowMs()) !== false,
       writes: this.#writes,
       wake: () => {
         this.#host.onWork(this);
@@ -407,8 +409,6 @@ export class Peer {
     }
     // What earlier leaders left is not decided before that.
     if (this.row.appliedTerm === this.term) {
-      if (this.#ledTerm !== this.term) this.#order.begin(this.row);
-      this.#ledTerm = this.term;
       this.#writes.propose();
       this.#changes.goOn();
     }
@@ -506,7 +506,7 @@ export class Peer {
     taken: ReadonlyMap<number, Peer>,
     isLast: boolean,
   ): void {
-    const { rangeVersion, memberVersion } = this.row;
+    const { rangeVersion, memberVersion, appliedTerm } = this.row;
     this.row = row;
     // It knows by now who is none any more.
     if (row.memberVersion !== memberVersion) this.#joined.clear();
@@ -522,6 +522,8 @@ export class Peer {
     if (row.rangeVersion !== rangeVersion) this.locks.keepWithin(row);
     if (row.tie === undefined) this.waitsFor = 0;
     if (entries.length === 0) return;
+    // Reads are answered below, and must not use the timestamp state of an earlier term.
+    if (row.appliedTerm !== appliedTerm) this.#order.begin(row);
     this.#writes.settle(entries, row, rangeVersion);
     this.#reads.answer();
     this.#changes.applied(decoded, row.rangeVersion !== rangeVersion);

@@ -46,8 +46,8 @@ export class ReadRules {
    * @throws ConflictError when the region cannot show that moment
    */
   admit(timestamp: number, { safePoint }: RegionRow): typeof NEEDS_TIMESTAMP | undefined {
-    const isGiven = this.#timestamps()?.isGiven(timestamp) !== false;
-    if (!isGiven || timestamp < safePoint || this.#order.refuses(timestamp)) {
+    if (timestamp < safePoint || this.#order.refuses(timestamp)) throw tooLate(timestamp);
+    if (this.#timestamps()?.isGiven(timestamp, this.#order.nowMs()) === false) {
       throw tooLate(timestamp);
     }
     // Before a time of silence everything is as it was.
@@ -85,17 +85,16 @@ export class ReadRules {
   /** Likewise, for the part of the range that was read: up to the last row, or all of it. */
   blockerOfScan(call: ScanCall, last: Uint8Array | undefined, nowMs: number): Proposal | undefined {
     if (this.#isQuiet(call.at)) return undefined;
-    const { family, start, end, isReverse } = call;
-    const range =
-      last === undefined
-        ? { family, start, end }
-        : isReverse
-          ? { family, start: last, end }
-          : { family, start, end: behind(last) };
-    return this.#blockerIn(range, versionOf(call.at), 0, nowMs);
+    return this.#blockerIn(rangeRead(call, last), versionOf(call.at), 0, nowMs);
   }
 
-  /** Likewise, for a transaction that commits at a timestamp: its own locks do not count. */
+  /** Any one of the locks in a range. */
+  lockIn({ family, start, end }: RowRange): HeldLock | undefined {
+    for (const [, lock] of this.#locks.all()) if (isWithin(lock, family, start, end)) return lock;
+    return undefined;
+  }
+
+  /** As `blockerOfGet`, for the read set of a transaction that commits at a timestamp. Its own locks do not count. */
   blockerOfCheck({ unchanged, start, version }: ValidateCall, nowMs: number): Proposal | undefined {
     for (const { family, rows } of unchanged) {
       const blocker =
@@ -158,6 +157,13 @@ export class ReadRules {
     if (pending !== undefined && pending.changes.locks.get(name) === undefined) return pending;
     throw keyLocked(lock, nowMs);
   }
+}
+
+/** The part of its range that a page has read. `last`: its last key, or undefined if it reached the end. */
+export function rangeRead(call: ScanCall, last: Uint8Array | undefined): RowRange {
+  const { family, start, end, isReverse } = call;
+  if (last === undefined) return { family, start, end };
+  return isReverse ? { family, start: last, end } : { family, start, end: behind(last) };
 }
 
 /** The first key behind another one. */

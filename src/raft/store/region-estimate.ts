@@ -3,9 +3,10 @@ import type { ClusterDb } from '../../engine/cluster-db.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/range-estimate.js';
 import type { EstimateCall } from '../../rpc/estimate.js';
+import { holds } from '../region/holds.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from './answers.js';
 import type { Peer } from './peer.js';
-import { holds, mustHoldKey } from './region-range.js';
+import { mustHoldKey } from './region-range.js';
 import { familyNameOf } from './region-reader.js';
 
 export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {

@@ -121,6 +121,11 @@ export class RegionOrder {
     this.#lastMs = timeMs;
   }
 
+  /** The time of the region, wall milliseconds. */
+  nowMs(): number {
+    return this.#clock.nowMs();
+  }
+
   /** Would an entry tell the others a later time? */
   get hasNewTime(): boolean {
     return this.#lastMs < this.#clock.nowMs();

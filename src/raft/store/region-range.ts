@@ -1,35 +1,17 @@
 /** What lies in a region. Who asks for something else has to find out which regions there are by now. */
-import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import type { GetCall, ReadMoment, RowRange, ScanCall, Unchanged } from '../../rpc/calls.js';
+import type { GetCall, ReadMoment, ScanCall, Unchanged } from '../../rpc/calls.js';
+import { holds, holdsKey, holdsRead, type Range } from '../region/holds.js';
 import type { RegionRow, Tie } from '../region/region-row.js';
-
-type Range = Pick<RowRange, 'start' | 'end'>;
-
-export function holdsKey({ start, end }: Range, key: Uint8Array): boolean {
-  if (start !== undefined && compareArrays(key, start) < 0) return false;
-  return end === undefined || compareArrays(key, end) < 0;
-}
 
 /** @throws NokvError NOKV_EPOCH */
 export function mustHoldKey(row: RegionRow, key: Uint8Array): void {
   if (!holdsKey(row, key)) throw elsewhere();
 }
 
-export function holds(row: Range, { start, end }: Range): boolean {
-  const isBefore = row.start !== undefined && (start === undefined || isLess(start, row.start));
-  const isBehind = row.end !== undefined && (end === undefined || isLess(row.end, end));
-  return !isBefore && !isBehind;
-}
-
 /** All of a range. @throws NokvError NOKV_EPOCH */
 export function mustHold(row: RegionRow, range: Range): void {
   if (!holds(row, range)) throw elsewhere();
-}
-
-/** Of others the store may have rows, too, but not when they were written. */
-export function holdsRead(row: RegionRow, call: GetCall | ScanCall): boolean {
-  return call.kind === 'scan' ? holds(row, call) : call.keys.every((key) => holdsKey(row, key));
 }
 
 /** @throws NokvError NOKV_EPOCH */
@@ -45,7 +27,11 @@ export function mustHoldUnchanged(row: RegionRow, reads: readonly Unchanged[]): 
   }
 }
 
-const isLess = (a: Uint8Array, b: Uint8Array): boolean => compareArrays(a, b) < 0;
+/** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
+export function mustHaveEpoch(row: RegionRow, rangeVersion: number): void {
+  if (rangeVersion === 0 || rangeVersion === row.rangeVersion) return;
+  throw new NokvError('NOKV_EPOCH', 'Cannot answer: the region has another range by now');
+}
 
 const elsewhere = (): NokvError =>
   new NokvError('NOKV_EPOCH', 'Cannot answer: some of the rows are in another region');

@@ -5,9 +5,15 @@
 import { NokvError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
-import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_NOTES, FAMILY_WRITE } from '../../engine/key.js';
+import {
+  FAMILY_DEFAULT,
+  FAMILY_LOCK,
+  FAMILY_NOTES,
+  FAMILY_WRITE,
+  locksOf,
+} from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import { NOTES_FAMILY } from '../../engine/requests.js';
+import { LOCKS_FAMILIES, NOTES_FAMILY } from '../../engine/requests.js';
 import {
   CLEAR_BYTES_MAX,
   CLEAR_ROWS_MAX,
@@ -88,10 +94,43 @@ export class RegionReader {
     return { kind: 'get', values, at, nowMs: Math.max(times.leaderMs, at.timeMs) };
   }
 
-  /** A region without a write has no version yet, and no row of any. */
-  #momentOf({ regionMs }: ReadTimes, newest: number): ReadMoment {
-    const [version, timeMs] = [Math.max(1, newest), Math.max(1, regionMs)];
+  /**
+   * The snapshot of a read of the newest state. Its time is the leader's clock: the last entry of an idle region is old, and rows have
+   * expired since. A region without a write has no version yet, and no row of any.
+   */
+  #momentOf({ regionMs, leaderMs }: ReadTimes, newest: number): ReadMoment {
+    const [version, timeMs] = [Math.max(1, newest), Math.max(1, regionMs, leaderMs)];
     return { version, timeMs, regionId: this.#regionId };
+  }
+
+  /** True if one of the keys was locked at `version` and has been written since. */
+  hasCommitAfterLock(family: number, keys: readonly Uint8Array[], version: number): boolean {
+    familyNameOf(family);
+    const { reader } = this.#db;
+    return keys.some(
+      (key) =>
+        reader.get(locksOf(family), key, 1, version) !== undefined &&
+        reader.newestVersion(family, key) > version,
+    );
+  }
+
+  /** The keys of a range that were locked at `version`. Locks are versioned rows, so their history is kept like that of any other. */
+  keysLockedAt({ family, start, end }: RowRange, version: number): Uint8Array[] {
+    const iterator = this.#db.db.iterator({
+      columnFamily: LOCKS_FAMILIES.get(family) as FamilyName,
+      ...(start === undefined ? {} : { gte: start }),
+      ...(end === undefined ? {} : { lt: end }),
+      version,
+    });
+    try {
+      const keys: Uint8Array[] = [];
+      for (let isThere = iterator.first(); isThere; isThere = iterator.next()) {
+        keys.push(iterator.key);
+      }
+      return keys;
+    } finally {
+      iterator.close();
+    }
   }
 
   isUnchanged({ family, rows, since }: Unchanged): boolean {

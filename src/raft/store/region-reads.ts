@@ -2,26 +2,35 @@
  * The reads that a leader was asked for. All that came since the last turn are confirmed by one question to the others: do I still lead?
  * Then they wait until everything that was committed by then is applied, and until nothing in flight will write into the moment that they
  * show.
+ *
+ * A read without a snapshot gets the region's newest version as one, and the client may go on reading at that version. Such a snapshot
+ * contains every acknowledged write only for rows that were not locked then, because a lock may belong to an acknowledged transaction
+ * with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD instead, and any other read of a row
+ * that was locked and has been committed since is refused. The client keeps a snapshot within the region's range (snapshot-scopes.ts).
  */
+import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import type { Call, GetCall, ReadMoment, Result, ScanCall, ValidateCall } from '../../rpc/calls.js';
 import type { ReadState } from '../core/index.js';
+import { holdsRead } from '../region/holds.js';
 import { wereSeveral } from '../region/merge.js';
 import type { RegionRow } from '../region/region-row.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { found, NOT_LEADER, refusedFor } from './answers.js';
+import { keyLocked } from './lock-view.js';
 import { pastMoment } from './past-moment.js';
 import type { Proposal, Proposals } from './proposals.js';
-import { IS_BEHIND, NEEDS_TIMESTAMP, type ReadRules } from './read-rules.js';
+import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from './read-rules.js';
 import {
-  holdsRead,
   mustBeFree,
+  mustHaveEpoch,
   mustHoldRead,
   mustHoldUnchanged,
   mustKnow,
 } from './region-range.js';
 import type { RegionClock } from './region-clock.js';
+import type { HeldLock } from './region-locks.js';
 import { isRefused, type RegionOrder } from './region-order.js';
 import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
 import type { PendingRequest } from './region-writes.js';
@@ -38,7 +47,7 @@ export interface RegionReadsHost {
   readonly proposals: Proposals;
   /** The control plane says the order of writes. */
   readonly isOrdered: boolean;
-  monotonicMs(): number;
+  readonly env: Pick<Env, 'clock' | 'simulation'>;
   /** Asks the others whether this store leads; `confirm` gets the context back. */
   readIndex(context: Uint8Array): void;
   /** An entry shall tell the others the time. */
@@ -46,6 +55,10 @@ export interface RegionReadsHost {
   wantTimestamp(): void;
   /** An entry shall bring the region to the present. */
   catchUp(): void;
+  /** A new timestamp from PD, or 0 if PD does not answer. */
+  timestamp(): Promise<number>;
+  /** Handles a read as if it had just arrived. */
+  retry(read: PendingRequest): void;
 }
 
 interface ConfirmedReads {
@@ -72,7 +85,17 @@ const noOrder = (): NokvError =>
 
 /** Why a read has to come again. */
 type NotYet = typeof TIME_UNKNOWN | typeof NEEDS_TIMESTAMP | typeof IS_BEHIND;
-type Found = Result | Proposal | NotYet;
+/** The first page of a scan whose range has a lock behind that page. */
+interface LockAhead {
+  readonly lockAhead: HeldLock;
+}
+type Found = Result | Proposal | NotYet | LockAhead;
+
+/** A snapshot whose time is further ahead of the leader's clock is refused instead of waited for. */
+const CLOCK_LAG_MS_MAX = 1_000;
+
+const staleSnapshot = (reason: string): NokvError =>
+  new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, { hint: 'Begin again' });
 
 export class RegionReads {
   readonly #host: RegionReadsHost;
@@ -123,7 +146,7 @@ export class RegionReads {
       const isCommon = call.at.regionId === 0 || wereSeveral(row, at.version);
       if (isCommon && isRefused(row.refused, at.version)) return false;
       const result = this.#readAt(call, at, times);
-      if (typeof result === 'symbol' || 'entry' in result) return false;
+      if (typeof result === 'symbol' || !('kind' in result)) return false;
       resolve(found(result));
     } catch (error) {
       resolve(refusedFor(error));
@@ -180,8 +203,12 @@ export class RegionReads {
   #answer(read: PendingRequest): void {
     if (read.isGone()) return;
     try {
-      const result = this.#read(read.request.call);
+      const { call, rangeVersion } = read.request;
+      // The range may have changed while the read waited.
+      mustHaveEpoch(this.#host.row, rangeVersion);
+      const result = this.#read(call);
       if (result === TIME_UNKNOWN) {
+        this.#mustReachTimeSoon(call);
         // The entry tells all replicas the time; the read then comes again.
         this.#host.tellTime();
         this.#waiting.push(read);
@@ -192,10 +219,33 @@ export class RegionReads {
         this.#host.catchUp();
         this.#waiting.push(read);
       } else if ('entry' in result) this.#held.push({ read, proposal: result });
+      else if ('lockAhead' in result) void this.#retryAtTimestamp(read, result.lockAhead);
       else read.resolve(found(result));
     } catch (error) {
       read.resolve(refusedFor(error));
     }
+  }
+
+  /** An earlier leader may have named a snapshot by a clock that was ahead. @throws NokvError NOKV_CHANGED */
+  #mustReachTimeSoon(call: Call): void {
+    const at = call.kind === 'get' || call.kind === 'scan' ? call.at : undefined;
+    if (at === undefined || at.regionId === 0) return;
+    if (at.timeMs <= this.#host.clock.nowMs() + CLOCK_LAG_MS_MAX) return;
+    throw staleSnapshot("its time is ahead of the leader's clock");
+  }
+
+  /** The read goes through ReadIndex again, after the timestamp was given out. Without PD the client has to resolve the lock first. */
+  async #retryAtTimestamp(read: PendingRequest, lock: HeldLock): Promise<void> {
+    const host = this.#host;
+    host.env.simulation?.reach('scan moves to a timestamp');
+    const version = await host.timestamp();
+    if (version === 0) {
+      read.resolve(refusedFor(keyLocked(lock, host.clock.nowMs())));
+      return;
+    }
+    const at = { version, timeMs: wallMsOf(version), regionId: 0 };
+    const call = { ...(read.request.call as ScanCall), at };
+    host.retry({ ...read, request: { ...read.request, call } });
   }
 
   /** Also the entry that has to be applied first, or what has to be known. @throws what it is refused with */
@@ -207,7 +257,7 @@ export class RegionReads {
     mustHoldRead(row, call);
     const times = { regionMs: row.nowMs, leaderMs: clock.nowMs() };
     if (call.at?.version === 0 && call.at.timeMs > times.leaderMs - RECENT_MS) {
-      this.#pastUntilMs = this.#host.monotonicMs() + PAST_MS;
+      this.#pastUntilMs = this.#host.env.clock.monotonicMs() + PAST_MS;
     }
     const at = this.#momentOf(call.at, times);
     return typeof at === 'symbol' ? at : this.#readAt(call, at, times);
@@ -242,6 +292,7 @@ export class RegionReads {
     const { reader, rules, row, db, rowSeq } = this.#host;
     const blocker = rules.blockerOfGet(call, call.at, times.leaderMs);
     if (blocker !== undefined) return blocker;
+    if (this.#isOwnSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
     return reader.get(call, times, row.maxVersion, db.reader.visibleSeq !== rowSeq);
   }
 
@@ -250,7 +301,25 @@ export class RegionReads {
     const page = reader.scan(call, times, row.maxVersion);
     if (page === TIME_UNKNOWN || page.kind !== 'scan') return page;
     const last = page.isEnd ? undefined : page.rows.at(-1)?.key;
-    return rules.blockerOfScan(call, last, times.leaderMs) ?? page;
+    const blocker = rules.blockerOfScan(call, last, times.leaderMs);
+    if (blocker !== undefined) return blocker;
+    if (this.#isOwnSnapshot(call.at)) {
+      const keys = reader.keysLockedAt(rangeRead(call, last), call.at.version);
+      this.#mustNotMissCommit(call.family, keys, call.at);
+    }
+    const lockAhead = call.at === undefined && !page.isEnd ? rules.lockIn(call) : undefined;
+    return lockAhead === undefined ? page : { lockAhead };
+  }
+
+  /** True for a snapshot that a region has named, in a cluster whose transactions take locks. */
+  #isOwnSnapshot(at: ReadMoment | undefined): at is ReadMoment {
+    return at !== undefined && at.regionId !== 0 && this.#host.isOrdered;
+  }
+
+  /** @throws NokvError NOKV_CHANGED */
+  #mustNotMissCommit(family: number, keys: readonly Uint8Array[], at: ReadMoment): void {
+    if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;
+    throw staleSnapshot('a transaction was being committed when it was taken');
   }
 
   #validate(call: ValidateCall): Found {
@@ -266,7 +335,8 @@ export class RegionReads {
     const atMs = wallMsOf(version);
     const unmet = unchanged.findIndex((read) => {
       const isLive = read.expiresAt === 0 || read.expiresAt > atMs;
-      return !isLive || !reader.isUnchanged(read);
+      // Compaction may have dropped a delete below the safe point.
+      return !isLive || read.since < row.safePoint || !reader.isUnchanged(read);
     });
     return { kind: 'write', unmet };
   }

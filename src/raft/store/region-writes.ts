@@ -9,6 +9,7 @@ import { MIB } from '../../base/limits.js';
 import type { Call, Request } from '../../rpc/calls.js';
 import type { Entry } from '../core/index.js';
 import type { RegionEntry } from '../region/region-entry.js';
+import { holdsKey } from '../region/holds.js';
 import type { MergeStep } from '../region/merge.js';
 import type { RegionRow } from '../region/region-row.js';
 import type { Split } from '../region/split.js';
@@ -24,7 +25,7 @@ import {
 } from './answers.js';
 import type { KnownCommands } from './known-commands.js';
 import type { Proposal, Proposals, Waiter } from './proposals.js';
-import { holdsKey, isTied, mustHold, mustHoldKey, mustHoldUnchanged } from './region-range.js';
+import { isTied, mustHold, mustHoldKey, mustHoldUnchanged } from './region-range.js';
 import type { RegionOrder } from './region-order.js';
 import type { StoreTimestamps } from './store-timestamps.js';
 import type { TrafficMeter } from './traffic-meter.js';
@@ -162,8 +163,17 @@ export class RegionWrites {
       });
     }
     if (timestamps === undefined) void this.#splitWhole(split, common);
-    else this.#proposeEntry(this.newDraft(), [], { split });
+    else this.#proposeSplit(split);
     return undefined;
+  }
+
+  /**
+   * The new region accepts snapshots of this one up to the version at the split. The entry therefore raises this region's version, so
+   * that the new region refuses every snapshot that is taken here afterwards: such a snapshot would miss its writes.
+   */
+  #proposeSplit(split: Split): void {
+    const { order, row } = this.#host;
+    this.#proposeEntry(this.newDraft(), [], { split, closed: order.lastOf(row) + 1 });
   }
 
   /** Proposes a step of a merge. False: not now. */
@@ -185,9 +195,7 @@ export class RegionWrites {
     this.#isHeld = true;
     const timestamp = await common.next(1, order.highest(row));
     this.#isHeld = false;
-    if (timestamp > 0 && this.#host.term === term) {
-      this.#proposeEntry(this.newDraft(), [], { split });
-    }
+    if (timestamp > 0 && this.#host.term === term) this.#proposeSplit(split);
     wake();
   }
 
@@ -236,7 +244,7 @@ export class RegionWrites {
     this.#waiting = this.#waiting.filter((write) => !isTimed(write));
     for (const { request } of timed) {
       for (const timestamp of timestampsOf(request.call)) {
-        if (timestamps?.isGiven(timestamp) === true) order.meet(timestamp);
+        if (timestamps?.isPlausible(timestamp, order.nowMs()) === true) order.meet(timestamp);
       }
     }
     this.#decideAll(timed, Infinity);
@@ -275,6 +283,10 @@ export class RegionWrites {
     let entries = 0;
     for (const [i, write] of writes.entries()) {
       const { call } = write.request;
+      if (write.isGone() || this.#answerKnown(write) || this.#refuseTimestamps(write)) {
+        this.#bytes -= write.bytes;
+        continue;
+      }
       const begun = beginningOf(call);
       if (isFull(draft, call) || begun >= draft.version) {
         if (waiters.length > 0) {
@@ -285,7 +297,6 @@ export class RegionWrites {
         [draft, waiters] = [this.newDraft(), []];
       }
       this.#bytes -= write.bytes;
-      if (write.isGone() || this.#answerKnown(write)) continue;
       try {
         waiters.push(this.#decide(write, draft));
       } catch (error) {
@@ -296,18 +307,27 @@ export class RegionWrites {
     return [];
   }
 
+  /** Answers a command whose timestamps the region cannot accept, before they can move its versions. Returns true if it did. */
+  #refuseTimestamps({ request: { call }, resolve }: PendingWrite): boolean {
+    const { order, timestamps } = this.#host;
+    try {
+      for (const timestamp of timestampsOf(call)) {
+        if (call.kind !== 'settle' && order.refuses(timestamp)) throw tooLate(timestamp);
+        if (timestamps?.isGiven(timestamp, order.nowMs()) === false) throw tooLate(timestamp);
+      }
+      return false;
+    } catch (error) {
+      resolve(refusedFor(error));
+      return true;
+    }
+  }
+
   /** Adds it to the draft. @throws what it is refused with; then nothing was added */
   #decide(write: PendingWrite, draft: EntryDraft): Waiter {
-    const { row, writes, transactions, order, proposals, timestamps } = this.#host;
+    const { row, writes, transactions, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
     const { call, command } = request;
     if (call.kind !== 'settle') mustHoldAll(row, call as Write);
-    for (const timestamp of timestampsOf(call)) {
-      // One that nobody has given out would take the order with it.
-      const isGiven = timestamps?.isGiven(timestamp) !== false;
-      const isRefused = call.kind !== 'settle' && order.refuses(timestamp);
-      if (!isGiven || isRefused) throw tooLate(timestamp);
-    }
     if (call.kind === 'lock' || call.kind === 'settle') {
       const result =
         call.kind === 'lock'

@@ -3,6 +3,7 @@
  * answer, nobody waits for it: who asks is told so at once, and somebody goes on trying.
  */
 import type { Clock } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import type {
   IdsCall,
   NodeStatus,
@@ -16,8 +17,10 @@ import { found, refused, refusedFor, type Reply } from './answers.js';
 import type { TimeSource } from './region-clock.js';
 import { wallMsOf } from '../region/timestamp.js';
 
-/** Others may have heard of later ones. */
+/** A client may hold a timestamp that is this much later than the cluster time as this store knows it. */
 const AHEAD_MS = 5_000;
+/** Bounds the memory for timestamps that were checked with PD. */
+const SUSPECTS_MAX = 1_000;
 /** Between two reports; with many regions a millisecond for each of them, or telling of them would take a good part of the time. */
 const REPORT_MS = 1_000;
 const REPORT_MS_MAX = 4_000;
@@ -81,6 +84,8 @@ export class StoreTimestamps {
   /** Of this while, and of the one before. */
   #oldest: readonly [now: number, before: number];
   #oldestAtMs: number;
+  /** Timestamps that looked like future ones, and whether PD has confirmed that it had not given them out. */
+  readonly #suspects: Map<number, 'checking' | 'future'>;
   safePoints: SafePoints;
   /** That this store has heard. */
   latest: number;
@@ -96,6 +101,7 @@ export class StoreTimestamps {
     this.#isReporting = false;
     this.#oldest = [Infinity, Infinity];
     this.#oldestAtMs = 0;
+    this.#suspects = new Map();
     this.safePoints = { safePoint: 0, released: 0 };
     this.latest = 0;
   }
@@ -113,9 +119,33 @@ export class StoreTimestamps {
     return { monotonicMs, nowMs: () => this.#nowMs || ownMs() };
   }
 
-  /** Has the control plane given it out, as far as this store can know? Clocks of stores go at nearly the same pace. */
-  isGiven(timestamp: number): boolean {
-    return timestamp <= this.latest || wallMsOf(timestamp) <= this.#nowMs + AHEAD_MS;
+  /** True if the timestamp is not noticeably later than the time of PD or of the region, as this store knows them. */
+  isPlausible(timestamp: number, regionMs: number): boolean {
+    const nowMs = Math.max(this.#nowMs, regionMs);
+    return timestamp <= this.latest || wallMsOf(timestamp) <= nowMs + AHEAD_MS;
+  }
+
+  /**
+   * True if PD may have given out the timestamp. A region that accepted an invented one would move its versions into the future.
+   * Only PD can prove that a timestamp is invented: this store may not have heard from PD since it started.
+   * @throws NokvError NOKV_BUSY until PD has answered; the client sends its request again
+   */
+  isGiven(timestamp: number, regionMs: number): boolean {
+    if (this.isPlausible(timestamp, regionMs)) return true;
+    const verdict = this.#suspects.get(timestamp);
+    if (verdict === 'future') return false;
+    if (verdict === undefined) void this.#checkWithPd(timestamp);
+    const message = 'Cannot check the timestamp: the store has not heard from the control plane';
+    throw new NokvError('NOKV_BUSY', message, { retryable: true, hint: 'See that "nokv pd" runs' });
+  }
+
+  /** A timestamp that is requested now is later than every timestamp that a client already holds. */
+  async #checkWithPd(timestamp: number): Promise<void> {
+    if (this.#suspects.size >= SUSPECTS_MAX) this.#suspects.clear();
+    this.#suspects.set(timestamp, 'checking');
+    const latest = await this.next(1, 0);
+    if (latest > 0 && latest < timestamp) this.#suspects.set(timestamp, 'future');
+    else this.#suspects.delete(timestamp);
   }
 
   /** The first of `count`, all of them asked for after this call; 0 when nobody answers. */

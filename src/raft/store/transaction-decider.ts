@@ -2,11 +2,12 @@
  * What a leader makes of transactions over several regions: it locks rows, and later turns locks into rows, or drops them. The region of
  * the primary row decides which, once, and keeps the outcome beside that row. All of this may be asked again: what was done is found.
  */
-import { ConflictError } from '../../base/errors.js';
+import { ConflictError, TimeoutError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, outcomesOf } from '../../engine/key.js';
 import type { LockCall, Result, RowKey, SettleCall, TransactionId } from '../../rpc/calls.js';
+import { holdsKey } from '../region/holds.js';
 import type { RegionRow } from '../region/region-row.js';
 import { wallMsOf } from '../region/timestamp.js';
 import {
@@ -19,7 +20,7 @@ import {
 } from '../region/transaction-rows.js';
 import type { LockView } from './lock-view.js';
 import type { HeldLock } from './region-locks.js';
-import { holdsKey, mustHoldKey } from './region-range.js';
+import { mustHoldKey } from './region-range.js';
 import { rowName } from './row-name.js';
 import { deletion, type EntryDraft, expiryOf, type WriteDecider } from './write-decider.js';
 
@@ -77,15 +78,23 @@ export class TransactionDecider {
     if (outcome !== undefined) return this.#carryOut(transaction, outcome.version, draft);
     const lock = this.#locks.on(transaction.primary, draft.changes);
     const isLocked = lock?.start === transaction.start;
-    if (step === 'commit' && isLocked && version > row.safePoint) {
-      return this.#decide(transaction, version, draft);
-    }
-    if (step === 'extend' && isLocked) {
-      const stored = this.#stored(lock, draft);
+    if (step === 'extend') {
+      // A heartbeat may overtake the prewrite of the primary key, so it never decides anything.
+      const stored = isLocked ? this.#stored(lock, draft) : undefined;
       if (stored !== undefined) {
-        this.#put(draft, lock, { ...stored, untilMs: draft.timeMs + LOCK_MS });
+        this.#put(draft, transaction.primary, { ...stored, untilMs: draft.timeMs + LOCK_MS });
       }
       return OPEN;
+    }
+    if (!isLocked && transaction.start <= row.safePoint) {
+      // Compaction may have dropped a commit record this old, so its absence proves nothing to a client that repeats its commit.
+      if (step === 'commit') throw commitRecordGone();
+      // A record outlives every lock of its transaction, so a lock that is left was not committed. A rollback record must not be
+      // written here, because it could take the place of a dropped commit record.
+      return this.#carryOut(transaction, 0, draft);
+    }
+    if (step === 'commit' && isLocked && version > row.safePoint) {
+      return this.#decide(transaction, version, draft);
     }
     if (step === 'ask' && (isLocked ? lock.untilMs > draft.timeMs : !call.isOverdue)) return OPEN;
     return this.#decide(transaction, 0, draft);
@@ -154,6 +163,11 @@ export class TransactionDecider {
 
 const settledAs = ({ version }: OutcomeRow): Settled =>
   version === 0 ? ROLLED_BACK : { kind: 'settle', state: 'committed', version };
+
+function commitRecordGone(): TimeoutError {
+  const message = 'Cannot say whether the transaction is committed: it began too long ago';
+  return new TimeoutError(message, { outcome: 'unknown', retryable: false });
+}
 
 /** The transaction has to begin anew, at a later timestamp. */
 export function tooLate(startTs: number): ConflictError {

@@ -127,7 +127,11 @@ describe('changes of a region', () => {
     expect(found.rows[0]?.version).toBeGreaterThan(goal);
     // A place that nobody can have been told of.
     const late = { version: goal + 2 ** 40, key: undefined };
-    expect(await ask(group, late)).toBe('NOKV_INVALID');
+    // Only PD can prove that.
+    expect(await ask(group, late)).toBe('NOKV_BUSY');
+    pd.isAway = false;
+    await group.pass(2_000);
+    expect([await ask(group, late), await ask(group, late)]).toEqual(['NOKV_BUSY', 'NOKV_INVALID']);
     await world.close();
   });
 });
