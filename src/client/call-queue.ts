@@ -93,7 +93,8 @@ export class CallQueue implements CallOwner {
 
   /**
    * `bytes`: of what is sent. `regionId`: whose leader is asked; 0: whoever has the first row. `endMs`: monotonic; default: as long as a
-   * call may take. `write`: of one that was asked before, and was refused for now.
+   * call may take. `write`: of one that was asked before, and was refused for now. `rangeVersion`: the epoch version that the
+   * region must have; 0: any.
    * @throws (rejects) as the calls of ClusterClient
    */
   run(
@@ -103,9 +104,11 @@ export class CallQueue implements CallOwner {
     regionId = 0,
     endMs = Infinity,
     write = new WriteName(),
+    rangeVersion = 0,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      this.start({ call, name, write, bytes, regionId, deadlineMs: endMs }, resolve, reject);
+      const plan = { call, name, write, bytes, regionId, rangeVersion, deadlineMs: endMs };
+      this.start(plan, resolve, reject);
     });
   }
 
@@ -238,6 +241,10 @@ export class CallQueue implements CallOwner {
 
   /** Half of the wait is drawn: clients that failed together do not come back together. */
   #askLater(pending: PendingCall): void {
+    if (this.#env.simulation?.buggify('deadline at retry') === true) {
+      this.#expire(pending);
+      return;
+    }
     pending.hops = 0;
     const longest = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(pending.failures, 10));
     pending.failures++;
@@ -314,8 +321,8 @@ export class CallQueue implements CallOwner {
   }
 }
 
-function outcomeOf({ isWrite, write }: PendingCall): Outcome {
-  return isWrite && write.isInDoubt ? 'unknown' : 'none';
+function outcomeOf({ write }: PendingCall): Outcome {
+  return write.number > 0 && write.isInDoubt ? 'unknown' : 'none';
 }
 
 /** Calls that older nodes do not know. */

@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../base/errors.js';
+import { ClosedError, ConflictError, NokvError, TimeoutError } from '../base/errors.js';
 import { wallMsOf } from '../raft/region/timestamp.js';
 import type {
   Call,
@@ -15,26 +15,29 @@ import type {
   ScanCall,
   SettleCall,
   TimestampCall,
+  TransactionId,
   WriteCall,
 } from '../rpc/calls.js';
+import type { EstimateCall } from '../rpc/estimate.js';
 import type { CallQueue } from './call-queue.js';
-import { lockOf, LockResolver, type MetLock } from './lock-resolver.js';
+import { LockResolver, type MetLock } from './lock-resolver.js';
 import type { Nodes } from './nodes.js';
 import { WriteName } from './pending-call.js';
+import { RetryPause } from './retry-pause.js';
 import type { Route } from './routes.js';
+import { SnapshotScopes } from './snapshot-scopes.js';
 import { splitWrite, type WritePart } from './split-write.js';
 import { Timestamps } from './timestamps.js';
 import { commitAcross, type TwoPhaseHost } from './two-phase.js';
 
 type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
 
-const WAIT_MS_MIN = 2;
-const WAIT_MS_MAX = 50;
 /** Between two questions to all nodes. */
 const REFRESH_MS = 50;
 
 export class ClusterCalls {
   readonly timestamps: Timestamps;
+  readonly scopes: SnapshotScopes;
   readonly #env: Env;
   readonly #queue: CallQueue;
   readonly #nodes: Nodes;
@@ -54,14 +57,16 @@ export class ClusterCalls {
     this.timestamps = new Timestamps(env.clock, (call, endMs) => this.#askTimestamps(call, endMs));
     const settle: TwoPhaseHost['settle'] = (key, step, endMs) => this.#settle(key, step, endMs);
     this.#locks = new LockResolver(settle);
+    this.scopes = new SnapshotScopes();
     this.#running = new Set();
     this.#isClosed = false;
     this.#heardMs = 0;
     this.#heardAtMs = 0;
     this.#twoPhase = {
-      clock: env.clock,
+      env,
       locks: this.#locks,
       settle,
+      commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
       timestamp: (above, endMs) => this.timestamps.next(above, endMs),
       lock: async (transaction, part, start, endMs) => {
         const { conditions, unchanged, clears, operations, route } = part;
@@ -77,17 +82,8 @@ export class ClusterCalls {
       },
       validate: async (part, unchanged, start, version, endMs) => {
         const call = { kind: 'validate', unchanged, start, version } as const;
-        const { regionId } = part.route;
-        for (;;) {
-          try {
-            return resultOf('write', await queue.run('commit', call, 0, regionId, endMs)).unmet;
-          } catch (error) {
-            const lock = lockOf(error);
-            if (lock === undefined) throw error;
-            // Somebody is about to write there: it will not be as it was read.
-            if (!(await this.#locks.resolve(lock, endMs))) return 0;
-          }
-        }
+        const result = await queue.run('commit', call, 0, part.route.regionId, endMs);
+        return resultOf('write', result).unmet;
       },
     };
   }
@@ -152,34 +148,44 @@ export class ClusterCalls {
     ) {
       return this.#queue.run(name, call, bytes, 0, endMs);
     }
+    if (call.kind === 'get' || call.kind === 'scan') this.scopes.mustCover(call);
     const sent = new WriteName();
+    try {
+      return await this.#retry(name, call, bytes, endMs, sent);
+    } catch (error) {
+      throw sent.failure(error);
+    }
+  }
+
+  /** Starts again when a region has another range, or refuses a snapshot that this call has chosen itself. */
+  async #retry(
+    name: string,
+    call: GetCall | ScanCall | WriteCall | EstimateCall,
+    bytes: number,
+    endMs: number,
+    sent: WriteName,
+  ): Promise<Result> {
+    let pause: RetryPause | undefined;
     for (;;) {
       try {
         if (call.kind === 'get') return await this.#get(name, call, bytes, endMs);
         if (call.kind === 'scan') return await this.#scan(name, call, endMs);
-        if (call.kind === 'estimate') {
-          const route = await this.#routeOf(name, call.start, endMs);
-          return await this.#ask(name, call, 0, route?.regionId ?? 0, endMs);
-        }
-        return await this.#write(name, call, bytes, endMs, sent);
+        if (call.kind === 'write') return await this.#write(name, call, bytes, endMs, sent);
+        return await this.#ask(name, call, 0, await this.#routeOf(name, call.start, endMs), endMs);
       } catch (error) {
         const isFree = 'at' in call && call.at === undefined;
-        if (isFree && isGivenUp(error) && this.nowMs() < endMs) {
-          // A region has refused the moment: a later one will do.
-          await this.#env.clock.sleep(WAIT_MS_MAX);
-        } else {
-          if (!hasCode(error, 'NOKV_EPOCH')) throw endOf(error, sent);
-          await this.#refresh(name, endMs, error).catch((late: unknown) => {
-            throw endOf(late, sent);
-          });
-        }
+        pause ??= new RetryPause(this.#env, name, endMs);
+        if (isFree && isGivenUp(error)) await pause.wait(error as Error);
+        else if (isStaleEpoch(error)) await this.#refresh(name, endMs, error);
+        else throw error;
       }
     }
   }
 
-  /** Another range, or one that nobody has told of. @throws TimeoutError */
+  /** Asks the nodes for their regions again. @throws TimeoutError with outcome `none`; a caller that has sent a write adds its doubt */
   async #refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
-    if (this.nowMs() + REFRESH_MS >= endMs) {
+    const isOver = this.nowMs() + REFRESH_MS >= endMs;
+    if (isOver || this.#env.simulation?.buggify('deadline at retry') === true) {
       const message = `Cannot ${name}: no node has the region of a key`;
       throw new TimeoutError(message, { outcome: 'none', cause, hint: 'Look with nokv regions' });
     }
@@ -190,24 +196,30 @@ export class ClusterCalls {
     return Promise.race([this.#nodes.refresh(), this.#env.clock.sleep(REFRESH_MS)]);
   }
 
-  /** To the leader of a region, again when a lock was in the way. */
+  /**
+   * Sends a call to the leader of a region, and again after a lock was in its way. Without a route the store finds the region. A read that
+   * takes a snapshot names the epoch of the route, so that the range of the snapshot is known.
+   */
   async #ask(
     name: string,
     call: Call,
     bytes: number,
-    regionId: number,
+    route: Route | undefined,
     endMs: number,
     write = new WriteName(),
-  ) {
-    for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
+  ): Promise<Result> {
+    const takesSnapshot = route !== undefined && 'at' in call && call.at === undefined;
+    const [regionId, epoch] = [route?.regionId ?? 0, takesSnapshot ? route.rangeVersion : 0];
+    let pause: RetryPause | undefined;
+    for (;;) {
       try {
-        const result = await this.#queue.run(name, call, bytes, regionId, endMs, write);
+        const result = await this.#queue.run(name, call, bytes, regionId, endMs, write, epoch);
         this.#hearTime(result);
+        if (takesSnapshot && 'at' in result) this.scopes.add(result.at, route);
         return result;
       } catch (error) {
-        const lock = lockOf(error);
-        if (lock === undefined) throw error;
-        if (!(await this.#locks.resolve(lock, endMs))) await this.#env.clock.sleep(waitMs);
+        pause ??= new RetryPause(this.#env, name, endMs);
+        await this.#locks.beforeRetry(error, pause, endMs);
       }
     }
   }
@@ -225,42 +237,38 @@ export class ClusterCalls {
 
   async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
     const { routes } = this.#nodes;
-    if (!routes.isSplit) {
-      const only = routes.list[0]?.regionId ?? 0;
-      return this.#ask(name, { ...call, at: pastOf(call.at, only) }, bytes, only, endMs);
-    }
-    const groups = new Map<number, Uint8Array[]>();
-    const regions: number[] = [];
+    const askOne = (route: Route | undefined): Promise<Result> =>
+      this.#ask(name, { ...call, at: pastOf(call.at, route) }, bytes, route, endMs);
+    if (!routes.isSplit) return askOne(routes.list[0]);
+    const groups = new Map<Route | undefined, Uint8Array[]>();
+    const regions: (Route | undefined)[] = [];
     for (const key of call.keys) {
       const route = routes.find(key) ?? (await this.#routeOf(name, key, endMs));
-      const regionId = route?.regionId ?? 0;
-      regions.push(regionId);
-      const keys = groups.get(regionId);
-      if (keys === undefined) groups.set(regionId, [key]);
+      regions.push(route);
+      const keys = groups.get(route);
+      if (keys === undefined) groups.set(route, [key]);
       else keys.push(key);
     }
     if (groups.size <= 1) {
-      const regionId = regions[0] ?? (call.at?.regionId || (routes.list[0]?.regionId ?? 0));
-      return this.#ask(name, { ...call, at: pastOf(call.at, regionId) }, bytes, regionId, endMs);
+      return askOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
     }
     const at = call.at ?? momentAt(await this.timestamps.next(0, endMs));
-    const found = new Map<number, FoundValue[]>();
+    // Each list is reversed, so that its next value is the last one.
+    const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
     let nowMs = 0;
-    const asking = [...groups].map(async ([regionId, keys]) => {
-      const result = resultOf(
-        'get',
-        await this.#ask(name, { ...call, keys, at }, bytes, regionId, endMs),
-      );
-      found.set(regionId, [...result.values] as FoundValue[]);
+    const asking = [...groups].map(async ([route, keys]) => {
+      const asked = await this.#ask(name, { ...call, keys, at }, bytes, route, endMs);
+      const result = resultOf('get', asked);
+      found.set(route, [...result.values].reverse());
       nowMs = Math.max(nowMs, result.nowMs);
     });
     await Promise.all(asking);
     // A region whose values were many has told of the first ones only.
     const values: (FoundValue | undefined)[] = [];
-    for (const regionId of regions) {
-      const next = found.get(regionId) ?? [];
+    for (const route of regions) {
+      const next = found.get(route) ?? [];
       if (next.length === 0) break;
-      values.push(next.shift());
+      values.push(next.pop());
     }
     return { kind: 'get', values, at, nowMs };
   }
@@ -274,13 +282,12 @@ export class ClusterCalls {
       const part = partIn(route, start, end);
       const isWhole = part.start === start && part.end === end;
       if (at === undefined && !isWhole) at = momentAt(await this.timestamps.next(0, endMs));
-      const regionId = route?.regionId ?? 0;
       const limits = {
         rowsMax: call.rowsMax - rows.length,
         bytesMax: call.bytesMax - bytes,
-        at: isWhole && rows.length === 0 && at === call.at ? pastOf(at, regionId) : at,
+        at: isWhole && rows.length === 0 && at === call.at ? pastOf(at, route) : at,
       };
-      const asked = await this.#ask(name, { ...call, ...part, ...limits }, 0, regionId, endMs);
+      const asked = await this.#ask(name, { ...call, ...part, ...limits }, 0, route, endMs);
       const page = resultOf('scan', asked);
       for (const row of page.rows) {
         rows.push(row);
@@ -314,9 +321,9 @@ export class ClusterCalls {
     sent: WriteName,
   ): Promise<Result> {
     const { routes } = this.#nodes;
-    const askOne = (regionId = 0): Promise<Result> =>
-      this.#ask(name, call, bytes, regionId, endMs, sent);
-    if (!routes.isSplit) return askOne(routes.list[0]?.regionId);
+    const askOne = (route: Route | undefined): Promise<Result> =>
+      this.#ask(name, call, bytes, route, endMs, sent);
+    if (!routes.isSplit) return askOne(routes.list[0]);
     let parts = splitWrite(routes, call);
     while (parts === undefined) {
       await this.#refresh(name, endMs);
@@ -324,12 +331,19 @@ export class ClusterCalls {
     }
     const [first] = parts;
     if (first === undefined) return { kind: 'write', unmet: -1 };
-    if (parts.length === 1) return askOne(first.route.regionId);
+    if (parts.length === 1) return askOne(first.route);
     if (sent.isInDoubt) {
       const message = `Cannot ${name}: its region was split before anybody could say what became of it`;
       throw new TimeoutError(message, { outcome: 'unknown' });
     }
-    if (call.operations.length === 0) return this.#askParts(name, parts, endMs);
+    if (call.operations.length === 0) {
+      const cleared = parts.find(({ clears }) => clears.length > 0)?.clears[0];
+      if (cleared === undefined) return this.#checkParts(name, parts, endMs);
+      // A two-phase commit needs a primary key. Deleting the first key of a cleared range changes nothing about the write.
+      const key = cleared.start ?? new Uint8Array(0);
+      const operations = [{ type: 'del', family: cleared.family, key } as const];
+      return this.#write(name, { ...call, operations }, bytes, endMs, sent);
+    }
     // Nobody else reads at the timestamp of a transaction.
     const start = sent.isNamed ? 0 : (call.start ?? 0);
     sent.isNamed = true;
@@ -338,34 +352,51 @@ export class ClusterCalls {
   }
 
   /**
-   * Without a row that is written by name: ranges are cleared region by region. What has not changed up to now was the same at any moment
-   * since it was read, whichever region is asked first.
+   * Checks the conditions and reads of a write that changes nothing. Rows that are unchanged up to now were the same at any time since
+   * they were read, so the order in which the regions answer does not matter.
    */
-  async #askParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
-    const ask = async (part: WritePart, clears: WritePart['clears']): Promise<number> => {
-      const { conditions, unchanged, route, places } = part;
-      const call = { kind: 'write', conditions, unchanged, clears, operations: [] } as const;
-      const { unmet } = resultOf('write', await this.#ask(name, call, 0, route.regionId, endMs));
+  async #checkParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
+    const checks = parts.map(async ({ conditions, unchanged, route, places }) => {
+      const call = { kind: 'write', conditions, unchanged, operations: [] } as const;
+      const { unmet } = resultOf('write', await this.#ask(name, call, 0, route, endMs));
       return unmet < 0 ? -1 : (places[unmet] as number);
-    };
-    const unmet = Math.max(...(await Promise.all(parts.map((part) => ask(part, [])))));
-    if (unmet < 0) {
-      for (const part of parts) {
-        if (part.clears.length > 0)
-          await ask({ ...part, conditions: [], unchanged: [] }, part.clears);
-      }
-    }
-    return { kind: 'write', unmet };
+    });
+    return { kind: 'write', unmet: (await Promise.all(checks)).find((place) => place >= 0) ?? -1 };
   }
 
-  async #settle(key: Uint8Array, step: Omit<SettleCall, 'kind' | 'key'>, endMs: number) {
+  /** One `WriteName` covers all attempts, in whichever region the primary key is by then, so that doubt is never forgotten. */
+  async #commitPrimary(
+    transaction: TransactionId,
+    version: number,
+    endMs: number,
+  ): Promise<ResultOf<'settle'>> {
+    const step = { transaction, step: 'commit', version, isOverdue: false } as const;
+    const sent = new WriteName();
+    try {
+      return await this.#settle(transaction.primary.key, step, endMs, sent);
+    } catch (error) {
+      throw sent.failure(error);
+    } finally {
+      if (sent.isInDoubt) this.#env.simulation?.reach('commit in doubt');
+    }
+  }
+
+  async #settle(
+    key: Uint8Array,
+    step: Omit<SettleCall, 'kind' | 'key'>,
+    endMs: number,
+    sent = new WriteName(),
+  ): Promise<ResultOf<'settle'>> {
+    const call = { kind: 'settle', key, ...step } as const;
     for (;;) {
       const regionId = (await this.#routeOf('commit', key, endMs))?.regionId ?? 0;
       try {
-        const call = { kind: 'settle', key, ...step } as const;
-        return resultOf('settle', await this.#queue.run('commit', call, 0, regionId, endMs));
+        return resultOf('settle', await this.#queue.run('commit', call, 0, regionId, endMs, sent));
       } catch (error) {
-        if (!hasCode(error, 'NOKV_EPOCH')) throw error;
+        if (!isStaleEpoch(error)) throw error;
+        if (sent.isInDoubt && step.step === 'commit') {
+          this.#env.simulation?.reach('commit in doubt meets a new epoch');
+        }
         await this.#refresh('commit', endMs, error);
       }
     }
@@ -393,14 +424,18 @@ export function isGivenUp(error: unknown): boolean {
   return error instanceof ConflictError && error.details['reason'] === 'history';
 }
 
+/** True for the refusal itself. `hasCode` also matches a timeout that it has caused, whose write may be in doubt. */
+const isStaleEpoch = (error: unknown): boolean =>
+  error instanceof NokvError && error.code === 'NOKV_EPOCH';
+
 /** Good for all regions. */
 const momentAt = (timestamp: number): ReadMoment => {
   return { version: timestamp, timeMs: wallMsOf(timestamp), regionId: 0 };
 };
 
 /** A wall time, for what lies in one region: that alone knows what there was. */
-function pastOf(at: ReadMoment | undefined, regionId: number): ReadMoment | undefined {
-  return at?.version === 0 ? { ...at, regionId } : at;
+function pastOf(at: ReadMoment | undefined, route: Route | undefined): ReadMoment | undefined {
+  return at?.version === 0 ? { ...at, regionId: route?.regionId ?? 0 } : at;
 }
 
 /** What a region has of a range. */
@@ -421,10 +456,4 @@ function partIn(
 export function resultOf<K extends Result['kind']>(kind: K, result: Result): ResultOf<K> {
   if (result.kind === kind) return result as ResultOf<K>;
   throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: it has answered something else');
-}
-
-/** What a caller is told when a write fails: somewhere it may have been done. */
-function endOf(error: unknown, { isInDoubt }: WriteName): unknown {
-  if (!isInDoubt || !(error instanceof NokvError) || error.outcome === 'unknown') return error;
-  return new TimeoutError(error.message, { outcome: 'unknown', cause: error });
 }

@@ -53,6 +53,7 @@ import { clearRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
+  type ReadValues,
   type TransactionHost,
 } from './transaction.js';
 import { WatchCalls } from './watch-calls.js';
@@ -99,7 +100,7 @@ export class ClusterClient {
       run: (name, call, bytes) => calls.run(name, call, bytes),
       keyBytes: (family, key) => this.#keyBytes(family, key),
       read: (name, family, keys, at) => this.#readAt(name, family, keys, at),
-      moment: () => calls.moment(),
+      readFirst: (name, family, keys) => this.#readFirst(name, family, keys),
       hold: (reader, { version, regionId }) => {
         if (regionId === 0) calls.timestamps.hold(reader, version);
       },
@@ -135,7 +136,13 @@ export class ClusterClient {
     const family = familyOf(options, READ_NAMES);
     const keys = given.map((key) => this.#keyBytes(family, key));
     if (keys.length === 0) return [];
-    return (await this.#readAt(name, family, keys, this.#momentOf(options))).values;
+    const at = this.#momentOf(options);
+    if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
+    const isPaged = keysWithin(keys, 0).length < keys.length;
+    const reading = isPaged
+      ? this.#readFirst(name, family, keys)
+      : this.#readAt(name, family, keys, undefined);
+    return (await reading).values;
   }
 
   /** The version is for the nodes to find. @throws RangeError, TypeError */
@@ -155,25 +162,39 @@ export class ClusterClient {
     throw new RangeError('Cannot read: asOf must be wall time in milliseconds');
   }
 
+  /**
+   * Reads at a snapshot of the present that is valid for all keys. With one region that region names it, which saves a request to PD.
+   * The read starts again if it finds that the region has been split.
+   */
+  async #readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
+    for (;;) {
+      const given = await this.#calls.moment();
+      if (given !== undefined) return this.#readAt(name, family, keys, given);
+      const first = await this.#readAt(name, family, keysWithin(keys, 0), undefined);
+      if (!this.#calls.scopes.isWhole(first.at)) continue;
+      const rest = await this.#readAt(name, family, keys.slice(first.values.length), first.at);
+      return { values: first.values.concat(rest.values), at: first.at };
+    }
+  }
+
   /** All as of one moment: the given one, or that of the first answer. */
   async #readAt(
     name: string,
     family: number,
     keys: readonly Uint8Array[],
     given: ReadMoment | undefined,
-  ): Promise<{ values: readonly (FoundValue | undefined)[]; at: ReadMoment }> {
+  ): Promise<ReadValues> {
     const values: (FoundValue | undefined)[] = [];
-    const isPaged = keysWithin(keys, 0).length < keys.length;
-    let at = given ?? (isPaged ? await this.#calls.moment() : undefined);
-    do {
+    let at = given;
+    while (at === undefined || values.length < keys.length) {
       const page = keysWithin(keys, values.length);
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
       const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at } as const;
       const result = resultOf('get', await this.#calls.run(name, call, bytes));
-      values.push(...result.values);
+      for (const value of result.values) values.push(value);
       at ??= result.at;
-    } while (values.length < keys.length);
-    return { values, at: at };
+    }
+    return { values, at };
   }
 
   /** Is there a value? */
@@ -196,6 +217,7 @@ export class ClusterClient {
       (call) => this.#calls.run('scan', call, 0),
       plan,
       this.#momentOf(options),
+      this.#env.simulation,
     );
   }
 

@@ -4,6 +4,7 @@
  */
 import { detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
+import type { SimulationHooks } from '../base/simulation.js';
 import type { FoundRow, ReadMoment, Result, ScanCall } from '../rpc/calls.js';
 import { keyAfter } from '../engine/key-range.js';
 
@@ -45,11 +46,19 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** Rows that may still be asked for. */
   #left: number;
   #pageRows: number;
+  readonly #pageRowsMax: number;
+  /** The wait for the next page, which concurrent reads share. */
+  #turning: Promise<void> | undefined;
   #next: Promise<ScanResult> | undefined;
   #isClosed: boolean;
 
   /** Made by `ClusterClient.scan()`. `at`: the moment that it shows; default: that of the first page. */
-  constructor(run: (call: ScanCall) => Promise<Result>, plan: ScanPlan, at?: ReadMoment) {
+  constructor(
+    run: (call: ScanCall) => Promise<Result>,
+    plan: ScanPlan,
+    at?: ReadMoment,
+    simulation?: SimulationHooks,
+  ) {
     this.#run = run;
     this.#plan = plan;
     this.#start = plan.start;
@@ -58,7 +67,9 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#at = 0;
     this.#moment = at;
     this.#left = plan.limit;
-    this.#pageRows = PAGE_ROWS_FIRST;
+    this.#pageRowsMax = simulation?.knob('scanPageRows', PAGE_ROWS_MAX) ?? PAGE_ROWS_MAX;
+    this.#pageRows = Math.min(PAGE_ROWS_FIRST, this.#pageRowsMax);
+    this.#turning = undefined;
     this.#next = undefined;
     this.#isClosed = plan.limit === 0;
   }
@@ -113,7 +124,14 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.close();
   }
 
-  async #turnPage(): Promise<void> {
+  #turnPage(): Promise<void> {
+    this.#turning ??= this.#receivePage().finally(() => {
+      this.#turning = undefined;
+    });
+    return this.#turning;
+  }
+
+  async #receivePage(): Promise<void> {
     const isFirst = this.#moment === undefined;
     const page = await (this.#next ?? this.#ask());
     this.#next = undefined;
@@ -131,7 +149,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     }
     if (this.#plan.isReverse) this.#end = bound;
     else this.#start = bound;
-    this.#pageRows = PAGE_ROWS_MAX;
+    this.#pageRows = this.#pageRowsMax;
     // Whoever reads on after the first page will mostly want more.
     if (isFirst) return;
     this.#next = this.#ask();

@@ -2,8 +2,9 @@
  * What becomes of locks that a call meets: the region of the primary row says whether their transaction is committed, and the locked row is
  * settled accordingly. So nobody depends on the client that has begun it.
  */
-import { NokvError } from '../base/errors.js';
+import { NokvError, TimeoutError } from '../base/errors.js';
 import type { SettleCall, TransactionId, TransactionState } from '../rpc/calls.js';
+import type { RetryPause } from './retry-pause.js';
 
 export interface MetLock {
   readonly transaction: TransactionId;
@@ -25,12 +26,18 @@ export function lockOf(error: unknown): MetLock | undefined {
   };
 }
 
+/** The status of a transaction; `version` is its commitTs, or 0. */
+export interface Decision {
+  readonly state: TransactionState;
+  readonly version: number;
+}
+
 /** Sends a step to the region of a key. @throws (rejects) as the calls of a client */
 export type Settle = (
   key: Uint8Array,
   step: Omit<SettleCall, 'kind' | 'key'>,
   endMs: number,
-) => Promise<{ readonly state: TransactionState; readonly version: number }>;
+) => Promise<Decision>;
 
 export class LockResolver {
   readonly #settle: Settle;
@@ -49,8 +56,21 @@ export class LockResolver {
     if (resolving === undefined) {
       resolving = this.#run(lock, endMs).finally(() => this.#resolving.delete(name));
       this.#resolving.set(name, resolving);
+      return resolving;
     }
-    return resolving;
+    // The deadline of the caller that began the resolution is not this caller's.
+    return resolving.catch((error: unknown) => {
+      if (error instanceof TimeoutError) return false;
+      throw error;
+    });
+  }
+
+  /** Resolves the lock that made an attempt fail, or waits for its transaction. @throws (rejects) `error` if it names no lock */
+  async beforeRetry(error: unknown, pause: RetryPause, endMs: number): Promise<void> {
+    const lock = lockOf(error);
+    if (lock === undefined) throw error;
+    if (await this.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
+    else await pause.wait(error as Error);
   }
 
   async #run({ transaction, key, isOverdue }: MetLock, endMs: number): Promise<boolean> {

@@ -1,4 +1,5 @@
 /** A call of a client that is not settled: what is asked, by which name, and what became of earlier attempts. */
+import { NokvError, TimeoutError } from '../base/errors.js';
 import type { Answer, Call, Request, Result } from '../rpc/calls.js';
 import type { Caller } from '../rpc/caller.js';
 import type { Asker, ClientConnection } from '../rpc/client-connection.js';
@@ -19,8 +20,20 @@ export class WriteName {
   firstSentMs = 0;
   /** An earlier attempt may have been done, or may be done yet. */
   isInDoubt = false;
-  /** Locks were asked for in the name of its reads. */
+  /** A two-phase commit has used the timestamp of the write's reads as its startTs. */
   isNamed = false;
+
+  /**
+   * The error that the caller gets. Once an attempt is in doubt, no later failure proves that nothing was written. The error is then
+   * always a timeout, and the refusal is not its cause: `hasCode` would find a conflict there, which callers answer with a retry.
+   */
+  failure(error: unknown): unknown {
+    if (!this.isInDoubt || !(error instanceof NokvError)) return error;
+    if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;
+    return new TimeoutError(`Cannot say whether it is written: ${error.message}`, {
+      outcome: 'unknown',
+    });
+  }
 }
 
 /** What a call is made of. */
@@ -28,7 +41,7 @@ export type CallPlan = Pick<
   PendingCall,
   'call' | 'name' | 'write' | 'bytes' | 'regionId' | 'deadlineMs'
 > &
-  Partial<Pick<PendingCall, 'clocks'>>;
+  Partial<Pick<PendingCall, 'clocks' | 'rangeVersion'>>;
 
 export class PendingCall implements Asker {
   readonly call: Call;
@@ -39,6 +52,8 @@ export class PendingCall implements Asker {
   readonly bytes: number;
   /** 0: of none, or whichever has its first row. */
   readonly regionId: number;
+  /** The epoch version that the region must have; 0: any. */
+  readonly rangeVersion: number;
   /** Monotonic, as all times here. */
   readonly deadlineMs: number;
   /** Of the nodes, at the moment that the call speaks of. */
@@ -73,6 +88,7 @@ export class PendingCall implements Asker {
     this.write = what.write;
     this.bytes = what.bytes;
     this.regionId = what.regionId;
+    this.rangeVersion = what.rangeVersion ?? 0;
     this.deadlineMs = what.deadlineMs;
     this.clocks = what.clocks;
     this.resolve = resolve;
@@ -87,11 +103,6 @@ export class PendingCall implements Asker {
     this.lastFailure = undefined;
     this.hasRun = false;
     this.isSettled = false;
-  }
-
-  /** May it have an effect that somebody sees? */
-  get isWrite(): boolean {
-    return this.write.number > 0 || (this.call.kind === 'settle' && this.call.step === 'commit');
   }
 
   /** Who has been asked once and could not tell sends it to the leader. */
@@ -116,7 +127,7 @@ export class PendingCall implements Asker {
     return {
       leftMs: this.deadlineMs - nowMs,
       regionId: this.regionId,
-      rangeVersion: 0,
+      rangeVersion: this.rangeVersion,
       term: 0,
       command: write.number > 0 ? command : undefined,
       call: this.#callFor(caller),

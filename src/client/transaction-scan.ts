@@ -27,6 +27,10 @@ export class TransactionScan implements AsyncIterable<Row> {
   #left: number;
   #last: Uint8Array | undefined;
   #isClosed: boolean;
+  /** Throws the error of a scan that its transaction has ended. */
+  #mustNotBeAborted: () => void;
+  /** The read of the next stored row, which concurrent calls of `next` share. */
+  #reading: Promise<void> | undefined;
 
   /** Made by `ClusterTransaction.scan()`. */
   constructor(parts: TransactionScanParts) {
@@ -38,12 +42,17 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#left = parts.plan.limit;
     this.#last = undefined;
     this.#isClosed = false;
+    this.#mustNotBeAborted = () => undefined;
+    this.#reading = undefined;
   }
 
   /** The next row, or undefined at the end. @throws (rejects) as `get` */
   async next(): Promise<Row | undefined> {
     while (!this.#isClosed && this.#left > 0) {
-      if (this.#next === undefined && !this.#isStoredOver) await this.#read();
+      if (this.#next === undefined && !this.#isStoredOver) {
+        await (this.#reading ??= this.#read());
+        continue;
+      }
       const own = this.#own.at(-1);
       const stored = this.#next;
       const order = orderOf(own, stored, this.#parts.plan.isReverse);
@@ -56,16 +65,21 @@ export class TransactionScan implements AsyncIterable<Row> {
       this.#last = row.key;
       return row;
     }
-    if (!this.#isClosed) this.#end(false);
+    this.#mustNotBeAborted();
+    this.close();
     return undefined;
   }
 
   async #read(): Promise<void> {
     const { plan, own, open } = this.#parts;
-    // Each own write may stand for a stored row.
-    this.#stored ??= await open(plan.limit + own.length);
-    this.#next = await this.#stored.next();
-    this.#isStoredOver = this.#next === undefined;
+    try {
+      // Each own write may stand for a stored row.
+      this.#stored ??= await open(plan.limit + own.length);
+      this.#next = await this.#stored.next();
+      this.#isStoredOver = this.#next === undefined;
+    } finally {
+      this.#reading = undefined;
+    }
   }
 
   #ownRow(own: RowOperation): Row | undefined {
@@ -96,6 +110,12 @@ export class TransactionScan implements AsyncIterable<Row> {
   /** Asks for nothing more. Idempotent. */
   close(): void {
     if (!this.#isClosed) this.#end(false);
+  }
+
+  /** Closes the scan because its transaction has ended. Every later read calls `fail`, which throws. */
+  abort(fail: () => void): void {
+    this.#mustNotBeAborted = fail;
+    this.close();
   }
 
   [Symbol.dispose](): void {

@@ -10,7 +10,6 @@ import {
   ReadOnlyError,
   type TransactionEnd,
   TransactionDoneError,
-  TransactionTooLargeError,
 } from '../base/errors.js';
 import { encodeKey } from '../engine/key.js';
 import {
@@ -23,20 +22,11 @@ import {
 } from '../engine/requests.js';
 import { shownKey } from '../engine/shown-key.js';
 import type { Attempted } from '../engine/txn/attempts.js';
-import {
-  type Call,
-  type FoundValue,
-  type KeyOrRange,
-  type ReadMoment,
-  type Result,
-  type RowOperation,
-  type Unchanged,
-  UNCHANGED_BYTES_MAX,
-  UNCHANGED_MAX,
-} from '../rpc/calls.js';
+import type { Call, FoundValue, ReadMoment, Result, RowOperation } from '../rpc/calls.js';
 import { ClusterScan, ownValue, type ScanPlan } from './cluster-scan.js';
 import { type KeyRange, keyRangeOf } from '../engine/key-range.js';
-import { type ClusterSavepoint, OwnWrites, rowName } from './own-writes.js';
+import { type ClusterSavepoint, OwnWrites } from './own-writes.js';
+import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import type { ClusterReadOptions, ClusterScanOptions } from './options.js';
 
@@ -61,21 +51,26 @@ export interface TransactionPutOptions extends ClusterReadOptions {
   readonly expiresAt?: number;
 }
 
+export interface ReadValues {
+  readonly values: readonly (FoundValue | undefined)[];
+  readonly at: ReadMoment;
+}
+
 /** What a client lends. */
 export interface TransactionHost {
-  readonly env: Pick<Env, 'clock' | 'log'>;
+  readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   run(name: string, call: Call, bytes: number): Promise<Result>;
   /** A copy. @throws as the embedded database */
   keyBytes(family: number, key: Key): Uint8Array;
-  /** Values of keys as of `at`, or of now. */
+  /** Reads keys at a snapshot. */
   read(
     name: string,
     family: number,
     keys: readonly Uint8Array[],
-    at: ReadMoment | undefined,
-  ): Promise<{ values: readonly (FoundValue | undefined)[]; at: ReadMoment }>;
-  /** The present for all regions; undefined: the first read names it. @throws (rejects) as a call of a client */
-  moment(): Promise<ReadMoment | undefined>;
+    at: ReadMoment,
+  ): Promise<ReadValues>;
+  /** Takes a snapshot of the present that is valid for all keys, and reads these keys at it. */
+  readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues>;
   /** What can be read at a moment stays for this reader, until `release`. */
   hold(reader: object, at: ReadMoment): void;
   release(reader: object): void;
@@ -99,9 +94,8 @@ export class ClusterTransaction implements Attempted<object> {
   readonly #host: TransactionHost;
   readonly #options: Required<ClusterBeginOptions>;
   readonly #writes: OwnWrites;
-  /** What was read, by family and key, while that matters. */
-  readonly #reads: Map<string, Unchanged>;
-  readonly #ranges: Unchanged[];
+  /** Empty unless the commit validates reads. */
+  readonly #reads: ReadSet;
   readonly #scans: Set<TransactionScan>;
   readonly #onCommit: (() => void)[];
   readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
@@ -119,8 +113,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#host = host;
     this.#options = options;
     this.#writes = new OwnWrites();
-    this.#reads = new Map();
-    this.#ranges = [];
+    this.#reads = new ReadSet();
     this.#scans = new Set();
     this.#onCommit = [];
     this.#onRollback = [];
@@ -189,23 +182,22 @@ export class ClusterTransaction implements Attempted<object> {
     family: number,
     keys: readonly Uint8Array[],
   ): Promise<readonly (FoundValue | undefined)[]> {
-    const { values, at } = await this.#readStored(call, family, keys);
+    const { values } = await this.#readStored(call, family, keys);
     if (this.#isValidated) {
       for (const [i, key] of keys.entries()) {
-        const rows = { key };
-        const expiresAt = values[i]?.expiresAt ?? 0;
-        this.#reads.set(rowName(family, key), { family, rows, since: at.version, expiresAt });
+        this.#reads.addKey(family, key, values[i]?.expiresAt ?? 0);
       }
     }
     return values;
   }
 
-  async #readStored(call: string, family: number, keys: readonly Uint8Array[]) {
-    const isFirst = this.#moment === undefined;
-    const reading = isFirst
-      ? this.#host.moment().then((at) => this.#host.read(call, family, keys, at))
-      : Promise.resolve(this.#moment).then((at) => this.#host.read(call, family, keys, at));
-    if (isFirst) this.#setMoment(reading.then(({ at }) => at));
+  #readStored(call: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
+    const moment = this.#moment;
+    if (moment !== undefined) {
+      return this.#answerOf(moment.then((at) => this.#host.read(call, family, keys, at)));
+    }
+    const reading = this.#host.readFirst(call, family, keys);
+    this.#setMoment(reading.then(({ at }) => at));
     return this.#answerOf(reading);
   }
 
@@ -298,21 +290,19 @@ export class ClusterTransaction implements Attempted<object> {
 
   async #openScan(plan: ScanPlan): Promise<ClusterScan> {
     if (this.#moment === undefined) {
-      const naming = async (): Promise<ReadMoment> =>
-        (await this.#host.moment()) ??
-        (await this.#host.read('scan', plan.family, [], undefined)).at;
-      this.#setMoment(naming());
+      this.#setMoment(this.#host.readFirst('scan', plan.family, []).then(({ at }) => at));
     }
     const at = await this.#moment;
     this.#mustBeOpen('scan');
-    return new ClusterScan((call) => this.#answerOf(this.#host.run('scan', call, 0)), plan, at);
+    const run = (call: Call): Promise<Result> => this.#answerOf(this.#host.run('scan', call, 0));
+    return new ClusterScan(run, plan, at, this.#host.env.simulation);
   }
 
   #noteRange(family: number, rows: KeyRange): void {
     const { start, end } = rows;
     const isEmpty = start !== undefined && end !== undefined && end.length === 0;
     if (!this.#isValidated || isEmpty || this.#at === undefined) return;
-    this.#ranges.push({ family, rows, since: this.#at.version, expiresAt: 0 });
+    this.#reads.addRange(family, rows);
   }
 
   /** Remembers the writes so far. @throws TransactionDoneError */
@@ -346,8 +336,8 @@ export class ClusterTransaction implements Attempted<object> {
   async commit(options: object = {}): Promise<void> {
     this.#mustBeOpen('commit');
     checkNames(options, new Set(['durability']));
-    for (const scan of [...this.#scans]) scan.close();
     this.#state = 'committing';
+    this.#abortScans();
     this.#outcome = this.#commit();
     // Who runs it awaits `conclude`.
     if (this.#isRun) this.#outcome.catch(() => undefined);
@@ -366,9 +356,11 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   async #write(operations: readonly RowOperation[]): Promise<void> {
-    const unchanged = this.#options.detectConflicts ? this.#dependencies(operations) : [];
     const bytes = this.#writes.bytes;
     const at = this.#at;
+    // Without a read there is nothing that another write could make wrong.
+    const isChecked = this.#options.detectConflicts && at !== undefined;
+    const unchanged = isChecked ? this.#reads.dependencies(operations, at.version) : [];
     const start = at?.regionId === 0 ? { start: at.version } : {};
     const call = { kind: 'write', conditions: [], unchanged, operations, ...start } as const;
     const result = await this.#host.run('commit', call, bytes);
@@ -382,27 +374,6 @@ export class ClusterTransaction implements Attempted<object> {
       startTs: changed.since,
       conflictTs: 0,
     });
-  }
-
-  /**
-   * Without a read there is nothing that a write of somebody else could make wrong.
-   * @throws TransactionTooLargeError
-   */
-  #dependencies(operations: readonly RowOperation[]): Unchanged[] {
-    const at = this.#at;
-    if (at === undefined) return [];
-    const reads = new Map(this.#reads);
-    for (const { family, key } of operations) {
-      const name = rowName(family, key);
-      if (reads.has(name)) continue;
-      reads.set(name, { family, rows: { key }, since: at.version, expiresAt: 0 });
-    }
-    const all = [...reads.values(), ...this.#ranges];
-    const bytes = all.reduce((sum, { rows }) => sum + keyBytesOf(rows), 0);
-    if (all.length > UNCHANGED_MAX || bytes > UNCHANGED_BYTES_MAX) {
-      throw new TransactionTooLargeError({ reads: all.length, bytes });
-    }
-    return all;
   }
 
   /** Drops the writes. Does nothing when it is over. @throws TransactionDoneError while it is being committed */
@@ -434,7 +405,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#state = end;
     this.#timer?.cancel();
     this.#host.release(this);
-    for (const scan of [...this.#scans]) scan.close();
+    this.#abortScans();
     const calls =
       end === 'committed'
         ? this.#onCommit
@@ -452,6 +423,15 @@ export class ClusterTransaction implements Attempted<object> {
     }
   }
 
+  /** A scan that its transaction ends must fail: a normal end would look like the end of its range. */
+  #abortScans(): void {
+    for (const scan of [...this.#scans]) {
+      scan.abort(() => {
+        this.#mustBeOpen('scan');
+      });
+    }
+  }
+
   #mustWrite(call: string): void {
     this.#mustBeOpen(call);
     if (this.#options.readOnly) {
@@ -463,6 +443,3 @@ export class ClusterTransaction implements Attempted<object> {
     if (this.#state !== 'open') throw new TransactionDoneError(call, this.#state);
   }
 }
-
-const keyBytesOf = (rows: KeyOrRange): number =>
-  'key' in rows ? rows.key.length : (rows.start?.length ?? 0) + (rows.end?.length ?? 0);

@@ -1,237 +1,269 @@
 /**
- * A write over several regions, all or nothing: every region locks its rows, all at once; then the region of the first row commits, and
- * that is the moment. The others are told, and whoever meets a lock that is left finds out by itself.
+ * Percolator's two-phase commit, for a write to several regions. The client prewrites all regions in parallel, takes a commitTs,
+ * validates the read set, and commits the primary key. The commit record beside the primary key decides the transaction.
+ *
+ * Secondary locks follow only that record, here and in lock-resolver.ts. Once a commit request may have reached the primary's region,
+ * this client rolls nothing back unless the region reports a rollback.
  */
-import type { Clock } from '../base/env.js';
 import { assert } from '../base/assert.js';
-import { ConflictError, NokvError } from '../base/errors.js';
+import { compareArrays } from '../base/bytes.js';
+import { ConflictError, NokvError, TimeoutError } from '../base/errors.js';
+import { holdsKey } from '../raft/region/holds.js';
 import type { Result, RowKey, TransactionId, Unchanged } from '../rpc/calls.js';
-import { lockOf, type LockResolver, type MetLock, type Settle } from './lock-resolver.js';
+import { type Decision, lockOf, type LockResolver, type Settle } from './lock-resolver.js';
+import { type RetryEnv, RetryPause } from './retry-pause.js';
 import type { Write, WritePart } from './split-write.js';
 
 export interface TwoPhaseHost {
-  readonly clock: Clock;
+  readonly env: RetryEnv;
   readonly locks: LockResolver;
   readonly settle: Settle;
+  /** Commits the primary key. @throws (rejects) with outcome `unknown` if any attempt may have reached the region */
+  commitPrimary(transaction: TransactionId, commitTs: number, endMs: number): Promise<Decision>;
   timestamp(above: number, endMs: number): Promise<number>;
-  /** @throws (rejects) as a call of a client; NokvError NOKV_KEY_LOCKED */
-  lock(transaction: TransactionId, part: WritePart, start: number, endMs: number): Promise<Locked>;
-  /** Returns the position of the first that has changed, or -1. @throws likewise */
+  /** Prewrites one region. @throws (rejects) as a call of a client; NokvError NOKV_KEY_LOCKED */
+  lock(transaction: TransactionId, part: WritePart, readTs: number, endMs: number): Promise<Locked>;
+  /** Returns the position of the first read that has changed, or -1. @throws (rejects) as `lock` */
   validate(
     part: WritePart,
     reads: readonly Unchanged[],
-    id: number,
-    at: number,
+    startTs: number,
+    commitTs: number,
     endMs: number,
   ): Promise<number>;
 }
 
 type Locked = Extract<Result, { readonly kind: 'lock' }>;
 
-/** Extended so often; a lock is overdue after 5 s. */
-const EXTEND_MS = 2_000;
-const WAIT_MS_MIN = 2;
-const WAIT_MS_MAX = 50;
+/** The interval of heartbeats; a lock is overdue after 5 s. */
+const HEARTBEAT_MS = 2_000;
+/** Locks block readers, so they are released if PD gives no commitTs within this time. The next attempt waits for PD without locks. */
+const COMMIT_TS_MS = 1_000;
+/** The locks of a finished attempt are released for at least this long, also after the deadline of the call. */
+const CLEANUP_MS = 1_000;
 
-/** What an attempt came to. `again`: it is rolled back, and another one may do better. */
-type Attempt = { readonly unmet: number } | { readonly again: MetLock | undefined };
+/** The result of one attempt. `retryAfter`: the attempt will never commit because of this error, but another one may. */
+type Attempt = { readonly unmet: number } | { readonly retryAfter: Error };
 
 /**
- * Returns the position of the first condition or read that does not hold, or -1: it is committed. `name`: a timestamp that nobody else has,
- * and that was not given here before; 0: there is none.
- * @throws (rejects) ConflictError when the moment of its reads is given up; TimeoutError, with outcome `unknown` when it may be committed
+ * Returns the position of the first condition or read that does not hold, or -1 if the write is committed. `startTs`: an unused
+ * timestamp that no other client has, or 0 to take a new one.
+ * @throws (rejects) ConflictError if a region refuses the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
 export async function commitAcross(
   host: TwoPhaseHost,
   write: Write,
   parts: readonly WritePart[],
   endMs: number,
-  name: number,
+  startTs: number,
 ): Promise<number> {
-  let start = name;
-  for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
-    const attempt = await new Commit(host, write, parts, endMs).run(start);
-    start = 0;
+  const pause = new RetryPause(host.env, 'commit', endMs);
+  const { primary, locking } = choosePrimary(parts);
+  for (let start = startTs; ; start = 0) {
+    const id = { start: start || (await host.timestamp(0, endMs)), primary };
+    const attempt = await new Commit(host, id, { write, parts, locking }, endMs).run();
     if ('unmet' in attempt) return attempt.unmet;
-    const { again } = attempt;
-    // Somebody else was first: its end is waited for without any lock of ours.
-    if (again !== undefined && (await host.locks.resolve(again, endMs))) continue;
-    await host.clock.sleep(waitMs);
+    const { retryAfter } = attempt;
+    if (lockOf(retryAfter) === undefined) await pause.wait(retryAfter);
+    else await host.locks.beforeRetry(retryAfter, pause, endMs);
   }
 }
 
+/** Returns the parts that are prewritten, beginning with that of the primary key. */
+function choosePrimary(parts: readonly WritePart[]): { primary: RowKey; locking: WritePart[] } {
+  const operations = parts.flatMap((part) => part.operations);
+  // During an upgrade a region may refuse to store a record under the empty key, and could then decide nothing.
+  const first = operations.find(({ key }) => key.length > 0) ?? operations[0];
+  const home = parts.find((part) => first !== undefined && part.operations.includes(first));
+  assert(first !== undefined && home !== undefined, 'two-phase: something is written');
+  const others = parts.filter((part) => part !== home && isLocking(part));
+  return { primary: { family: first.family, key: first.key }, locking: [home, ...others] };
+}
+
+interface CommitPlan {
+  readonly write: Write;
+  readonly parts: readonly WritePart[];
+  /** The parts that are prewritten, beginning with that of the primary key. The others hold only reads. */
+  readonly locking: readonly WritePart[];
+}
+
+/** One attempt, with one startTs. */
 class Commit {
   readonly #host: TwoPhaseHost;
-  readonly #write: Write;
-  readonly #parts: readonly WritePart[];
+  readonly #id: TransactionId;
+  readonly #plan: CommitPlan;
   readonly #endMs: number;
-  #id: TransactionId | undefined;
   #isOver: boolean;
 
-  constructor(host: TwoPhaseHost, write: Write, parts: readonly WritePart[], endMs: number) {
+  constructor(host: TwoPhaseHost, id: TransactionId, plan: CommitPlan, endMs: number) {
     this.#host = host;
-    this.#write = write;
-    this.#parts = parts;
+    this.#id = id;
+    this.#plan = plan;
     this.#endMs = endMs;
-    this.#id = undefined;
     this.#isOver = false;
   }
 
-  async run(name: number): Promise<Attempt> {
-    const isWriting = (part: WritePart): boolean => part.operations.length > 0;
-    const isLocking = ({ conditions, clears }: WritePart): boolean =>
-      conditions.length + clears.length > 0;
-    // The first one has the primary row.
-    const writing = [
-      ...this.#parts.filter(isWriting),
-      ...this.#parts.filter((part) => !isWriting(part) && isLocking(part)),
-    ];
-    const [first] = writing[0]?.operations ?? [];
-    assert(first !== undefined, 'two-phase: something is written');
-    const primary = { family: first.family, key: first.key };
-    const start = name || (await this.#host.timestamp(0, this.#endMs));
-    const id = { start, primary };
-    this.#id = id;
-    this.#extendSoon();
+  async run(): Promise<Attempt> {
+    this.#scheduleHeartbeat();
     try {
-      return await this.#commit(id, writing);
+      const prepared = await this.#prepare();
+      if (typeof prepared === 'number') return await this.#commit(prepared);
+      return await this.#abort(prepared);
+    } catch (error) {
+      if (error instanceof NokvError && error.outcome === 'unknown') throw error;
+      if (this.#canRetryAfter(error)) return await this.#abort({ retryAfter: error });
+      void this.#rollBack();
+      throw error;
     } finally {
       this.#isOver = true;
     }
   }
 
-  async #commit(id: TransactionId, writing: readonly WritePart[]): Promise<Attempt> {
-    const ends = await Promise.allSettled(writing.map((part) => this.#lock(id, part)));
-    const failure = ends.find((end) => end.status === 'rejected');
-    if (failure !== undefined) return this.#giveUp(id, writing, failure.reason);
-    const locked = ends.map((end) => (end as PromiseFulfilledResult<Locked>).value);
-    const at = locked.findIndex(({ unmet }) => unmet >= 0);
-    if (at >= 0) {
-      this.#tell(id, writing, 0);
-      return { unmet: (writing[at] as WritePart).places[(locked[at] as Locked).unmet] as number };
-    }
-    const highest = Math.max(...locked.map(({ version }) => version));
-    try {
-      const version = await this.#host.timestamp(highest, this.#endMs);
-      const unmet = await this.#validate(id, version);
-      if (unmet >= 0) {
-        this.#tell(id, writing, 0);
-        return { unmet };
-      }
-      return await this.#decide(id, writing, version);
-    } catch (error) {
-      return this.#giveUp(id, writing, error);
-    }
+  /** A region that refuses startTs accepts a later one. A write that depends on reads has to read again, which only its caller can do. */
+  #canRetryAfter(error: unknown): error is Error {
+    const { start, unchanged = [] } = this.#plan.write;
+    const isBlind = start === undefined && unchanged.length === 0;
+    return lockOf(error) !== undefined || (error instanceof ConflictError && isBlind);
   }
 
-  /** Waits for younger transactions only: so no two wait for each other. @throws MetAnother, and as TwoPhaseHost.lock */
-  async #lock(id: TransactionId, part: WritePart): Promise<Locked> {
-    const { host, endMs } = { host: this.#host, endMs: this.#endMs };
-    for (let waitMs = WAIT_MS_MIN; ; waitMs = Math.min(2 * waitMs, WAIT_MS_MAX)) {
+  /** Everything before the commit point. Returns the commitTs, or why the attempt ends here. */
+  async #prepare(): Promise<number | Attempt> {
+    const { locking } = this.#plan;
+    // A rollback must not overtake a prewrite, so all of them end first.
+    const ends = await Promise.allSettled(locking.map((part) => this.#prewrite(part)));
+    let highest = 0;
+    for (const [i, end] of ends.entries()) {
+      if (end.status === 'rejected') throw end.reason;
+      const { unmet, version } = end.value;
+      if (unmet >= 0) return { unmet: (locking[i] as WritePart).places[unmet] as number };
+      highest = Math.max(highest, version);
+    }
+    const patienceMs = this.#host.env.clock.monotonicMs() + COMMIT_TS_MS;
+    let commitTs: number;
+    try {
+      commitTs = await this.#host.timestamp(highest, Math.min(this.#endMs, patienceMs));
+    } catch (error) {
+      if (error instanceof TimeoutError) return { retryAfter: error };
+      throw error;
+    }
+    const unmet = await this.#validate(commitTs);
+    return unmet >= 0 ? { unmet } : commitTs;
+  }
+
+  /** Waits only for younger transactions, so that no two wait for each other. @throws NokvError NOKV_KEY_LOCKED for an older one */
+  async #prewrite(part: WritePart): Promise<Locked> {
+    const [host, endMs] = [this.#host, this.#endMs];
+    const pause = new RetryPause(host.env, 'commit', endMs);
+    for (;;) {
       try {
-        return await host.lock(id, part, this.#write.start ?? 0, endMs);
+        return await host.lock(this.#id, part, this.#plan.write.start ?? 0, endMs);
       } catch (error) {
         const lock = lockOf(error);
         if (lock === undefined) throw error;
-        if (await host.locks.resolve(lock, endMs)) continue;
-        if (lock.transaction.start < id.start) throw new MetAnother(lock);
-        await host.clock.sleep(waitMs);
+        if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
+        else if (lock.transaction.start < this.#id.start) throw error;
+        else await pause.wait(error as Error);
       }
     }
   }
 
-  /** What was read, and is not locked, must be the same at the moment of the commit. Returns what has changed, or -1. */
-  async #validate({ start }: TransactionId, version: number): Promise<number> {
-    const written = new Set(this.#write.operations.map(nameOf));
-    const checks = this.#parts.map(async (part) => {
-      const first = part.conditions.length;
-      const reads = part.unchanged
-        .map((read, i) => ({ read, place: part.places[first + i] as number }))
-        .filter(
-          ({ read: { family, rows } }) =>
-            !('key' in rows && written.has(nameOf({ family, ...rows }))),
-        );
-      if (reads.length === 0) return -1;
-      const list = reads.map(({ read }) => read);
-      const unmet = await this.#host.validate(part, list, start, version, this.#endMs);
-      return unmet < 0 ? -1 : (reads[unmet]?.place ?? 0);
+  /** Rows that were read and are not locked must be unchanged at commitTs. Returns the position of one that has changed, or -1. */
+  async #validate(commitTs: number): Promise<number> {
+    const written = new Set(this.#plan.write.operations.map(nameOf));
+    const isWritten = ({ family, rows }: Unchanged): boolean =>
+      'key' in rows && written.has(nameOf({ family, key: rows.key }));
+    const checks = this.#plan.parts.map(async (part) => {
+      const reads = part.unchanged.filter((read) => !isWritten(read));
+      const changed = reads.length === 0 ? undefined : await this.#changed(part, reads, commitTs);
+      if (changed === undefined) return -1;
+      return part.places[part.conditions.length + part.unchanged.indexOf(changed)] as number;
     });
-    return Math.max(...(await Promise.all(checks)));
+    return (await Promise.all(checks)).find((place) => place >= 0) ?? -1;
   }
 
-  async #decide(
-    id: TransactionId,
-    writing: readonly WritePart[],
-    version: number,
-  ): Promise<Attempt> {
-    const step = { transaction: id, step: 'commit', version, isOverdue: false } as const;
-    const settling = this.#host.settle(id.primary.key, step, this.#endMs);
-    const { state } = await settling.catch((error: unknown) => {
-      // What surely came to nothing is rolled back.
-      throw error instanceof NokvError && error.outcome === 'none' ? error : new Undecided(error);
-    });
-    if (state !== 'committed') return { again: undefined };
-    this.#tell(id, writing, version);
-    return { unmet: -1 };
+  /** A read that another open transaction has locked counts as changed: waiting for that transaction could deadlock. */
+  async #changed(
+    part: WritePart,
+    reads: readonly Unchanged[],
+    commitTs: number,
+  ): Promise<Unchanged | undefined> {
+    const [host, endMs] = [this.#host, this.#endMs];
+    const pause = new RetryPause(host.env, 'commit', endMs);
+    for (;;) {
+      try {
+        return reads[await host.validate(part, reads, this.#id.start, commitTs, endMs)];
+      } catch (error) {
+        const lock = lockOf(error);
+        if (lock === undefined) throw error;
+        if (!(await host.locks.resolve(lock, endMs))) {
+          return reads.find((read) => covers(read, lock)) ?? reads[0];
+        }
+        pause.mustHaveTime(error as Error);
+      }
+    }
   }
 
-  #giveUp(id: TransactionId, writing: readonly WritePart[], error: unknown): Attempt {
-    if (error instanceof Undecided) throw error.error;
-    this.#tell(id, writing, 0);
-    if (error instanceof MetAnother) return { again: error.lock };
-    // Its own number came too late for some region; with reads, their moment did.
-    const isLate = error instanceof ConflictError && this.#write.start === undefined;
-    if (isLate) return { again: undefined };
-    throw error;
+  async #commit(commitTs: number): Promise<Attempt> {
+    const decision = await this.#host.commitPrimary(this.#id, commitTs, this.#endMs);
+    this.#resolveSecondaries(decision);
+    if (decision.state === 'committed') return { unmet: -1 };
+    return { retryAfter: new Error('another client rolled the transaction back as overdue') };
   }
 
-  /** The regions that have locks. Nobody waits for it. `version` 0: it is rolled back. */
-  #tell(id: TransactionId, writing: readonly WritePart[], version: number): void {
-    const step = version > 0 ? 'commit' : 'roll-back';
-    const call = { transaction: id, step, version, isOverdue: false } as const;
-    const [first, ...others] = writing.map(keyIn);
-    const tell = (key: Uint8Array | undefined): void => {
-      if (key !== undefined) this.#host.settle(key, call, this.#endMs).catch(() => undefined);
-    };
-    // The first one has the primary row: after a commit it knows.
-    if (version === 0) tell(first);
-    others.forEach(tell);
+  /** Only a retry waits for the rollback, because it would meet the locks of this attempt. */
+  async #abort(attempt: Attempt): Promise<Attempt> {
+    const rollingBack = this.#rollBack();
+    if ('retryAfter' in attempt) await rollingBack;
+    return attempt;
   }
 
-  #extendSoon(): void {
-    this.#host.clock.setTimer(EXTEND_MS, () => {
-      if (this.#isOver || this.#id === undefined) return;
-      const { primary } = this.#id;
+  /** Records the rollback at the primary key, and then releases the other locks. Never rejects: readers resolve the locks that are left. */
+  async #rollBack(): Promise<void> {
+    const step = {
+      transaction: this.#id,
+      step: 'roll-back',
+      version: 0,
+      isOverdue: false,
+    } as const;
+    const settling = this.#host.settle(this.#id.primary.key, step, this.#cleanupEndMs);
+    const decision = await settling.catch(() => undefined);
+    if (decision !== undefined) this.#resolveSecondaries(decision);
+  }
+
+  /** Passes on the decision that the primary's region has recorded. The caller does not wait. */
+  #resolveSecondaries({ state, version }: Decision): void {
+    assert(state !== 'open', 'two-phase: secondaries follow a recorded decision');
+    const step = state === 'committed' ? 'commit' : 'roll-back';
+    const call = { transaction: this.#id, step, version, isOverdue: false } as const;
+    for (const part of this.#plan.locking.slice(1)) {
+      this.#host.settle(keyIn(part), call, this.#cleanupEndMs).catch(() => undefined);
+    }
+  }
+
+  get #cleanupEndMs(): number {
+    return Math.max(this.#endMs, this.#host.env.clock.monotonicMs() + CLEANUP_MS);
+  }
+
+  #scheduleHeartbeat(): void {
+    this.#host.env.clock.setTimer(HEARTBEAT_MS, () => {
+      if (this.#isOver) return;
       const call = { transaction: this.#id, step: 'extend', version: 0, isOverdue: false } as const;
-      this.#host.settle(primary.key, call, this.#endMs).catch(() => undefined);
-      this.#extendSoon();
+      this.#host.settle(this.#id.primary.key, call, this.#endMs).catch(() => undefined);
+      this.#scheduleHeartbeat();
     });
   }
 }
 
-/** An older transaction holds a row, and may go on for a while. */
-class MetAnother extends Error {
-  readonly lock: MetLock;
-
-  constructor(lock: MetLock) {
-    super('an older transaction holds a row');
-    this.lock = lock;
-  }
-}
-
-/** Of the commit itself. */
-class Undecided extends Error {
-  readonly error: unknown;
-
-  constructor(error: unknown) {
-    super('nobody knows whether it is committed');
-    this.error = error;
-  }
-}
+const isLocking = ({ operations, conditions, clears }: WritePart): boolean =>
+  operations.length + conditions.length + clears.length > 0;
 
 const nameOf = ({ family, key }: RowKey): string =>
   `${family} ${Buffer.from(key).toString('latin1')}`;
 
-/** Some key of its region. */
+function covers({ rows }: Unchanged, { key }: { readonly key: Uint8Array }): boolean {
+  return 'key' in rows ? compareArrays(rows.key, key) === 0 : holdsKey(rows, key);
+}
+
+/** Some key in the region of a part. */
 const keyIn = ({ operations, conditions, route }: WritePart): Uint8Array =>
   operations[0]?.key ?? conditions[0]?.key ?? route.start ?? Uint8Array.of(0);

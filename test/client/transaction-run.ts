@@ -2,7 +2,9 @@
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { type ClusterIsolation, ClusterTransaction } from '../../src/client/transaction.js';
-import type { Call, Result } from '../../src/rpc/calls.js';
+import type { Call, ReadMoment, Result } from '../../src/rpc/calls.js';
+import { Peer } from '../../src/raft/store/peer.js';
+import { patch, type Undo } from '../patch.js';
 import { StoreGroup } from '../raft/store/store-group.js';
 import type { Found, Op, Txn } from '../../src/sim/check/transactions.js';
 
@@ -22,6 +24,7 @@ export class TransactionRun {
   readonly #random: Prng;
   readonly #isolation: ClusterIsolation;
   readonly #txns: MutableTxn[] = [];
+  readonly #writers = new Set<number>();
   #moment = 0;
   #conflicts = 0;
   #clients = CLIENTS;
@@ -33,6 +36,7 @@ export class TransactionRun {
   }
 
   async record(): Promise<Recorded> {
+    const stopRecording = this.#recordWriters();
     await this.stores.startAll();
     await this.stores.until(() => this.stores.leader() !== undefined);
     for (let i = 0; i < CLIENTS; i++) void this.#client();
@@ -41,6 +45,7 @@ export class TransactionRun {
       // Some leave the log, and some are in tables.
       if (this.#random.chance(1, 40)) await this.stores.leader()?.db.db.flush();
     }
+    stopRecording();
     this.#placeCommits();
     await this.stores.closeAll();
     return { history: this.#txns, conflicts: this.#conflicts };
@@ -60,17 +65,23 @@ export class TransactionRun {
     };
     const { clock } = this.stores;
     const log = { write: () => undefined };
+    const read = async (
+      _: string,
+      family: number,
+      keys: readonly Uint8Array[],
+      at?: ReadMoment,
+    ) => {
+      const result = await this.#ask({ kind: 'get', family, keys, bytesMax: 1e6, at });
+      if (result.kind !== 'get') throw new Error('no answer');
+      return result;
+    };
     return new ClusterTransaction(
       {
         env: { clock, log },
         run: (_, call) => this.#ask(call),
         keyBytes: (_, key) => Buffer.from(key as string),
-        read: async (_, family, keys, at) => {
-          const result = await this.#ask({ kind: 'get', family, keys, bytesMax: 1e6, at });
-          if (result.kind !== 'get') throw new Error('no answer');
-          return result;
-        },
-        moment: () => Promise.resolve(undefined),
+        read,
+        readFirst: (name, family, keys) => read(name, family, keys, undefined),
         hold: () => undefined,
         release: () => undefined,
       },
@@ -125,16 +136,25 @@ export class TransactionRun {
     txn.ended = ++this.#moment;
   }
 
-  /** Every version is there: their order is that of the commits. Those that wrote nothing have no place. */
+  /** The log has the order of the commits. The engine does not: a flush drops a value that its own entry has overwritten. */
+  #recordWriters(): Undo {
+    const writers = this.#writers;
+    return patch(
+      Peer.prototype,
+      'applied',
+      (original) =>
+        function (this: Peer, entries, row, decoded, ...rest) {
+          for (const { value } of decoded.flatMap(({ operations }) => operations)) {
+            writers.add(foundIn(value)?.writer ?? 0);
+          }
+          original.call(this, entries, row, decoded, ...rest);
+        },
+    );
+  }
+
+  /** Transactions that wrote nothing have no place in the log. */
   #placeCommits(): void {
-    const places = new Map<number, number>();
-    for (const key of KEYS) {
-      for (const { value, seq } of this.stores.leader()?.db.db.versions(key) ?? []) {
-        const writer = foundIn(value)?.writer ?? 0;
-        places.set(writer, Math.max(places.get(writer) ?? 0, seq));
-      }
-    }
-    const order = [...places].sort(([, a], [, b]) => a - b).map(([writer]) => writer);
+    const order = [...this.#writers];
     for (const txn of this.#txns) {
       if (txn.commit === undefined) continue;
       const place = order.indexOf(txn.id);

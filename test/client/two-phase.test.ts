@@ -19,9 +19,15 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => Promise<void>): Tw
     return { state: state as TransactionState, version };
   };
   return {
-    clock: two.group.clock,
+    env: { clock: two.group.clock },
     locks: new LockResolver(settle),
     settle,
+    commitPrimary: (transaction, version, endMs) =>
+      settle(
+        transaction.primary.key,
+        { transaction, step: 'commit', version, isOverdue: false },
+        endMs,
+      ),
     timestamp: () => two.timestamp(),
     lock: async (id, { operations }) => {
       const key = Buffer.from(operations[0]?.key ?? []).toString();

@@ -5,6 +5,7 @@
  * would begin before the write it had lost to. From the second repetition on it waits, longer each time, with
  * jitter, so that rivals part.
  */
+import { assert } from '../../base/assert.js';
 import { ConflictError } from '../../base/errors.js';
 import type { Env } from '../../base/env.js';
 
@@ -66,6 +67,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       // A commit that fn left may be under way; its outcome is not what fn threw.
       else await transaction.conclude(commit).catch(() => undefined);
       if (!(error instanceof ConflictError) || attempt === retries) throw error;
+      assert(error.outcome === 'none', 'attempts: a commit that may have happened is not repeated');
       // One of another transaction is fn's.
       if (!transaction.hasFailedWith(error)) throw error;
     }

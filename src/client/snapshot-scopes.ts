@@ -1,0 +1,39 @@
+/**
+ * The key ranges for which snapshots are valid.
+ *
+ * A timestamp from PD is valid for all keys. A snapshot that a region names is valid only for the range that the region had then: the
+ * other half of an earlier split, or a neighbour that is merged in later, may hold acknowledged writes with later versions. The read that
+ * takes such a snapshot therefore names the epoch of its route, and every later read at the snapshot must lie within that route.
+ */
+import { NokvError } from '../base/errors.js';
+import { holdsRead } from '../raft/region/holds.js';
+import type { GetCall, ReadMoment, ScanCall } from '../rpc/calls.js';
+import type { Route } from './routes.js';
+
+export class SnapshotScopes {
+  readonly #routes: WeakMap<ReadMoment, Route>;
+
+  constructor() {
+    this.#routes = new WeakMap();
+  }
+
+  /** Records the route of the region that has named a snapshot. */
+  add(at: ReadMoment, route: Route): void {
+    const isPartial = route.start !== undefined || route.end !== undefined;
+    if (at.regionId !== 0 && isPartial) this.#routes.set(at, route);
+  }
+
+  /** True if the snapshot is valid for all keys. */
+  isWhole(at: ReadMoment): boolean {
+    return !this.#routes.has(at);
+  }
+
+  /** @throws NokvError NOKV_CHANGED if the read leaves the range of its snapshot */
+  mustCover(call: GetCall | ScanCall): void {
+    const route = call.at && this.#routes.get(call.at);
+    if (route === undefined || holdsRead(route, call)) return;
+    throw new NokvError('NOKV_CHANGED', 'Cannot read: the snapshot is one of another region', {
+      hint: 'Begin again',
+    });
+  }
+}

@@ -1,0 +1,152 @@
+/** A write to several regions is atomic and runs once, whichever reply is lost and whichever node starts first. */
+import { describe, expect, it } from 'vitest';
+import { hasCode, type NokvError } from '../../src/base/errors.js';
+import type { ClusterClient, ClusterTransaction } from '../../src/client/index.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { inDoubt, intercept, isCommitOf, refusal, text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+async function countUp(txn: ClusterTransaction, keys: readonly string[]): Promise<void> {
+  const values = await txn.getMany(keys);
+  keys.forEach((key, i) => txn.put(key, String(Number(text(values[i]) ?? 0) + 1)));
+}
+
+const read = async (world: SplitWorld, db: ClusterClient, keys: readonly string[]) =>
+  (await world.settled(db.getMany(keys))).map(text);
+
+const failureOf = (promise: Promise<unknown>): Promise<NokvError | undefined> =>
+  promise.then(
+    () => undefined,
+    (error: unknown) => error as NokvError,
+  );
+
+describe('a commit whose reply is lost', () => {
+  it.each([
+    { keys: ['a', 'z'], next: 'NOKV_EPOCH' },
+    { keys: ['a', 'z'], next: 'NOKV_CONFLICT' },
+    { keys: ['a', 'b'], next: 'NOKV_EPOCH' },
+    { keys: ['a', 'b'], next: 'NOKV_CONFLICT' },
+  ] as const)('stays in doubt when $next follows, keys $keys', async ({ keys, next }) => {
+    const world = await new SplitWorld(1).start();
+    const db = await world.connect({ timeoutMs: 3_000 });
+    await read(world, db, keys);
+    let commits = 0;
+    const heal = intercept(async (call, handle) => {
+      if (call.kind !== 'write' && !isCommitOf(call, 'a')) return handle();
+      if (commits > 0) return refusal(next);
+      const answer = await handle();
+      if (answer.outcome !== 'done') return answer;
+      commits++;
+      return inDoubt();
+    });
+    let runs = 0;
+    const counting = db.transaction((txn) => (runs++, countUp(txn, keys)));
+    const error = await world.settled(failureOf(counting));
+    await world.world.run(200);
+    heal();
+    expect([error?.code, error?.outcome, runs]).toEqual(['NOKV_TIMEOUT', 'unknown', 1]);
+    expect(hasCode(error, 'NOKV_CONFLICT')).toBe(false);
+    expect(await read(world, db, keys)).toEqual(['1', '1']);
+  });
+});
+
+it('rolls back no secondary before the primary has recorded the rollback', async () => {
+  const world = await new SplitWorld(2).start();
+  const db = await world.connect();
+  await world.settled(db.put('b', 'there'));
+  const rolledBack: (string | undefined)[] = [];
+  intercept((call, handle) => {
+    if (call.kind !== 'settle' || call.step !== 'roll-back') return handle();
+    rolledBack.push(text(call.key));
+    return refusal('NOKV_REFUSED');
+  });
+  const rows = [
+    { type: 'put', key: 'b', value: 'new', ifAbsent: true },
+    { type: 'put', key: 'z', value: 'new' },
+  ] as const;
+  expect((await world.settled(failureOf(db.batch(rows))))?.code).toBe('NOKV_CONFLICT');
+  await world.world.run(500);
+  expect(rolledBack).toEqual(['b']);
+});
+
+it('counts once when the stores restart before PD, and keeps its watchers', async () => {
+  const world = await new SplitWorld(3).start();
+  const db = await world.connect({ timeoutMs: 60_000 });
+  const watcher = db.watch()[Symbol.asyncIterator]();
+  const changes = (async () => [await watcher.next(), await watcher.next()])();
+  await world.world.run(1_000);
+  let isDown = false;
+  intercept(async (call, handle) => {
+    const answer = await handle();
+    if (isDown || !isCommitOf(call, 'a') || answer.outcome !== 'done') return answer;
+    isDown = true;
+    return new Promise(() => undefined);
+  });
+  const counting = db.transaction((txn) => countUp(txn, ['a', 'z']));
+  await world.until(() => isDown);
+  for (const node of ['pd', 1, 2, 3] as const) world.kill(node);
+  await world.settled(Promise.all([1, 2, 3].map((id) => world.startStore(id))));
+  await world.settled(counting);
+  expect(text(await world.settled(db.get('z')))).toBe('1');
+  await world.settled(world.startPd());
+  expect(await read(world, db, ['a', 'z'])).toEqual(['1', '1']);
+  const keys = (await world.settled(changes)).map(
+    ({ value }) => value && 'key' in value && text(value.key),
+  );
+  expect(keys).toEqual(['a', 'z']);
+});
+
+it('releases its locks while PD is away, and commits when PD is back', async () => {
+  const world = await new SplitWorld(4).start();
+  const [db, other] = [
+    await world.connect({ timeoutMs: 30_000 }),
+    await world.connect({ timeoutMs: 3_000 }),
+  ];
+  await read(world, other, ['a', 'z']);
+  let isAway = false;
+  intercept((call, handle) => {
+    if (call.kind === 'lock' && !isAway) world.kill('pd');
+    isAway ||= call.kind === 'lock';
+    return handle();
+  });
+  const writing = db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'new' })));
+  await world.until(() => world.oldestLock() > 0);
+  expect(await world.settled(other.get('a'))).toBeUndefined();
+  expect(await world.settled(other.get('z'))).toBeUndefined();
+  await world.settled(world.startPd());
+  await world.settled(writing);
+  expect(await read(world, db, ['a', 'z'])).toEqual(['new', 'new']);
+});
+
+it('clears the ranges of several regions together or not at all', async () => {
+  const world = await new SplitWorld(5).start();
+  const db = await world.connect();
+  await world.settled(db.batch(['b', 'h'].map((key) => ({ type: 'put', key, value: 'there' }))));
+  await read(world, db, ['b', 'h']);
+  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses, {}));
+  const clears = [{ family: FAMILY_DEFAULT, start: Buffer.from('a'), end: Buffer.from('k') }];
+  const clear = { kind: 'write', conditions: [], operations: [], clears } as const;
+  const heal = intercept((call, handle) => {
+    const isSecond = 'clears' in call && text(call.clears?.[0]?.start) === 'g';
+    return isSecond ? refusal('NOKV_REFUSED') : handle();
+  });
+  expect((await world.settled(failureOf(calls.run('clear', clear, 0))))?.outcome).toBe('none');
+  heal();
+  expect(await read(world, db, ['b', 'h'])).toEqual(['there', 'there']);
+  await world.settled(calls.run('clear', clear, 0));
+  expect(await read(world, db, ['b', 'h'])).toEqual([undefined, undefined]);
+});
+
+it('names the read that another open transaction has locked', async () => {
+  const world = await new SplitWorld(6).start();
+  const [db, other] = [await world.connect(), await world.connect()];
+  const txn = db.begin({ isolation: 'serializable' });
+  await world.settled(txn.getMany(['h', 'i']));
+  intercept((call, handle) => (isCommitOf(call, 'i') ? new Promise(() => undefined) : handle()));
+  void failureOf(other.batch(['i', 'u'].map((key) => ({ type: 'put', key, value: 'new' }))));
+  await world.world.run(500);
+  txn.put('a', 'new');
+  const error = await world.settled(failureOf(txn.commit()));
+  expect(error?.details).toMatchObject({ reason: 'read', key: 'i' });
+});

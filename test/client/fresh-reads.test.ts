@@ -1,0 +1,125 @@
+/** A read that takes several requests sees every write that was acknowledged before it began, and no row that had expired by then. */
+import { describe, expect, it } from 'vitest';
+import type { ClusterClient } from '../../src/client/index.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import type { ReadMoment } from '../../src/rpc/calls.js';
+import { mergeRegions } from '../../src/server/cluster/merge-regions.js';
+import { splitRegion } from '../../src/server/cluster/split-region.js';
+import { keepSecondaryLock, text } from './intercept.js';
+import { SplitWorld } from './split-world.js';
+
+/** More than the first page of a scan. */
+const ROWS = Array.from({ length: 150 }, (_, i) => `u${String(i).padStart(3, '0')}`);
+
+const putAll = (db: ClusterClient, keys: readonly string[], ttlMs?: number): Promise<void> =>
+  db.batch(keys.map((key) => ({ type: 'put', key, value: 'v', ...(ttlMs ? { ttlMs } : {}) })));
+
+/** Reads one key after the other at the snapshot of the first answer, as the Redis gateway does. */
+async function stepReader(world: SplitWorld) {
+  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses, {}));
+  let at: ReadMoment | undefined;
+  return async (key: string): Promise<string | undefined> => {
+    const keys = [Buffer.from(key)];
+    const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax: 1e6, at } as const;
+    const result = await world.settled(calls.run('get', call, 0));
+    if (result.kind !== 'get') throw new Error('no answer');
+    at ??= result.at;
+    return text(result.values[0]?.value);
+  };
+}
+
+describe('after an acknowledged commit whose secondary is still locked', () => {
+  async function committed(seed: number, key: string) {
+    const world = await new SplitWorld(seed).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    keepSecondaryLock(key);
+    await world.settled(putAll(db, ['a', key]));
+    return { world, db };
+  }
+
+  it.each([
+    { key: 'u999', reverse: false, isPdAway: false },
+    { key: 'u', reverse: true, isPdAway: false },
+    { key: 'u999', reverse: false, isPdAway: true },
+  ])('a later page has the row: %o', async ({ key, reverse, isPdAway }) => {
+    const { world, db } = await committed(1, key);
+    if (isPdAway) world.kill('pd');
+    const rows = await world.settled(db.scan({ prefix: 'u', reverse }).take(1000));
+    expect([rows.length, text(rows.at(-1)?.key)]).toEqual([ROWS.length + 1, key]);
+  });
+
+  it('a snapshot that was taken beside the lock is refused for that row alone', async () => {
+    const { world } = await committed(2, 'u999');
+    const read = await stepReader(world);
+    expect([await read('u000'), await read('u001')]).toEqual(['v', 'v']);
+    await expect(read('u999')).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
+  });
+});
+
+describe('after a change of ranges', () => {
+  it('a client that was idle across the first split reads the new region', async () => {
+    const world = await new SplitWorld(3, []).start();
+    const [idle, other] = [await world.connect(), await world.connect()];
+    await world.settled(putAll(idle, ['a', 'z']));
+    await world.settled(idle.view((txn) => txn.get('a')));
+    await world.settled(splitRegion(world.addresses, { env: world.clientEnv() }, Buffer.from('m')));
+    await world.settled(other.put('z', 'new'));
+    const reading = idle.view(async (txn) => [await txn.get('a'), await txn.get('z')]);
+    expect((await world.settled(reading)).map(text)).toEqual(['v', 'new']);
+  });
+
+  it('the snapshot of a region does not serve the rows that it has merged in since', async () => {
+    const world = await new SplitWorld(4, ['m']).start();
+    const db = await world.connect();
+    await world.settled(db.put('a', 'v'));
+    await world.settled(db.put('z', 'v'));
+    const read = await stepReader(world);
+    expect(await read('a')).toBe('v');
+    await world.settled(mergeRegions(world.addresses, { env: world.clientEnv() }, 2, 1));
+    await expect(read('z')).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
+  });
+});
+
+describe.each([{ cuts: [] }, { cuts: ['m'] }])('with regions cut at $cuts', ({ cuts }) => {
+  it('no later request reads a row that expired while the region was idle', async () => {
+    const world = await new SplitWorld(5, cuts).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    await world.settled(putAll(db, ['u998'], 500));
+    await world.world.run(3_000);
+    expect(await world.settled(db.count({ prefix: 'u' }))).toBe(ROWS.length);
+    await world.settled(putAll(db, ['u999'], 500));
+    await world.world.run(3_000);
+    const reading = db.view(async (txn) => [await txn.has('u000'), await txn.has('u999')]);
+    expect(await world.settled(reading)).toEqual([true, false]);
+  });
+});
+
+describe('a scan', () => {
+  it.each(['expires', 'rolls back', 'commits'])('fails when its transaction %s', async (end) => {
+    const world = await new SplitWorld(6, []).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    const txn = db.begin({ timeoutMs: 1_000 });
+    const [scan, finished] = [txn.scan(), txn.scan({ limit: 1 })];
+    await world.settled(Promise.all([scan.next(), finished.take(2)]));
+    if (end === 'rolls back') txn.rollback();
+    if (end === 'commits') await txn.commit();
+    await world.world.run(2_000);
+    const code = end === 'expires' ? 'NOKV_TXN_EXPIRED' : 'NOKV_TXN_DONE';
+    await expect(scan.next()).rejects.toMatchObject({ code });
+    expect(await finished.next()).toBeUndefined();
+  });
+
+  it('gives each row once to reads that overlap', async () => {
+    const world = await new SplitWorld(7, []).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    for (const scan of [db.scan(), db.begin().scan()]) {
+      const rows = await world.settled(Promise.all(ROWS.map(() => scan.next())));
+      expect(rows.map((row) => text(row?.key)).sort()).toEqual(ROWS);
+    }
+  });
+});

@@ -1,0 +1,51 @@
+/** Faults at single requests, for every store of a test. */
+import { onTestFinished } from 'vitest';
+import { refused } from '../../src/raft/store/answers.js';
+import { Store } from '../../src/raft/store/store.js';
+import type { Answer, Call, Failure } from '../../src/rpc/calls.js';
+import { patch } from '../patch.js';
+
+/** `handle` lets the store do the request. */
+type Interceptor = (call: Call, handle: () => Promise<Answer>) => Promise<Answer>;
+
+/** Lasts until the end of the test, or until the returned function is called. */
+export function intercept(interceptor: Interceptor): () => void {
+  const undo = patch(
+    Store.prototype,
+    'handle',
+    (original) =>
+      function (this: Store, request, isGone) {
+        return interceptor(request.call, () => original.call(this, request, isGone));
+      },
+  );
+  onTestFinished(undo);
+  return undo;
+}
+
+export function refusal(
+  code: Failure['code'],
+  init: Parameters<typeof refused>[2] = {},
+): Promise<Answer> {
+  const reply = refused(code, 'refused by the test', init);
+  return Promise.resolve({ ...reply, clockMs: 0, leaderStore: 0, term: 0 });
+}
+
+/** The answer of a leader that lost its leadership after it had proposed the request. */
+export const inDoubt = (): Promise<Answer> =>
+  refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
+
+export const text = (bytes: Uint8Array | undefined): string | undefined =>
+  bytes && Buffer.from(bytes).toString();
+
+export const isCommitOf = (call: Call, key: string): boolean =>
+  call.kind === 'settle' && call.step === 'commit' && text(call.key) === key;
+
+/** Secondary locks of this key stay after the commit, until a reader resolves them. */
+export function keepSecondaryLock(key: string): void {
+  let isFirst = true;
+  intercept((call, handle) => {
+    if (!isFirst || !isCommitOf(call, key)) return handle();
+    isFirst = false;
+    return refusal('NOKV_REFUSED');
+  });
+}
