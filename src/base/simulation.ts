@@ -9,7 +9,17 @@ export type BuggifyPoint =
   'deadline at retry';
 
 /** Constants that the simulator draws for each seed, because small values reach rare paths. */
-export type Knob = 'scanPageRows';
+export type Knob =
+  /** The rows in one page of a scan. */
+  | 'scanPageRows'
+  /** How long old versions are kept. The safe point moves in steps of a tenth of this time. */
+  | 'historyMs'
+  /** The size of a region's deduplication table. */
+  | 'deduplicatedWritesMax'
+  /** The rows that one write may clear in a region. */
+  | 'clearRowsMax'
+  /** The calls that one client has in flight. */
+  | 'runningCallsMax';
 
 /** Branches that a long simulation must take at least once; otherwise it has not tested them. */
 export const RARE_BRANCHES = [

@@ -21,7 +21,7 @@ import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../rpc/format.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteName } from './pending-call.js';
 
-const RUNNING_MAX = 1024;
+export const RUNNING_MAX = 1024;
 const RUNNING_BYTES_MAX = 64 * MIB;
 /** Calls that are not settled, running and waiting; more are refused. */
 const CALLS_MAX = 100_000;

@@ -8,7 +8,7 @@ import { checkNames } from '../engine/requests.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
 import { addressOf } from '../rpc/address.js';
 import type { CallerIdentity } from '../rpc/caller.js';
-import { CallQueue } from './call-queue.js';
+import { CallQueue, RUNNING_MAX } from './call-queue.js';
 import { ClusterCalls } from './cluster-calls.js';
 import { Nodes } from './nodes.js';
 
@@ -58,7 +58,7 @@ export async function reachAs(
   identity: CallerIdentity,
   timeoutMs: number,
 ): Promise<ReachedCluster> {
-  const queue = new CallQueue(env, timeoutMs);
+  const queue = new CallQueue(env, timeoutMs, env.simulation?.knob('runningCallsMax', RUNNING_MAX));
   const nodes = new Nodes(env, [...new Set(list)], identity, () => queue.goOn());
   queue.attach(nodes);
   await reachWithin(env, nodes, timeoutMs);

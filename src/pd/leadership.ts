@@ -23,7 +23,7 @@ import {
   TIMESTAMPS_ROW,
 } from './pd-rows.js';
 import { type Change, Registry } from './registry.js';
-import { nextSafePoints } from './safe-points.js';
+import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/picture.js';
 import { StoreOrders } from './store-orders.js';
 import { TimestampQueue } from './timestamp-queue.js';
@@ -56,6 +56,7 @@ export class Leadership {
   readonly #ids: Ids;
   readonly #idBound: DurableBound;
   readonly #reads: OldestReads;
+  readonly #historyMs: number;
   readonly #orders: StoreOrders;
   readonly #traffic: TrafficHistory;
   readonly #conductor: Conductor | undefined;
@@ -82,7 +83,8 @@ export class Leadership {
     this.#queue = new TimestampQueue(region, term, this.#timestamps);
     this.#ids = new Ids(readNumber(byName.get(IDS_ROW)));
     this.#idBound = new DurableBound(region, term, IDS_ROW, this.#ids);
-    this.#reads = new OldestReads(nowMs);
+    this.#historyMs = env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
+    this.#reads = new OldestReads(nowMs, this.#historyMs / HISTORY_STEPS);
     const { deadMs } = scheduling?.options ?? DEFAULT_SCHEDULE;
     const write = (some: readonly PdRow[]): Promise<void> => region.write(term, some);
     this.#orders = new StoreOrders(this.registry, rows, deadMs, write);
@@ -213,7 +215,7 @@ export class Leadership {
     const oldestRead = this.#reads.at(nowMs);
     if (oldestRead === undefined) return this.safePoints;
     const facts = { nowMs: this.#timestamps.nowMs(), oldestRead, routes: this.registry.routes };
-    const next = nextSafePoints(this.safePoints, facts);
+    const next = nextSafePoints(this.safePoints, { ...facts, historyMs: this.#historyMs });
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;
   }

@@ -7,9 +7,11 @@ export class OldestReads {
   /** Of one second each, oldest first. */
   #marks: { readonly ms: number; oldest: number }[];
   readonly #sinceMs: number;
+  readonly #keptMs: number;
 
   /** Monotonic milliseconds, as in all calls. */
-  constructor(nowMs: number) {
+  constructor(nowMs: number, keptMs = KEPT_MS) {
+    this.#keptMs = keptMs;
     this.#marks = [];
     this.#sinceMs = nowMs;
   }
@@ -22,14 +24,14 @@ export class OldestReads {
       last.oldest = Math.min(last.oldest, oldest);
       return;
     }
-    this.#marks = this.#marks.filter(({ ms }) => nowMs - ms <= KEPT_MS + STEP_MS);
+    this.#marks = this.#marks.filter(({ ms }) => nowMs - ms <= this.#keptMs + STEP_MS);
     this.#marks.push({ ms: nowMs, oldest });
   }
 
   /** 0: nobody reads; undefined: what was said to an earlier leader may still hold. */
   at(nowMs: number): number | undefined {
-    if (nowMs - this.#sinceMs <= KEPT_MS + STEP_MS) return undefined;
-    const recent = this.#marks.filter(({ ms }) => nowMs - ms <= KEPT_MS + STEP_MS);
+    if (nowMs - this.#sinceMs <= this.#keptMs + STEP_MS) return undefined;
+    const recent = this.#marks.filter(({ ms }) => nowMs - ms <= this.#keptMs + STEP_MS);
     return recent.reduce((least, { oldest }) => Math.min(least || oldest, oldest), 0);
   }
 }

@@ -9,9 +9,9 @@ import { EPOCH_MS, timestampOf } from '../raft/region/timestamp.js';
 import type { SafePoints } from '../rpc/calls.js';
 import { coverAll, type KnownRoute } from './routes.js';
 
-const HISTORY_MS = 600_000;
-/** It moves in steps: each one is an entry in the log of every region. */
-const STEP = timestampOf(EPOCH_MS + 60_000);
+export const HISTORY_MS = 600_000;
+/** The safe point moves in so many steps during that time. Each step is an entry in the log of every region. */
+export const HISTORY_STEPS = 10;
 
 export interface HistoryFacts {
   /** Of the control plane, wall milliseconds. */
@@ -19,7 +19,12 @@ export interface HistoryFacts {
   /** The oldest timestamp at which somebody may still read; 0: there is none. */
   readonly oldestRead: number;
   readonly routes: readonly KnownRoute[];
+  /** Default: HISTORY_MS. */
+  readonly historyMs?: number;
 }
+
+const stepOf = ({ historyMs = HISTORY_MS }: HistoryFacts): number =>
+  timestampOf(EPOCH_MS + historyMs / HISTORY_STEPS);
 
 /** Never less than `present`. */
 export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePoints {
@@ -27,7 +32,7 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
   if (!coverAll(facts.routes)) return present;
   const safePoint = nextSafePoint(present, facts);
   const released = releasedBy(facts.routes);
-  const isStep = released >= present.released + STEP || released >= present.safePoint;
+  const isStep = released >= present.released + stepOf(facts) || released >= present.safePoint;
   const isLater = isStep && released > present.released;
   return {
     safePoint,
@@ -38,9 +43,9 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
 function nextSafePoint({ safePoint }: SafePoints, facts: HistoryFacts): number {
   // An operator has to agree first that old versions go.
   if (facts.routes.some(({ status }) => status?.keepsHistory === true)) return safePoint;
-  const old = timestampOf(facts.nowMs - HISTORY_MS);
+  const old = timestampOf(facts.nowMs - (facts.historyMs ?? HISTORY_MS));
   const next = facts.oldestRead === 0 ? old : Math.min(old, facts.oldestRead - 1);
-  return next >= safePoint + STEP ? next : safePoint;
+  return next >= safePoint + stepOf(facts) ? next : safePoint;
 }
 
 /** No region has a lock of a transaction that began at or below, and none will get one. */

@@ -75,7 +75,7 @@ export class CommitStorm {
     const splitting = this.#splitAtPrimaries();
     await sleep(ms);
     // Without a reset, TCP would deliver the replies late.
-    net.breakConnections((from) => users.includes(from));
+    net.breakConnections((from, to) => users.includes(from) && to !== from);
     for (const link of links) link.heal();
     await splitting;
   }

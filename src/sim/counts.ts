@@ -12,6 +12,8 @@ export class Counts {
   transactions = 0;
   /** Acknowledged increments of counters, by transactions and by Redis commands. */
   increments = 0;
+  /** Redis transactions with FLUSHDB whose effect was checked. */
+  flushes = 0;
   /** Changes that watchers received. */
   changes = 0;
   /** Seeds that ran the API workloads. */

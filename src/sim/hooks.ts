@@ -23,11 +23,17 @@ export function addBranches(sum: BranchCounts, more: Readonly<BranchCounts>): vo
 /** A seed keeps the production value of a knob, or takes one of these. */
 const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   scanPageRows: [1, 1, 2, 2, 3, 5],
+  historyMs: [1500, 4000],
+  deduplicatedWritesMax: [2, 20],
+  clearRowsMax: [2, 3, 5],
+  runningCallsMax: [4],
 };
 
-export function drawKnobs(random: Prng): Knobs {
+/** The judge of recorded transactions reads all versions from the disks, so only seeds without it `mayDropHistory`. */
+export function drawKnobs(random: Prng, mayDropHistory: boolean): Knobs {
   const drawn = Object.entries(KNOB_VALUES).flatMap(([name, values]) => {
     const value = values[random.below(values.length + 1)];
+    if (name === 'historyMs' && !mayDropHistory) return [];
     return value === undefined ? [] : [[name, value] as const];
   });
   return Object.fromEntries(drawn);

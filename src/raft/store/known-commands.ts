@@ -5,6 +5,7 @@
  * A name that is not here is new, if it was first sent after this replica took up the last name that it has forgotten; else nobody can
  * tell, and the answer is "unknown".
  */
+import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type Entry, ENTRY_NORMAL } from '../core/index.js';
 import type { RegionLog } from '../log/region-log.js';
@@ -94,12 +95,14 @@ export class KnownCommands {
 export function knownFrom(
   log: RegionLog,
   { applied, parents }: RegionRow,
-  nowMs: number,
+  { clock, simulation }: Pick<Env, 'clock' | 'simulation'>,
 ): KnownCommands {
+  const nowMs = clock.monotonicMs();
   const skipped = Math.max(0, log.dataBytes - NAMES_BYTES_MAX);
   const first = Math.max(log.firstIndex(), log.indexWithin(skipped) + 1);
   const known = new KnownCommands(
     first > 2 || parents.length > 0 ? nowMs : Number.NEGATIVE_INFINITY,
+    simulation?.knob('deduplicatedWritesMax', KNOWN_COMMANDS_MAX),
   );
   for (let index = first; index <= applied; index++) {
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];

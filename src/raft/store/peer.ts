@@ -138,14 +138,13 @@ export class Peer {
     this.row = row;
     this.#rowSeq = 0;
     this.#clock = new RegionClock(this.#newTime(row.nowMs), row.nowMs);
-    this.#known =
-      from === undefined ? knownFrom(log, row, env.clock.monotonicMs()) : from.#known.copy();
+    this.#known = from === undefined ? knownFrom(log, row, env) : from.#known.copy();
     this.#proposals = new Proposals();
     this.#order = new RegionOrder(this.#clock);
-    this.#safePoint = new SafePoint();
+    this.#safePoint = new SafePoint(env.simulation);
     this.locks = new RegionLocks(db, row);
     this.traffic = new TrafficMeter(env.clock.monotonicMs());
-    const reader = new RegionReader(db, row.regionId, this.traffic);
+    const reader = new RegionReader(db, row.regionId, this.traffic, env.simulation);
     this.#writes = this.#newWrites(reader);
     this.#reads = this.#newReads(reader);
     this.#changes = this.#newChanges(from);

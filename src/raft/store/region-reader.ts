@@ -3,6 +3,7 @@
  * knows that the region is applied far enough.
  */
 import { NokvError } from '../../base/errors.js';
+import type { SimulationHooks } from '../../base/simulation.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import {
@@ -57,10 +58,17 @@ export const TIME_UNKNOWN = Symbol('time unknown');
 export class RegionReader {
   readonly #db: ClusterDb;
   readonly #regionId: number;
+  readonly #clearRowsMax: number;
   readonly #traffic: TrafficMeter | undefined;
 
   /** `traffic`: rows that are read are counted there. */
-  constructor(db: ClusterDb, regionId: number, traffic?: TrafficMeter) {
+  constructor(
+    db: ClusterDb,
+    regionId: number,
+    traffic?: TrafficMeter,
+    simulation?: SimulationHooks,
+  ) {
+    this.#clearRowsMax = simulation?.knob('clearRowsMax', CLEAR_ROWS_MAX) ?? CLEAR_ROWS_MAX;
     this.#db = db;
     this.#regionId = regionId;
     this.#traffic = traffic;
@@ -144,7 +152,7 @@ export class RegionReader {
     { nowMs, maxVersion }: RegionRow,
   ): readonly Uint8Array[] | undefined {
     const range = { kind: 'scan', family, start, end, isReverse: false, isKeysOnly: true } as const;
-    const limits = { rowsMax: CLEAR_ROWS_MAX, bytesMax: CLEAR_BYTES_MAX, at: undefined };
+    const limits = { rowsMax: this.#clearRowsMax, bytesMax: CLEAR_BYTES_MAX, at: undefined };
     // Nobody is told: what only the leader knows to have expired is deleted with the others.
     const times = { regionMs: nowMs, leaderMs: 0 };
     const found = this.scan({ ...range, ...limits }, times, maxVersion);

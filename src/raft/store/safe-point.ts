@@ -4,13 +4,14 @@
  * A read sees the newest version that there is when it begins, and may go on for HISTORY_MS. So the safe point is what was the newest so
  * long ago. The time of that version would be too late: it may be that nobody has written for an hour.
  */
+import type { SimulationHooks } from '../../base/simulation.js';
 import { timestampOf } from '../region/timestamp.js';
 import type { RegionRow } from '../region/region-row.js';
 
 /** Scans and reads of one moment may take that time. */
 const HISTORY_MS = 600_000;
-/** It moves in steps. */
-const STEP_MS = 60_000;
+/** The safe point moves in so many steps during that time. */
+const STEPS = 10;
 
 interface Mark {
   /** Monotonic. */
@@ -19,10 +20,13 @@ interface Mark {
 }
 
 export class SafePoint {
-  /** The newest versions at some moments, oldest first, STEP_MS apart; the first one is HISTORY_MS old, or there is none so old. */
+  /** The newest versions at some moments, oldest first, one step apart; the first one is HISTORY_MS old, or there is none so old. */
   #marks: readonly Mark[];
 
-  constructor() {
+  readonly #historyMs: number;
+
+  constructor(simulation?: SimulationHooks) {
+    this.#historyMs = simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
     this.#marks = [];
   }
 
@@ -33,13 +37,13 @@ export class SafePoint {
     regionMs: number,
   ): number {
     const last = this.#marks.at(-1);
-    if (last !== undefined && nowMs - last.ms < STEP_MS) return 0;
+    if (last !== undefined && nowMs - last.ms < this.#historyMs / STEPS) return 0;
     const marks = [...this.#marks, { ms: nowMs, version: maxVersion }];
-    const first = marks.findLastIndex(({ ms }) => nowMs - ms >= HISTORY_MS);
+    const first = marks.findLastIndex(({ ms }) => nowMs - ms >= this.#historyMs);
     this.#marks = marks.slice(Math.max(0, first));
     if (first < 0 || keepsHistory) return 0;
     // The clock of a leader may have been ahead.
-    const old = timestampOf(regionMs - HISTORY_MS);
+    const old = timestampOf(regionMs - this.#historyMs);
     const next = Math.min((marks[first] as Mark).version, old);
     return next > safePoint ? next : 0;
   }

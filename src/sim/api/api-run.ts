@@ -1,7 +1,9 @@
 /** The API workloads of one seed. They use the product's own client, and check each result as it arrives. */
 import type { ApiWorkload } from '../plan.js';
 import { startCounters } from './counters.js';
+import { startExtremes } from './extremes.js';
 import { startOutage } from './outage.js';
+import { startRedis } from './redis.js';
 import { startIdleClients, startRows } from './rows.js';
 import { Stage, type StageHost } from './stage.js';
 import { startWatcher } from './watcher.js';
@@ -22,6 +24,8 @@ const DURING_FAULTS: Readonly<Partial<Record<ApiWorkload, (stage: Stage) => void
   counters: startCounters,
   idle: startIdleClients,
   watch: startWatcher,
+  redis: startRedis,
+  extremes: startExtremes,
 };
 
 export function startApi(host: StageHost): ApiRun {

@@ -56,7 +56,7 @@ async function watch(stage: Stage, actor: Actor): Promise<void> {
   };
   await Promise.all([following().then(() => (hasEnded = true)), ending()]);
   feed.mustBeComplete(endFrom);
-  await changes.return();
+  await (random.chance(1, 2) ? changes.return() : changes[Symbol.asyncDispose]());
   await db.close();
 }
 

@@ -1,0 +1,201 @@
+/** A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database within MULTI. */
+import { assert } from '../../base/assert.js';
+import { reachCluster } from '../../client/reach-cluster.js';
+import type { ServerFacts } from '../../gateway/client.js';
+import { DATA_COMMANDS } from '../../gateway/commands/data-commands.js';
+import { GatewayConfig } from '../../gateway/config.js';
+import { Gateway } from '../../gateway/gateway.js';
+import { DATABASES } from '../../gateway/keyspace/row-keys.js';
+import { RedisError } from '../../gateway/reply.js';
+import { ClusterBackend } from '../../server/cluster-backend.js';
+import {
+  type Answer,
+  RedisConnection,
+  type RedisServer,
+} from '../../server/redis-import/redis-connection.js';
+import { Counter } from '../check/counter.js';
+import { secondaryOf } from '../keys.js';
+import { pick } from '../pick.js';
+import { commitMsOf } from '../plan.js';
+import { Violation } from '../violation.js';
+import { type Actor, type Outcome, PATIENT_MS, type Stage } from './stage.js';
+
+const ADDRESS = { host: '127.0.0.1', port: 6379 };
+const SERVER: RedisServer = {
+  ...ADDRESS,
+  name: 'the gateway',
+  hasTls: false,
+  tls: undefined,
+  user: undefined,
+  password: undefined,
+  db: undefined,
+};
+const PAUSE_MS = 800;
+const FLUSH_PAUSE_MS = 1000;
+/** More than any value of the knob `clearRowsMax`. */
+const FLUSHED_KEYS_MAX = 12;
+
+const FACTS: ServerFacts = {
+  nokvVersion: 'simulated',
+  pid: 1,
+  bootId: 'simulated',
+  port: ADDRESS.port,
+  workdir: '',
+  os: 'simulated',
+  nodeVersion: 'simulated',
+  process: () => ({ rss: 0, heapUsed: 0, heapTotal: 0, userSeconds: 0, systemSeconds: 0 }),
+  store: () => new Map(),
+};
+
+/** The clients run on the gateway's machine, so only the gateway's own connections meet faults. */
+export function startRedis(stage: Stage): void {
+  stage.spawn('redis', async (actor) => {
+    const { env, random } = actor;
+    assert(env.net !== undefined, 'simulated gateway: the machine has a network');
+    const timeoutMs = pick(random, stage.plan.timeoutMs, PATIENT_MS);
+    const { addresses } = stage.cluster;
+    const cluster = await stage.reach(actor, () => reachCluster(env, addresses, { timeoutMs }));
+    const backend = new ClusterBackend(env, cluster);
+    const gateway = new Gateway({
+      ...env,
+      backend,
+      commands: DATA_COMMANDS,
+      // The simulated network shows local clients with the address of their machine.
+      config: new GatewayConfig({ isProtected: false }),
+      facts: FACTS,
+      onShutdown: () => undefined,
+    });
+    await env.net.listen(ADDRESS, undefined, (connection) => gateway.accept(connection));
+    gateway.start();
+    const pairs = ['ca/r1', 'ca/r2', 'ca/r3'].map((key) => [key, secondaryOf(key)]);
+    const counting = [...pairs, ['ca/r4']].map((keys) => count(stage, actor, new Counter(keys)));
+    await Promise.all([...counting, flush(stage, actor)]);
+    await gateway.close(0);
+    await backend.close();
+    await cluster.calls.close();
+    cluster.nodes.close();
+  });
+}
+
+/** An error reply that the faults explain. */
+class Refusal extends Error {
+  readonly outcome: Outcome;
+
+  constructor(outcome: Outcome) {
+    super(`the gateway reports the outcome "${outcome}"`);
+    this.outcome = outcome;
+  }
+}
+
+class Session {
+  readonly #stage: Stage;
+  readonly #connection: RedisConnection;
+
+  static async open(stage: Stage, { env }: Actor): Promise<Session> {
+    const connection = new RedisConnection(env, SERVER.name, new AbortController().signal);
+    await connection.open(SERVER);
+    return new Session(stage, connection);
+  }
+
+  constructor(stage: Stage, connection: RedisConnection) {
+    this.#stage = stage;
+    this.#connection = connection;
+  }
+
+  /** Sends a command whose words are separated by spaces. @throws Refusal; Violation for any other error reply */
+  async call(command: string): Promise<Answer> {
+    const answer = await this.#connection.call(command.split(' '));
+    if (!(answer instanceof RedisError)) return answer;
+    if (/^UNKNOWN |^MISCONF .*may be stored/.test(answer.text)) throw new Refusal('unknown');
+    if (/^(CLUSTERDOWN|TRYAGAIN|BUSY|MISCONF) /.test(answer.text)) throw new Refusal('none');
+    throw new Violation('typed-errors', `the gateway answers ${command} with ${answer.text}`);
+  }
+
+  /** Runs commands between MULTI and EXEC. Returns null if a watched key has changed. @throws as `call` */
+  async exec(commands: readonly string[]): Promise<Answer> {
+    for (const command of ['MULTI', ...commands]) await this.call(command);
+    return this.call('EXEC');
+  }
+
+  /** Returns the outcome of `work`, which returns false if EXEC answered nil. @throws Violation */
+  async attempt(work: () => Promise<unknown>): Promise<Outcome> {
+    try {
+      return this.#stage.tally((await work()) === false ? 'none' : 'done');
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      await this.call('UNWATCH');
+      return this.#stage.tally(error.outcome);
+    }
+  }
+}
+
+const numbersOf = (answer: Answer): number[] =>
+  (Array.isArray(answer) ? answer : [answer]).map((one) =>
+    Number(Buffer.isBuffer(one) ? one.toString() : one),
+  );
+
+async function count(stage: Stage, actor: Actor, counter: Counter): Promise<void> {
+  const session = await Session.open(stage, actor);
+  const { keys } = counter;
+  const read = async (): Promise<number> =>
+    counter.check(numbersOf(await session.call(`MGET ${keys.join(' ')}`)));
+  const increment = async (): Promise<void> => {
+    const commands = keys.map((key) => `INCR ${key}`);
+    const [only = ''] = commands;
+    const answer = await (commands.length === 1 ? session.call(only) : session.exec(commands));
+    counter.check(numbersOf(answer).map((value) => value - 1));
+  };
+  const compareAndSet = async (): Promise<boolean> => {
+    await session.call(`WATCH ${keys.join(' ')}`);
+    const value = await read();
+    return (await session.exec(keys.map((key) => `SET ${key} ${value + 1}`))) !== null;
+  };
+  while (!stage.isOver) {
+    const outcome = await session.attempt(actor.random.chance(1, 3) ? compareAndSet : increment);
+    counter.end(outcome);
+    if (outcome === 'done') stage.counts.increments++;
+    await stage.pauseUnlessRushed(actor, PAUSE_MS, commitMsOf(stage.plan));
+  }
+  while ((await session.attempt(read)) !== 'done') await actor.env.clock.sleep(200);
+}
+
+/** A write of unknown outcome may still arrive, so the client then moves on to the next database. */
+async function flush(stage: Stage, actor: Actor): Promise<void> {
+  const [session, rival] = [await Session.open(stage, actor), await Session.open(stage, actor)];
+  for (let database = 1; database < DATABASES && !stage.isOver; database++) {
+    for (const one of [session, rival]) await one.call(`SELECT ${database}`);
+    let outcome: Outcome = 'done';
+    while (outcome !== 'unknown' && !stage.isOver) {
+      outcome = await session.attempt(() => flushOnce(stage, actor, session, rival));
+      await stage.pause(actor, FLUSH_PAUSE_MS);
+    }
+  }
+}
+
+/** A transaction with FLUSHDB either runs its commands in their order, or deletes nothing. */
+async function flushOnce(stage: Stage, { random }: Actor, session: Session, rival: Session) {
+  const fill = Array.from({ length: 1 + random.below(FLUSHED_KEYS_MAX) }, (_, i) => `key${i} x`);
+  await session.call(`MSET ${fill.join(' ')} total 1`);
+  const before = await session.call('DBSIZE');
+  const isWatched = random.chance(2, 3);
+  const hasRival = isWatched && random.chance(1, 3);
+  if (isWatched) await session.call('WATCH total');
+  if (hasRival) await rival.call(pick(random, 'SET total 2', 'INCR total'));
+  const exec: { answer: Answer } = { answer: null };
+  const outcome = await session.attempt(async () => {
+    exec.answer = await session.exec(['GET total', 'FLUSHDB', 'SET total 3']);
+    return exec.answer !== null;
+  });
+  if (outcome === 'unknown') throw new Refusal(outcome);
+  const [total] = numbersOf(exec.answer);
+  if (outcome === 'done' && (hasRival || total !== 1)) {
+    const what = hasRival ? 'ran although its watched key had changed' : `read ${total} for 1`;
+    throw new Violation('transactions', `a MULTI with GET and FLUSHDB ${what}`);
+  }
+  const [had, has] = numbersOf([before, await session.call('DBSIZE')]);
+  if (has !== (outcome === 'done' ? 1 : had)) {
+    const text = `a MULTI with FLUSHDB and SET has the outcome "${outcome}", and left ${has} of ${had} keys`;
+    throw new Violation('outcomes', text);
+  }
+  stage.counts.flushes++;
+}
