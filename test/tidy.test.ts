@@ -61,7 +61,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     'migrate',
     'transfer',
   ],
-  sim: ['base', 'env', 'log', 'engine', 'raft', 'rpc', 'client', 'server'],
+  sim: ['base', 'env', 'log', 'engine', 'raft', 'rpc', 'client', 'gateway', 'server'],
   page: ['pd'],
   encoding: ['base'],
   api: ['base', 'encoding', 'engine'],

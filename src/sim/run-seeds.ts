@@ -99,7 +99,7 @@ const FAULTS_LEAST = 3;
 /** From so many seeds on every kind of fault that may strike must have struck. */
 const SEEDS_FOR_KINDS = 30;
 /** A run with all kinds of faults, and this many seeds of the default length, must take every rare branch. */
-const SEEDS_FOR_BRANCHES = 500;
+const SEEDS_FOR_BRANCHES = 100;
 
 const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   kill: 'kills',

@@ -16,22 +16,138 @@ export interface KnownBug {
   readonly edits: readonly Edit[];
 }
 
+const edit = (file: string, search: string, replace: string): Edit => ({
+  file: `src/${file}`,
+  search,
+  replace,
+});
+
+/** A store that has not heard from PD since its start takes valid timestamps for future ones. */
+const REFUSE_VALID_TIMESTAMPS = edit(
+  'raft/store/store-timestamps.ts',
+  'if (this.isPlausible(timestamp, regionMs)) return true;',
+  'return this.isPlausible(timestamp, 0);',
+);
+
+/** A conflict reaches the caller although an earlier attempt may have committed. */
+const REPORT_CONFLICTS_IN_DOUBT = edit(
+  'client/pending-call.ts',
+  "if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;",
+  "if (error.code === 'NOKV_TIMEOUT' || error.code === 'NOKV_CONFLICT') return Object.assign(error, { outcome: 'unknown' });",
+);
+
+const NO_RETRY_IN_DOUBT =
+  "assert(error.outcome === 'none', 'attempts: a commit that may have happened is not repeated');";
+
 export const KNOWN_BUGS: readonly KnownBug[] = [
+  {
+    name: 'a commit forgets its doubt after a split, and rolls back its secondaries',
+    breaks: ['transactions', 'outcomes', 'fresh-reads'],
+    edits: [
+      edit(
+        'client/cluster-calls.ts',
+        "await this.#refresh('commit', endMs, error);",
+        "sent.isInDoubt = false; await this.#refresh('commit', endMs, error);",
+      ),
+      edit(
+        'client/two-phase.ts',
+        'if (decision !== undefined) this.#resolveSecondaries(decision);',
+        "this.#resolveSecondaries({ state: 'rolled-back', version: 0 });",
+      ),
+    ],
+  },
+  {
+    name: 'a transaction runs twice when the stores restart before PD',
+    breaks: ['outcomes', 'transactions'],
+    edits: [
+      REFUSE_VALID_TIMESTAMPS,
+      REPORT_CONFLICTS_IN_DOUBT,
+      edit('engine/txn/attempts.ts', NO_RETRY_IN_DOUBT, ''),
+    ],
+  },
+  {
+    name: 'a MULTI runs twice when the stores restart before PD',
+    breaks: ['outcomes'],
+    edits: [
+      REFUSE_VALID_TIMESTAMPS,
+      REPORT_CONFLICTS_IN_DOUBT,
+      // `db.transaction()` stays correct, so that only the Redis workload can find this bug.
+      edit(
+        'engine/txn/attempts.ts',
+        NO_RETRY_IN_DOUBT,
+        "if (error.outcome !== 'none') throw error;",
+      ),
+      edit(
+        'server/redis-cluster/common-moments.ts',
+        "return isRefused && (error as NokvError).outcome === 'none';",
+        'return isRefused;',
+      ),
+    ],
+  },
+  {
+    name: 'a watcher ends when the stores restart before PD',
+    breaks: ['typed-errors'],
+    edits: [REFUSE_VALID_TIMESTAMPS],
+  },
+  {
+    name: 'a later page of a scan misses an acknowledged batch',
+    breaks: ['fresh-reads'],
+    edits: [
+      edit(
+        'raft/store/region-reads.ts',
+        'return lockAhead === undefined ? page : { lockAhead };',
+        'return page;',
+      ),
+      edit(
+        'raft/store/region-reads.ts',
+        'if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;',
+        'return;',
+      ),
+    ],
+  },
+  {
+    name: 'a client that was connected during a split reads old rows',
+    breaks: ['fresh-reads', 'outcomes'],
+    edits: [
+      edit('client/cluster-calls.ts', 'const takesSnapshot = ', 'const takesSnapshot = false && '),
+      edit('raft/store/region-writes.ts', '{ split, closed: order.lastOf(row) + 1 }', '{ split }'),
+    ],
+  },
+  {
+    name: 'transactions and later pages of scans read expired rows',
+    breaks: ['fresh-reads'],
+    edits: [
+      edit(
+        'raft/store/region-reader.ts',
+        'Math.max(1, regionMs, leaderMs)',
+        'Math.max(1, regionMs)',
+      ),
+    ],
+  },
+  {
+    name: 'the scan of an expired transaction ends as if it were complete',
+    breaks: ['fresh-reads'],
+    edits: [edit('client/transaction-scan.ts', 'this.#mustNotBeAborted = fail;', '')],
+  },
+  {
+    name: 'a commit during an outage of PD blocks the reads of its rows',
+    breaks: ['progress'],
+    edits: [edit('client/two-phase.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs')],
+  },
   {
     name: 'a large FLUSHDB runs before the rest of its MULTI',
     breaks: ['outcomes', 'transactions'],
     edits: [
-      {
-        file: 'src/server/redis-cluster/batch.ts',
-        search: 'return flushInSteps(this.#host, call, cleared);',
-        replace:
-          'return clearInSteps(this.#host, call.clears, new Set()).then(() => calls.run("write", call, 0)).then(({ unmet }) => unmet);',
-      },
-      {
-        file: 'src/server/redis-cluster/batch.ts',
-        search: 'import { isTooMuchToClear }',
-        replace: 'import { clearInSteps, isTooMuchToClear }',
-      },
+      edit(
+        'server/redis-cluster/batch.ts',
+        'return flushInSteps(this.#host, call, cleared);',
+        "return clearInSteps(this.#host, call.clears, new Set()).then(() => { throw new NokvError('NOKV_CHANGED', 'run again'); });",
+      ),
+      edit(
+        'server/redis-cluster/batch.ts',
+        'import { isTooMuchToClear }',
+        'import { clearInSteps, isTooMuchToClear }',
+      ),
     ],
   },
 ];

@@ -5,8 +5,8 @@ import { pick, pickSome } from '../pick.js';
 import type { Plan } from '../plan.js';
 
 /**
- * Fits the cluster to the API workloads, if the plan has them. The seed keeps few of its random faults, because commits must succeed often enough for the
- * aimed faults to meet them.
+ * Fits the cluster to the API workloads, if the plan has them. The seed keeps few of its random faults, because commits must succeed
+ * often enough for the aimed faults to meet them.
  */
 export function fitToApi(plan: Plan, random: Prng, hasPdFaults: boolean): Plan {
   if (plan.api === undefined) return plan;

@@ -1,4 +1,4 @@
-/** Calls with extreme arguments. The client may refuse each with a clear error, but no store may stop, and an accepted row must read back. */
+/** Calls with extreme arguments. Each may be refused with a clear error, but no store may stop, and an accepted row must be readable. */
 import { hasCode } from '../../base/errors.js';
 import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { Prng } from '../../base/prng.js';

@@ -1,4 +1,4 @@
-/** A commit across regions that loses PD before it has a commit timestamp. Calls on single rows must go on, also on the rows that it locked. */
+/** A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it locked. */
 import { ROWS } from '../keys.js';
 import { encodeValue } from '../nokv-rows.js';
 import { Violation } from '../violation.js';

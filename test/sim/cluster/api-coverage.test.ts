@@ -1,0 +1,55 @@
+/** Every public call of the client must be in a workload of the simulator. A new method fails this test until a workload calls it. */
+import { expect, it } from 'vitest';
+import { ClusterClient } from '../../../src/client/cluster-client.js';
+import { ClusterScan } from '../../../src/client/cluster-scan.js';
+import { ClusterWatch } from '../../../src/client/cluster-watch.js';
+import { ClusterTransaction } from '../../../src/client/transaction.js';
+import { TransactionScan } from '../../../src/client/transaction-scan.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
+import { runSeed } from '../../../src/sim/run-seed.js';
+
+const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];
+/** Only other modules of the client call these methods. */
+const INTERNAL = [
+  'ClusterTransaction.run',
+  'ClusterTransaction.conclude',
+  'ClusterTransaction.hasFailedWith',
+  'TransactionScan.abort',
+  'ClusterWatch.stop',
+];
+const SEEDS_MAX = 12;
+
+type Method = (this: unknown, ...args: unknown[]) => unknown;
+
+/** Wraps a method or a getter, so that it leaves `unused` when a workload calls it directly. Returns what undoes that. */
+function spyOn(prototype: object, key: string | symbol, name: string, unused: Set<string>) {
+  const original = Object.getOwnPropertyDescriptor(prototype, key) as Record<string, unknown>;
+  const slot = 'get' in original ? 'get' : 'value';
+  function spy(this: unknown, ...args: unknown[]): unknown {
+    const caller = unused.has(name) ? new Error('where').stack?.split('\n')[2] : undefined;
+    if (caller !== undefined && /src[/\\]sim[/\\]/.test(caller)) unused.delete(name);
+    return (original[slot] as Method).apply(this, args);
+  }
+  unused.add(name);
+  Object.defineProperty(prototype, key, { ...original, [slot]: spy });
+  return () => Object.defineProperty(prototype, key, original);
+}
+
+it('has a workload for every public call of the client', { timeout: 300_000 }, async () => {
+  const unused = new Set<string>();
+  const undos = CLASSES.flatMap(({ name, prototype }) =>
+    Reflect.ownKeys(prototype)
+      .filter((key) => key !== 'constructor')
+      .map((key) => spyOn(prototype, key, `${name}.${String(key)}`, unused)),
+  );
+  try {
+    expect(INTERNAL.filter((name) => !unused.delete(name))).toEqual([]);
+    for (let seed = 1; seed <= SEEDS_MAX && unused.size > 0; seed++) {
+      const { violation } = await runSeed(seed, NOKV_PROGRAM, { faults: ['api'], stormMs: 8000 });
+      expect(violation).toBeUndefined();
+    }
+    expect([...unused]).toEqual([]);
+  } finally {
+    for (const undo of undos) undo();
+  }
+});
