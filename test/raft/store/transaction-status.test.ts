@@ -1,7 +1,9 @@
 /** What a region answers about a transaction of which it has no record, and about a timestamp that it has not heard of. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { timestampOf } from '../../../src/raft/region/timestamp.js';
+import { timestampOf, wallMsOf } from '../../../src/raft/region/timestamp.js';
+import { Peer } from '../../../src/raft/store/peer.js';
+import type { Answer } from '../../../src/rpc/calls.js';
 import { bytes, TwoRegions } from './two-regions.js';
 
 async function passSafePoint(two: TwoRegions): Promise<void> {
@@ -79,8 +81,31 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
   two.pd.isAway = true;
   await two.write('a', '2');
   const moment = two.peerOn(2, 1)!.row.maxVersion - 1;
-  await two.group.do({ kind: 'lead', storeId: 1 }, undefined, 1);
-  await two.group.until(() => two.peerOn(1, 1)!.isLeader);
-  expect(await two.read('a', moment)).toBe('NOKV_CONFLICT');
+  // The read is confirmed before the new leader has applied the first entry of its term.
+  const at = { version: moment, timeMs: wallMsOf(moment), regionId: 0 };
+  const get = {
+    kind: 'get',
+    family: FAMILY_DEFAULT,
+    keys: [bytes('a')],
+    bytesMax: 1e6,
+    at,
+  } as const;
+  const peer = two.peerOn(1, 1)!;
+  let answer: Promise<Answer> | undefined;
+  vi.spyOn(peer, 'place').mockImplementation((entries) => {
+    Peer.prototype.place.call(peer, entries);
+    if (peer.isLeader) answer ??= two.group.ask(two.group.stores.get(1)!, get);
+  });
+  const { db } = two.group.stores.get(1)!.db;
+  const commit = db.commit.bind(db);
+  vi.spyOn(db, 'commit').mockImplementation(async (...batch) => {
+    if (peer.isLeader) await two.group.clock.sleep(300);
+    return commit(...batch);
+  });
+  await two.lead(1, 1);
+  await two.group.pass(1_000);
+  vi.restoreAllMocks();
+  await two.group.pass(1_000);
+  expect((await answer)?.failure?.code).toBe('NOKV_CONFLICT');
   await two.close();
 });
