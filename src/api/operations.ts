@@ -16,6 +16,10 @@ type DeleteRange<K> = { readonly type: 'deleteRange'; readonly start: K; readonl
 >;
 type Operation<K, V> = Put<Given<K>, Given<V>> | Delete<Given<K>, V> | DeleteRange<Given<K>>;
 type AnyOperation = Operation<unknown, unknown>;
+/** With `unknown` here, a program could not read the key or value of any `BatchInput`, because these are members of its union. */
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
+type Unchecked = any;
+type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
 /** Of the rows whose batch it is. */
 export type OwnOperation<K, V> = Operation<K, V> & {
@@ -25,7 +29,7 @@ export type OwnOperation<K, V> = Operation<K, V> & {
 };
 
 /** With encodings of its own: nobody checks the types of key and value. */
-type EncodedOperation = AnyOperation & { readonly in?: Place<unknown, unknown> } & (
+type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unknown> } & (
     | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
     | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
   );
@@ -40,7 +44,9 @@ export type OperationIn<P, K, V> =
 
 /** One operation of a batch that is put together somewhere else. With `in` nobody checks the types of key and value. */
 export type BatchInput<K = Uint8Array, V = Uint8Array> =
-  OwnOperation<K, V> | EncodedOperation | (AnyOperation & { readonly in: Place<unknown, unknown> });
+  | OwnOperation<K, V>
+  | EncodedOperation
+  | (UncheckedOperation & { readonly in: Place<unknown, unknown> });
 
 /**
  * What the last overload of `batch` takes, which is the overload that `Parameters<Db['batch']>` sees. A declared `BatchInput` fits
@@ -50,4 +56,4 @@ export type BatchInput<K = Uint8Array, V = Uint8Array> =
 export type DeclaredOperation<K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
-  | (AnyOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });
+  | (UncheckedOperation & { readonly in: Place<unknown, unknown> & { readonly batch?: never } });

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT, runNode } from '../cli/spawn.js';
 import { Project } from './project.js';
+import { RELEASED_PROGRAM } from './released-program.js';
 import { TYPED_PROGRAM } from './typed-program.js';
 
 interface Manifest {
@@ -116,6 +117,7 @@ describe('types', () => {
   project.write('entries.mts', [...imports, ...uses].join('\n'));
 
   project.write('typed.mts', TYPED_PROGRAM);
+  project.write('released.mts', RELEASED_PROGRAM);
 
   // What both @types/node and the library of browsers have; reading either takes seconds.
   project.write('globals.d.ts', 'interface AbortSignal {} interface URL {}');
@@ -129,11 +131,16 @@ describe('types', () => {
   ])('compile with %s, %s and %s, checked in full', (compiler, module, moduleResolution) => {
     const compilerOptions = {
       ...{ module, moduleResolution, target: 'es2022', lib: ['es2022'], types: [] },
-      ...{ strict: true, skipLibCheck: false, noEmit: true },
+      ...{
+        strict: true,
+        exactOptionalPropertyTypes: module === 'nodenext',
+        skipLibCheck: false,
+        noEmit: true,
+      },
     };
     // `import x = require()` is refused where the output is to be ES modules.
     const required = module === 'esnext' ? [] : ['required.cts'];
-    const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts'];
+    const modules = ['module.mts', 'common.cts', 'entries.mts', 'typed.mts', 'released.mts'];
     const files = ['globals.d.ts', ...modules, ...required];
     const config = project.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
     const run = runNode([join(ROOT, 'node_modules', compiler, 'bin/tsc'), '-p', config]);

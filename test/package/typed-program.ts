@@ -27,6 +27,8 @@ export async function bytes(named: Named, strict: Strict): Promise<void> {
   same<typeof value, Uint8Array | undefined>(true);
   same<ReturnType<Db['get']>, Uint8Array | undefined>(true);
   await db.put('a', new Uint8Array(1), { ifValue: 'b', ttlMs: 5 });
+  await db.put('a', 'b', { ifValue: value });
+  await db.batch([{ type: 'del', key: 'a', ifValue: value }]);
   await db.transaction((txn: Transaction) => txn.put('a', 'b'));
   void [new Store(named), new Store(strict), scan.next()?.key, iterator.seek('a')];
   // @ts-expect-error a number is no key
