@@ -4,7 +4,7 @@ import { NokvError } from '../base/errors.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
-import { type OpenOptions, resolveOptions } from '../engine/options.js';
+import type { OpenOptions } from '../engine/options.js';
 import { openFor } from '../engine/recovery.js';
 import { Db as ByteDb } from './db.js';
 import type { KeyRange } from './range-calls.js';
@@ -50,12 +50,12 @@ export async function openDb(
     throw new NokvError('NOKV_INVALID', 'Cannot open: the workdir must be the path of a directory');
   }
   const format = isEncoded(given) ? BYTE_ROWS.with(given) : BYTE_ROWS;
-  const options = resolveOptions(plainOptions(given) as OpenOptions);
+  const options = plainOptions(given) as OpenOptions;
   const db = await openFor(
     env,
     workdir,
     options,
-    (core) => new ByteDb(env, core.workdir, options, core),
+    (core) => new ByteDb(env, core.workdir, core.options, core),
   );
   return format.isPlain ? db : new TypedDb(db, format);
 }

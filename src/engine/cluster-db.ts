@@ -19,7 +19,7 @@ import { encodeKey, REGION_FAMILIES } from './key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import type { Version } from './manifest/version.js';
 import { MEMBER_MODES } from './mode-file.js';
-import { type OpenOptions, resolveOptions } from './options.js';
+import type { OpenOptions } from './options.js';
 import { hasNewerEntry } from './newer-entries.js';
 import { openFor } from './recovery.js';
 import { RangeSizes } from './range-sizes.js';
@@ -250,13 +250,12 @@ export async function openClusterDb(
   given: OpenOptions,
   modes = MEMBER_MODES,
 ): Promise<ClusterDb> {
-  const options = resolveOptions(given);
   const make = (core: Core): ClusterDb => {
     core.snapshots.history = ALL_HISTORY;
     core.tree.readForecasts();
-    return new ClusterDb(new Db(env, workdir, options, core), core);
+    return new ClusterDb(new Db(env, workdir, core.options, core), core);
   };
-  return openFor(env, workdir, options, make, modes);
+  return openFor(env, workdir, given, make, modes);
 }
 
 /**
@@ -268,7 +267,7 @@ export async function continueAbove(
   workdir: string,
   modes: readonly string[],
 ): Promise<void> {
-  const core = await openFor(env, workdir, resolveOptions({}), (opened) => opened, modes);
+  const core = await openFor(env, workdir, {}, (opened) => opened, modes);
   await core.close(highestVersionOf(core, core.sealed));
 }
 

@@ -8,6 +8,7 @@ import { runAll } from '../base/run-all.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { bucketName, VALUE_LOG_DIRECTORY, walName } from './file-names.js';
+import { FormatGate } from './format-gate.js';
 import { HotKeys } from './hot/hot-keys.js';
 import { FIRST_RECORD_AT, LoggedMemtable } from './logged-memtable.js';
 import type { VersionEdit } from './manifest/version-edit.js';
@@ -24,6 +25,7 @@ import { ActiveValueLog } from './vlog/active-value-log.js';
 import { ValueLogWriter } from './vlog/writer.js';
 import type { ReplayedSegment } from './wal-recovery.js';
 import { ChangeHistory } from './watch/change-history.js';
+import type { LoadedRetention } from './watch/retention-file.js';
 import { WalWriter } from './wal/writer.js';
 
 export interface CoreParts {
@@ -37,6 +39,8 @@ export interface CoreParts {
   readonly blockCache: BlockCache;
   readonly tableCache: TableCache;
   readonly report: RecoveryReport;
+  /** Of a writable database: where the retention settings in `options` come from. */
+  readonly retention?: LoadedRetention;
   /** Of a read-only database: how it keeps up with the process that writes. */
   readonly follower?: Follower;
 }
@@ -72,6 +76,7 @@ export class Core {
   readonly tableCache: TableCache;
   readonly report: RecoveryReport;
   readonly follower: Follower | undefined;
+  readonly format: FormatGate;
   readonly hotKeys: HotKeys;
   readonly valueLog: ActiveValueLog;
   /** Recovered memtables, oldest first: to be flushed. */
@@ -102,6 +107,7 @@ export class Core {
     this.tableCache = parts.tableCache;
     this.report = parts.report;
     this.follower = parts.follower;
+    this.format = new FormatGate(parts.tree);
     this.hotKeys = new HotKeys(parts.env.clock, parts.options);
     this.snapshots = new SnapshotRegistry();
     this.#lock = parts.lock;
@@ -175,6 +181,7 @@ export class Core {
     const path = env.fs.join(this.workdir, walName(fileNumber));
     const wal = WalWriter.create(env.fs, path, {
       ...manifestInit(env, fileNumber),
+      formatVersion: tree.formatVersion,
       continues: tree.manifest.syncedPosition(),
     });
     try {

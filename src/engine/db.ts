@@ -37,7 +37,7 @@ import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import { openVisible } from './open-visible.js';
-import { type Durability, type OpenOptions, type Options, resolveOptions } from './options.js';
+import type { Durability, OpenOptions, Options } from './options.js';
 import type { DbParts } from './parts.js';
 import { limitsOf } from './read-limits.js';
 import { Hold, PointReader, ReadState } from './read-view.js';
@@ -609,6 +609,7 @@ export class Db {
       onFailure: (error) =>
         this.#env.log.write('error', 'writes stopped after a failure', { message: String(error) }),
       logs: core,
+      format: core.format,
       onRangeDelete: () => this.#background?.watchRangeDeletes(),
       delayMs: (bytes) => background.delayMs(bytes),
     };
@@ -655,6 +656,5 @@ export async function openDb(env: Env, workdir: string, given: OpenOptions = {})
   if (typeof workdir !== 'string' || workdir === '') {
     throw new NokvError('NOKV_INVALID', 'Cannot open: the workdir must be the path of a directory');
   }
-  const options = resolveOptions(given);
-  return openFor(env, workdir, options, (core) => new Db(env, core.workdir, options, core));
+  return openFor(env, workdir, given, (core) => new Db(env, core.workdir, core.options, core));
 }

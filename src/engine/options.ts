@@ -56,6 +56,8 @@ export interface OpenOptions {
   readonly createIfMissing?: boolean;
   /** Fail when a database is there already. Default false. */
   readonly errorIfExists?: boolean;
+  /** Raise an older workdir to the newest format now; older builds then refuse it. No effect with `readOnly`. Default false. */
+  readonly upgradeFormat?: boolean;
   /** When a write is acknowledged; every write may choose again. Default `os`. */
   readonly durability?: Durability;
   /** Index of the memtables. Default `art`. */
@@ -118,16 +120,15 @@ export interface OpenOptions {
   readonly hotKeyNodes?: number;
   /** Writes of one key in the window; more are refused with BusyError. 0: no limit. Default 0. */
   readonly hotKeyWriteLimit?: number;
-  /** How long changes are kept for who watches, once somebody does; milliseconds. Default an hour. */
+  /** How long changes are kept for who watches, once somebody does; milliseconds. Stored in the workdir. Default: as stored, or an hour. */
   readonly changeHistoryMs?: number;
-  /** At most so many bytes of logs are kept for that. Default 1 GiB. */
+  /** At most so many bytes of logs are kept for that. Stored in the workdir. Default: as stored, or 1 GiB. */
   readonly changeHistoryBytes?: number;
 }
 
-/** All options with their values. */
-export type Options = {
-  readonly [Name in keyof Required<OpenOptions>]: Required<OpenOptions>[Name];
-};
+/** All options with their values. `upgradeFormat` is optional here, so that a program's literals of this type keep compiling. */
+export type Options = Required<Omit<OpenOptions, 'upgradeFormat'>> &
+  Pick<OpenOptions, 'upgradeFormat'>;
 
 interface NumberRule {
   readonly kind: 'number';
@@ -180,10 +181,14 @@ const choice = (initial: string, ...others: string[]): ChoiceRule => ({
   choices: [initial, ...others],
 });
 
+/** 365 days. */
+export const CHANGE_HISTORY_MS_MAX = 31_536_000_000;
+
 export const OPTION_RULES: { readonly [Name in keyof Required<OpenOptions>]: Rule } = {
   readOnly: flag(false),
   createIfMissing: flag(true),
   errorIfExists: flag(false),
+  upgradeFormat: flag(false),
   durability: choice('os', 'disk'),
   memtable: choice('art', 'skiplist'),
   memtableBytes: bytes(64 * MIB, 64 * KIB, GIB),
@@ -215,7 +220,7 @@ export const OPTION_RULES: { readonly [Name in keyof Required<OpenOptions>]: Rul
   hotKeyTop: count(16, 1, 256),
   hotKeyNodes: count(1024, 64, 2 ** 18),
   hotKeyWriteLimit: count(0, 0, 1_000_000_000),
-  changeHistoryMs: count(3_600_000, 0, 31_536_000_000),
+  changeHistoryMs: count(3_600_000, 0, CHANGE_HISTORY_MS_MAX),
   changeHistoryBytes: bytes(GIB, 0, 1024 * GIB),
 };
 

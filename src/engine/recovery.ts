@@ -5,14 +5,14 @@
  *
  * What a crash leaves is mended and reported; what it can not leave is refused with file and offset.
  */
-import type { DirectoryLock, Env, FsFile } from '../base/env.js';
+import type { Env, FsFile } from '../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../base/errors.js';
 import { KIB } from '../base/limits.js';
 import { lockPatiently } from '../base/patient-lock.js';
 import { runAll } from '../base/run-all.js';
 import { BlockCache } from './cache/block-cache.js';
 import { TableCache } from './cache/table-cache.js';
-import { Core } from './core.js';
+import { Core, type CoreParts } from './core.js';
 import { COPY_OF_LIVE, withWordOfCopy } from './copied-workdir.js';
 import { cutOffRestore } from './cut-off-restore.js';
 import { makeDurableDirectory, syncDirectoryNames } from './durable-directory.js';
@@ -27,6 +27,7 @@ import {
   VALUE_LOG_DIRECTORY,
   valueLogName,
 } from './file-names.js';
+import { FORMAT_OPEN_RANGES } from './format-gate.js';
 import { FrugalFs } from './frugal-fs.js';
 import { checkLeftOverLogs } from './left-over-logs.js';
 import { ManifestLog } from './manifest/manifest-log.js';
@@ -48,7 +49,7 @@ import {
   STANDALONE,
   wrongMode,
 } from './mode-file.js';
-import type { Options } from './options.js';
+import { type OpenOptions, type Options, resolveOptions } from './options.js';
 import { prefixRulesFor } from './prefix-filters.js';
 import { ScanPruning } from './scan-pruning.js';
 import { workdirIsFile } from './inspect/workdir-files.js';
@@ -58,6 +59,7 @@ import { settledPath } from './settled-path.js';
 import { hasSegmentHeader, mayBeLost } from './value-probe.js';
 import { manifestInit, Tree } from './tree.js';
 import { replaySegments, type ReplayedSegment } from './wal-recovery.js';
+import { loadRetention } from './watch/retention-file.js';
 import { writeAgain } from '../log/write-whole.js';
 
 /**
@@ -67,12 +69,17 @@ import { writeAgain } from '../log/write-whole.js';
 export async function openFor<T>(
   env: Env,
   workdir: string,
-  options: Options,
+  given: OpenOptions,
   make: (core: Core) => T,
   modes: readonly string[] = [STANDALONE],
 ): Promise<T> {
-  const core = await openCore(env, settledPath(env.fs, workdir), options, modes);
+  const options = resolveOptions(given);
+  const core = await openCore(env, settledPath(env.fs, workdir), options, given, modes);
   try {
+    if (!options.readOnly) {
+      if (options.upgradeFormat === true) core.tree.upgradeFormat();
+      if (!modes.includes(STANDALONE)) core.tree.requireFormat(FORMAT_OPEN_RANGES, 'cluster');
+    }
     traceRecovery(env, core.report);
     return make(core);
   } catch (error) {
@@ -86,17 +93,23 @@ async function openCore(
   env: Env,
   workdir: string,
   options: Options,
+  given: OpenOptions,
   modes: readonly string[],
 ): Promise<Core> {
   checkMode(env, workdir, options.readOnly, modes);
   refuseBackups(env, workdir);
-  if (options.readOnly) return openReadOnlyCore(env, workdir, options);
+  if (options.readOnly) {
+    const { settings } = loadRetention(env.fs, workdir, given);
+    return openReadOnlyCore(env, workdir, { ...options, ...settings });
+  }
 
   prepareDirectory(env, workdir, options);
   const lock = await lockPatiently(() => env.fs.lockDirectory(workdir), env.clock, env.log);
   const frugal = new FrugalFs(env.fs, { openFilesMax: env.host.openFilesMax });
   try {
-    const core = await openLocked({ ...env, fs: frugal }, frugal, workdir, options, lock);
+    const retention = loadRetention(env.fs, workdir, given);
+    const parts = { workdir, options: { ...options, ...retention.settings }, lock, retention };
+    const core = await openLocked({ ...env, fs: frugal }, frugal, parts);
     if (lock.isOfCopy === true) env.log.write('warn', COPY_OF_LIVE, { workdir });
     return core;
   } catch (error) {
@@ -159,10 +172,9 @@ class Stopwatch {
 async function openLocked(
   env: Env,
   frugal: FrugalFs,
-  workdir: string,
-  options: Options,
-  lock: DirectoryLock,
+  parts: Pick<CoreParts, 'workdir' | 'options' | 'lock' | 'retention'>,
 ): Promise<Core> {
+  const { workdir, options } = parts;
   const watch = new Stopwatch(env);
   const loaded = loadManifest(env.fs, workdir, env.host.bootId);
   if (loaded === undefined) {
@@ -196,10 +208,7 @@ async function openLocked(
     await repair(env, tree, files, replayed, mayLackFiles, report);
     watch.mark('repair');
     report.steps = watch.steps;
-    return Core.create(
-      { env, workdir, options, lock, pool, tree, blockCache, tableCache, report },
-      replayed,
-    );
+    return Core.create({ ...parts, env, pool, tree, blockCache, tableCache, report }, replayed);
   } catch (error) {
     await closeFailed(manifest, tree);
     throw error;

@@ -7,6 +7,7 @@ import { assert } from '../base/assert.js';
 import type { Env, Fs } from '../base/env.js';
 import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
+import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../log/format-version.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
 import { FileRemover } from './file-remover.js';
@@ -137,6 +138,28 @@ export class Tree {
     this.#install(version, order);
     // A new manifest would begin with what this edit says, but not with the word that the close was clean.
     if (edit.cleanClose !== true) this.#maybeRewrite();
+  }
+
+  /** The format version of new logs and manifests. */
+  get formatVersion(): number {
+    return Math.max(this.manifest.formatVersion, FORMAT_VERSION_WRITTEN_MIN);
+  }
+
+  /**
+   * Durably raises the format of the workdir to `version`, unless it is that high already. From then on older builds refuse the
+   * workdir. Blocks the thread for one rewrite of the manifest, and logs the `reason`. @throws IoError, ReadOnlyError
+   */
+  requireFormat(version: number, reason: string): void {
+    const from = this.manifest.formatVersion;
+    if (from >= version) return;
+    this.#rewrite(version);
+    const fields = { workdir: this.workdir, from, to: version, reason };
+    this.#parts.env.log.write('info', 'workdir format upgraded', fields);
+  }
+
+  /** Raises the workdir to the newest format. @throws as requireFormat */
+  upgradeFormat(): void {
+    if (this.manifest.formatVersion < FORMAT_VERSION) this.#rewrite(FORMAT_VERSION);
   }
 
   /** An edit that can wait, and with it what it replaces, until the disk has space for another one. */
@@ -302,12 +325,19 @@ export class Tree {
     if (!this.manifest.isRewriteDue || this.manifest.failure !== undefined) return;
     const { env } = this.#parts;
     try {
-      this.manifest.rewrite(manifestInit(env, this.nextFileNumber()), env.clock.nowMs());
+      this.#rewrite(this.formatVersion);
     } catch (error) {
       // The old manifest stays in use, or is latched and says so at the next edit.
       if (!(error instanceof IoError)) throw error;
       env.log.write('error', 'manifest not rewritten', { message: error.message });
     }
+  }
+
+  #rewrite(formatVersion: number): void {
+    const { env } = this.#parts;
+    const init = manifestInit(env, this.nextFileNumber());
+    const { identity } = this.manifest;
+    this.manifest.rewrite({ ...init, identity, formatVersion }, env.clock.nowMs());
   }
 
   #install(version: Version, order: number): void {

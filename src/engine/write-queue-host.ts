@@ -1,5 +1,6 @@
 /** The write queue (write-queue.ts) seen from outside: what it needs of the database, who waits in it, what it counts. */
 import { DurationHistogram } from '../base/duration-histogram.js';
+import type { FormatGate } from './format-gate.js';
 import type { KeyBuffer } from './key.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import type { LogPosition } from '../log/record-log.js';
@@ -32,6 +33,7 @@ export interface WriteQueueHost {
   /** A range delete has become visible. */
   onRangeDelete(): void;
   readonly logs: SyncedLogs;
+  readonly format: Pick<FormatGate, 'admitKey' | 'admitBatch'>;
   /** Milliseconds by which the acknowledgement of `bytes` is held back (write slowdown). */
   delayMs(bytes: number): number;
 }

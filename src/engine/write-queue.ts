@@ -131,6 +131,7 @@ export class WriteQueue {
     durability: Durability,
   ): Promise<void> {
     this.#checkFailure();
+    this.#host.format.admitKey(key);
     if (this.#waiters.count === 0) {
       const done = this.#placeOne(kind, key, family, value, expiresAt, version, durability);
       if (done !== undefined) return done;
@@ -152,6 +153,7 @@ export class WriteQueue {
     // Durability is a promise about all that was written before, too.
     if (operations.length === 0) return durability === 'disk' ? this.sync() : Promise.resolve();
     const size = this.#batchSize(operations, key);
+    this.#host.format.admitBatch(operations);
     const place = () => this.#placeBatch(operations, size, key, durability, guard);
     const done = this.#waiters.count === 0 ? place() : undefined;
     return done ?? this.#waiters.add(size.logBytes, place);
@@ -426,10 +428,9 @@ export class WriteQueue {
   #makeRoom(bytes: number, entries: number): boolean {
     if (this.#hasRoomFor(bytes, entries)) return true;
     this.#commitForMore();
-    const needed = bytes + RECORD_HEADER_BYTES + BATCH_HEADER_BYTES;
     let next: LoggedMemtable | undefined;
     try {
-      next = this.#host.nextMemtable(needed, entries);
+      next = this.#host.nextMemtable(bytes + RECORD_HEADER_BYTES + BATCH_HEADER_BYTES, entries);
     } catch (error) {
       throw nothingWritten(error);
     }

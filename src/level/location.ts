@@ -17,6 +17,7 @@ import {
 import { hasDatabase } from '../engine/mode-file.js';
 import { settledPath } from '../engine/settled-path.js';
 import { INDEX_NAME } from '../engine/watch/index-file.js';
+import { RETENTION_NAME } from '../engine/watch/retention-file.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { LevelError } from './errors.js';
 import { type LevelOpenOptions, openOptionsOf } from './options.js';
@@ -92,7 +93,9 @@ function removeFiles({ fs }: Env, location: string): void {
   }
   removeIfEmpty(fs, values);
   const changes = fs.join(location, CHANGES_DIRECTORY);
-  if (namesIn(fs, changes).includes(INDEX_NAME)) fs.remove(fs.join(changes, INDEX_NAME));
+  for (const name of [INDEX_NAME, RETENTION_NAME]) {
+    if (namesIn(fs, changes).includes(name)) fs.remove(fs.join(changes, name));
+  }
   removeDataFiles(fs, changes);
   removeIfEmpty(fs, changes);
   removeDataFiles(fs, location);

@@ -6,8 +6,11 @@
  * A change of any format adds one step here, and a golden workdir written by the code before it.
  */
 
-/** Written into new files; u16 on disk. */
+/** The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own (engine/format-gate.ts). */
 export const FORMAT_VERSION = 4;
+
+/** The oldest version this build writes. Opening an older workdir for writing raises it to this one. */
+export const FORMAT_VERSION_WRITTEN_MIN = 3;
 
 /** The oldest version this build reads. */
 export const FORMAT_VERSION_MIN = 1;

@@ -63,8 +63,10 @@ export interface LogPosition {
 export interface LogHeaderInit {
   /** 1 to FILE_NUMBER_MAX. */
   readonly fileNumber: number;
-  /** 16 lower-case hexadecimal digits, random: tells a foreign file of the same name. */
+  /** 16 lower-case hexadecimal digits, random: tells a foreign file of the same name. All manifests of a database have the same one. */
   readonly identity: string;
+  /** Default: FORMAT_VERSION. */
+  readonly formatVersion?: number | undefined;
   /** Host.bootId: printable ASCII, at most 64; '' when unknown. */
   readonly bootId: string;
   /** WAL: the durable part of the manifest at its creation. Manifest: the manifest it was rewritten from. */
@@ -98,7 +100,7 @@ export function encodeLogHeader(
   const bytes = new Uint8Array(LOG_HEADER_BYTES);
   const view = viewOf(bytes);
   for (let i = 0; i < 8; i++) bytes[i] = magic.charCodeAt(i);
-  view.setUint16(8, FORMAT_VERSION, true);
+  view.setUint16(8, init.formatVersion ?? FORMAT_VERSION, true);
   bytes[10] = checksumType;
   putU64(view, 16, init.fileNumber);
   for (let i = 0; i < 8; i++) bytes[24 + i] = parseInt(init.identity.slice(2 * i, 2 * i + 2), 16);

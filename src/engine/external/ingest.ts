@@ -24,6 +24,7 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import type { CompactionRunner } from '../compaction-runner.js';
 import { tableName } from '../file-names.js';
+import type { FormatGate } from '../format-gate.js';
 import type { LoggedMemtable } from '../logged-memtable.js';
 import type { FamilyName } from '../options.js';
 import type { ReadState } from '../read-view.js';
@@ -94,7 +95,7 @@ interface History {
 
 /** What the database does for it. */
 export interface IngestHost {
-  readonly core: { readonly history: History };
+  readonly core: { readonly history: History; readonly format: FormatGate };
   readonly env: Env;
   readonly tree: Tree;
   readonly compaction: Pick<CompactionRunner, 'claims' | 'cutterOf'>;
@@ -186,6 +187,7 @@ export class Ingester {
     try {
       signal?.throwIfAborted();
       for (const table of placed) this.#checkForeign(table);
+      for (const { meta } of placed) this.#host.core.format.admitTable(meta);
       plan =
         replaced.length === 0
           ? await this.#install(placed, firstNumber)

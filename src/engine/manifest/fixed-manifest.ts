@@ -3,13 +3,15 @@
  * edit; `replace` moves it on when the other process has.
  */
 import { ReadOnlyError } from '../../base/errors.js';
+import { FORMAT_VERSION } from '../../log/format-version.js';
 import type { LogPosition } from '../../log/record-log.js';
 import type { Manifest } from './manifest-log.js';
 import type { LoadedManifest } from './manifest-reader.js';
 import type { Version } from './version.js';
 
-/** The file, and how far it was read. */
-type ManifestPlace = Pick<LoadedManifest, 'fileNumber' | 'path' | 'tail'>;
+/** The file, and how far it was read. A reader in another thread has no file, and so no header. */
+type ManifestPlace = Pick<LoadedManifest, 'fileNumber' | 'path' | 'tail'> &
+  Partial<Pick<LoadedManifest, 'header'>>;
 
 export class FixedManifest implements Manifest {
   #loaded: ManifestPlace;
@@ -32,6 +34,14 @@ export class FixedManifest implements Manifest {
 
   get path(): string {
     return this.#loaded.path;
+  }
+
+  get identity(): string {
+    return this.#loaded.header?.identity ?? '';
+  }
+
+  get formatVersion(): number {
+    return this.#loaded.header?.formatVersion ?? FORMAT_VERSION;
   }
 
   get bytes(): number {

@@ -12,7 +12,7 @@ import { assert } from '../../base/assert.js';
 import { viewOf } from '../../base/codec.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../../base/errors.js';
-import { FORMAT_VERSION } from '../../log/format-version.js';
+import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../log/format-version.js';
 import { MIB } from '../../base/limits.js';
 import { manifestName } from '../file-names.js';
 import {
@@ -55,6 +55,7 @@ export class ManifestLog {
   readonly #workdir: string;
   #writer: RecordLogWriter;
   #version: Version;
+  #stamp: Pick<ManifestInit, 'identity' | 'formatVersion'>;
   /** Length after the snapshot. */
   #snapshotBytes: number;
   readonly #rewriteBytes: number;
@@ -66,8 +67,8 @@ export class ManifestLog {
   private constructor(
     fs: Fs,
     workdir: string,
-    writer: RecordLogWriter,
-    version: Version,
+    { writer, version }: Started,
+    stamp: ManifestInit,
     snapshotBytes: number,
     rewriteBytes: number,
     isWorn: boolean,
@@ -76,6 +77,7 @@ export class ManifestLog {
     this.#workdir = workdir;
     this.#writer = writer;
     this.#version = version;
+    this.#stamp = stamp;
     this.#snapshotBytes = snapshotBytes;
     this.#rewriteBytes = rewriteBytes;
     this.#isWorn = isWorn;
@@ -109,7 +111,15 @@ export class ManifestLog {
       writer.close();
       throw error;
     }
-    return new ManifestLog(fs, workdir, writer, version, writer.bytes, rewriteBytes, false);
+    return new ManifestLog(
+      fs,
+      workdir,
+      { writer, version },
+      init,
+      writer.bytes,
+      rewriteBytes,
+      false,
+    );
   }
 
   /**
@@ -143,10 +153,18 @@ export class ManifestLog {
       chain: tail.chain,
       syncedBytes: tail.bytes,
     });
-    const isOlderFormat = header.formatVersion < FORMAT_VERSION;
+    const isOlderFormat = header.formatVersion < FORMAT_VERSION_WRITTEN_MIN;
     const isWorn = loaded.isOtherBoot || tail.tornBytes > 0 || isOlderFormat;
     const { version, snapshotEnd } = loaded;
-    return new ManifestLog(fs, workdir, writer, version, snapshotEnd, rewriteBytes, isWorn);
+    return new ManifestLog(
+      fs,
+      workdir,
+      { writer, version },
+      header,
+      snapshotEnd,
+      rewriteBytes,
+      isWorn,
+    );
   }
 
   get fileNumber(): number {
@@ -155,6 +173,16 @@ export class ManifestLog {
 
   get path(): string {
     return this.#writer.path;
+  }
+
+  /** The identity in the file header. The tree passes it on to each new manifest, so it identifies the database. */
+  get identity(): string {
+    return this.#stamp.identity;
+  }
+
+  /** The format version in the file header, which is that of the workdir. */
+  get formatVersion(): number {
+    return this.#stamp.formatVersion ?? FORMAT_VERSION;
   }
 
   /** Length of the file. */
@@ -177,7 +205,7 @@ export class ManifestLog {
     return this.#writer.syncedPosition();
   }
 
-  /** Much longer than what it says, begun under another boot or in an older format, or mended. */
+  /** Much longer than what it says, begun under another boot or in a format that this build does not write, or mended. */
   get isRewriteDue(): boolean {
     return this.#isWorn || this.bytes > Math.max(this.#rewriteBytes, 2 * this.#snapshotBytes);
   }
@@ -236,6 +264,7 @@ export class ManifestLog {
     this.#swap(started, old.fileNumber);
     this.#writer = started.writer;
     this.#version = started.version;
+    this.#stamp = init;
     this.#snapshotBytes = started.writer.bytes;
     this.#isWorn = false;
     old.close();

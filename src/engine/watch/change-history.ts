@@ -4,7 +4,7 @@
  *
  * Kept only from the first `watch` on, and no longer than `changeHistoryMs` behind the last watcher; before and after that nothing
  * is done here. Logs go, oldest first, when they are older than that and no watcher is behind, and in any case when they take more than
- * `changeHistoryBytes`, or more than the disk has left.
+ * `changeHistoryBytes`, or more than the disk has left. Both settings are stored in the workdir (retention-file.ts).
  *
  * Always: the logs in the index and those of the manifest, by number, are all that there were since the oldest of them. `next` in the
  * index is the log that follows the last kept one. An open that does not find it among the logs that it recovers (another version of
@@ -20,6 +20,13 @@ import { freeBytes } from '../free-bytes.js';
 import { replaceText } from '../mode-file.js';
 import type { Options } from '../options.js';
 import type { TableMeta } from '../table-meta.js';
+import {
+  cautiousRetention,
+  type LoadedRetention,
+  RETENTION_NAME,
+  type RetentionSettings,
+  storeRetention,
+} from './retention-file.js';
 import type { Ranged } from './range-index.js';
 import {
   type ChangeIndex,
@@ -69,6 +76,7 @@ export interface HistoryParts {
   readonly env: Env;
   readonly workdir: string;
   readonly options: Pick<Options, 'changeHistoryMs' | 'changeHistoryBytes' | 'readOnly'>;
+  readonly retention?: LoadedRetention;
   /** Numbers of the logs that the manifest names, and where those end that recovery has read. */
   logs(): {
     readonly wals: ReadonlyMap<number, unknown>;
@@ -85,6 +93,10 @@ export class ChangeHistory {
   /** Wall time at which somebody watched last, as far as is known; 0: nobody ever did. */
   #watchedMs: number;
   #watchers: number;
+  /** The limits in force: the options, or cautious ones while the settings of the application are unknown. */
+  #limits: RetentionSettings;
+  /** True while the options have yet to be stored, which happens before the next index is written. */
+  #mustStoreLimits: boolean;
   /** There is an index on the disk. */
   #isNoted: boolean;
   /** It says that somebody watches. */
@@ -101,6 +113,8 @@ export class ChangeHistory {
     this.#ingests = [];
     this.#watchedMs = 0;
     this.#watchers = 0;
+    this.#limits = parts.options;
+    this.#mustStoreLimits = parts.retention?.source !== 'stored';
     this.#isNoted = false;
     this.#isWatchNoted = false;
     this.wholeFrom = { log: 0, bytes: 0 };
@@ -112,7 +126,8 @@ export class ChangeHistory {
     const newest = recovered.reduce((max, { fileNumber }) => Math.max(max, fileNumber), 0);
     this.wholeFrom = { log: newest + 1, bytes: 0 };
     this.#try(() => {
-      const { env, options } = this.#parts;
+      const { env, options, retention } = this.#parts;
+      if (retention?.source === 'given') this.#storeLimits();
       if (env.fs.stat(this.#directory) === undefined) return;
       const index = this.#read();
       if (options.readOnly) {
@@ -129,6 +144,10 @@ export class ChangeHistory {
   #takeUp(index: ChangeIndex, recovered: readonly RecoveredLog[], lastSeq: number): void {
     const nowMs = this.#parts.env.clock.nowMs();
     this.#isNoted = true;
+    if (this.#parts.retention?.source === 'default') {
+      this.#limits = cautiousRetention(bytesOf(index.logs));
+      this.#mustStoreLimits = false;
+    }
     this.#watchedMs = index.isWatched ? nowMs : index.watchedMs;
     if (!this.isOn) return;
     if (recovered.some(({ fileNumber }) => fileNumber === index.next)) {
@@ -171,9 +190,9 @@ export class ChangeHistory {
 
   /** Are logs kept at all? */
   get isOn(): boolean {
-    const { options, env } = this.#parts;
     if (this.#watchers > 0) return true;
-    return this.#watchedMs + options.changeHistoryMs > env.clock.nowMs() && this.#watchedMs > 0;
+    const nowMs = this.#parts.env.clock.nowMs();
+    return this.#watchedMs + this.#limits.changeHistoryMs > nowMs && this.#watchedMs > 0;
   }
 
   /** Lowest value-log file that a kept log may point into; Infinity: none. */
@@ -185,7 +204,7 @@ export class ChangeHistory {
   }
 
   get bytes(): number {
-    return this.#logs.reduce((sum, { bytes, valueBytes }) => sum + bytes + valueBytes, 0);
+    return bytesOf(this.#logs);
   }
 
   find(log: number): KeptLog | undefined {
@@ -208,6 +227,9 @@ export class ChangeHistory {
 
   watchBegan(): void {
     this.#watchers++;
+    // A process that watches is the application, so its options replace the cautious limits.
+    this.#mustStoreLimits ||= this.#limits !== this.#parts.options;
+    this.#limits = this.#parts.options;
     if (this.#isWatchNoted) return;
     this.#try(() => {
       this.#settle();
@@ -312,11 +334,11 @@ export class ChangeHistory {
   }
 
   #trim(): string[] {
-    const { env, options, workdir } = this.#parts;
-    const oldestMs = env.clock.nowMs() - options.changeHistoryMs;
+    const { env, workdir } = this.#parts;
+    const oldestMs = env.clock.nowMs() - this.#limits.changeHistoryMs;
     const needed = this.audience?.neededLog ?? Number.POSITIVE_INFINITY;
     let { bytes } = this;
-    const bytesMax = Math.min(options.changeHistoryBytes, freeBytes(env, workdir));
+    const bytesMax = Math.min(this.#limits.changeHistoryBytes, freeBytes(env, workdir));
     const gone: string[] = [];
     for (let first = this.#logs[0]; first !== undefined; first = this.#logs[0]) {
       const isOld = first.keptMs < oldestMs && first.log < needed;
@@ -341,8 +363,15 @@ export class ChangeHistory {
     return this.#parts.logs().wals.has(log);
   }
 
+  #storeLimits(): void {
+    if (!this.#mustStoreLimits) return;
+    storeRetention(this.#parts.env.fs, this.#parts.workdir, this.#limits);
+    this.#mustStoreLimits = false;
+  }
+
   #save(flushed = 0): void {
     const { env } = this.#parts;
+    this.#storeLimits();
     env.fs.makeDirectory(this.#directory);
     let next = Number.POSITIVE_INFINITY;
     for (const log of this.#parts.logs().wals.keys()) if (log > flushed) next = Math.min(next, log);
@@ -368,7 +397,7 @@ export class ChangeHistory {
       fs.remove(index);
       fs.syncDirectory(this.#directory);
     }
-    this.#remove(fs.list(this.#directory));
+    this.#remove(fs.list(this.#directory).filter((name) => name !== RETENTION_NAME));
   }
 
   #read(): ChangeIndex | undefined {
@@ -380,7 +409,11 @@ export class ChangeHistory {
   #removeStrangers(): void {
     const { fs } = this.#parts.env;
     if (fs.stat(this.#directory) === undefined) return;
-    const known = new Set([INDEX_NAME, ...this.#logs.map(({ log }) => walName(log))]);
+    const known = new Set([
+      INDEX_NAME,
+      RETENTION_NAME,
+      ...this.#logs.map(({ log }) => walName(log)),
+    ]);
     for (const { tables } of this.#ingests)
       for (const { fileNumber } of tables) known.add(ingestName(fileNumber));
     this.#remove(fs.list(this.#directory).filter((name) => !known.has(name)));
@@ -400,6 +433,10 @@ export class ChangeHistory {
       }
     }
   }
+}
+
+function bytesOf(logs: readonly KeptLog[]): number {
+  return logs.reduce((sum, { bytes, valueBytes }) => sum + bytes + valueBytes, 0);
 }
 
 /** Who has a token of its beginning goes on behind it. */

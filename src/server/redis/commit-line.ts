@@ -9,9 +9,14 @@
 import type { Clock } from '../../base/env.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { Db } from '../../engine/db.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import { FORMAT_REDIS_TYPES } from '../../engine/format-gate.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../engine/key.js';
+import { nothingWritten } from '../../engine/nothing-written.js';
 import type { Durability } from '../../engine/options.js';
-import { databasesIn, spansOf } from '../../gateway/keyspace/row-keys.js';
+import { rejectedWith } from '../../engine/requests.js';
+import { isHead } from '../../gateway/keyspace/head.js';
+import { databasesIn, hasReservedPrefix, spansOf } from '../../gateway/keyspace/row-keys.js';
 import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
 import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
 import type { PendingBatch, PendingWrites } from './pending.js';
@@ -73,10 +78,24 @@ export class CommitLine {
     this.#isSending = true;
     batch.isSent = true;
     const counts = this.#committed.map((count, at) => count + (batch.added[at] as number));
-    this.#db.commit(this.#operationsOf(batch, counts), this.durability).then(
+    this.#commit(this.#operationsOf(batch, counts)).then(
       () => this.#onCommitted(batch, counts),
       (error: unknown) => this.#failed(error),
     );
+  }
+
+  /** A workdir of an older format stays usable by its build for as long as it holds only strings of database 0. */
+  #commit(operations: readonly BatchOperation[]): Promise<void> {
+    const { tree } = this.#db.parts;
+    try {
+      if (tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
+        this.#db.parts.mustWrite('commit');
+        tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
+      }
+    } catch (error) {
+      return rejectedWith(nothingWritten(error));
+    }
+    return this.#db.commit(operations, this.durability);
   }
 
   #onCommitted(batch: PendingBatch, counts: Counts): void {
@@ -115,4 +134,9 @@ function clearingOf(db: number): BatchOperation[] {
     rangeDeleteOf(FAMILY_SYSTEM, expiryBound(db, 0), expiryBound(db + 1, 0)),
     ...spansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
   ];
+}
+
+function isBeyondStrings({ kind, key, value }: BatchOperation): boolean {
+  if (kind !== KIND_PUT) return false;
+  return isHead(value) || (typeof key !== 'string' && hasReservedPrefix(key, 0, key.length));
 }

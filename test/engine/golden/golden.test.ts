@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
-import { FORMAT_VERSION } from '../../../src/log/format-version.js';
+import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
@@ -16,7 +16,7 @@ describe('a workdir of format version 1', () => {
     // A manifest of its format would be misread by the build of that format when it names an ingested table.
     const manifest = env.fs.list(WORKDIR).filter((name) => name.startsWith('MANIFEST'));
     expect(manifest).toHaveLength(1);
-    expect(env.fs.readFile(`${WORKDIR}/${manifest[0]}`)[8]).toBe(FORMAT_VERSION);
+    expect(env.fs.readFile(`${WORKDIR}/${manifest[0]}`)[8]).toBe(FORMAT_VERSION_WRITTEN_MIN);
     const keys = [...db.scan({ prefix: 'key-' })].map(({ key }) => text(key));
     expect(keys).toHaveLength(16);
     expect(keys).not.toContain('key-01');
@@ -41,7 +41,7 @@ describe('a workdir of format version 2', () => {
     const env = diskOf('version-2');
     const db = await openDb(env, WORKDIR, { valueThreshold: 64 });
     const manifest = env.fs.list(WORKDIR).find((name) => name.startsWith('MANIFEST')) as string;
-    expect(env.fs.readFile(`${WORKDIR}/${manifest}`)[8]).toBe(FORMAT_VERSION);
+    expect(env.fs.readFile(`${WORKDIR}/${manifest}`)[8]).toBe(FORMAT_VERSION_WRITTEN_MIN);
     const keys = [...db.scan({ prefix: 'key-' })].map(({ key }) => text(key));
     expect(keys).toHaveLength(16);
     expect(text(db.get('key-00'))).toBe('in the log');
@@ -74,10 +74,11 @@ describe('a workdir of format version 3', () => {
         .map((name) => env.fs.readFile(`${WORKDIR}/${name}`)[8]);
     expect(versions()).toEqual([3]);
     const db = await openDb(env, WORKDIR);
-    expect(versions()).toEqual([FORMAT_VERSION]);
+    expect(versions()).toEqual([3]);
     const rows = rowsOf(db.scan());
     expect(rows.length).toBeGreaterThan(10);
     await db.put('', 'first');
+    expect(versions()).toEqual([FORMAT_VERSION]);
     await db.compact();
     await db.close();
     const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);

@@ -149,7 +149,7 @@ describe('a token', () => {
     env.clock.advance(HOUR_MS + 1);
     await db.put('c', '3');
     await db.flush();
-    expect(env.fs.list('/db/changes')).toEqual([]);
+    expect(env.fs.list('/db/changes')).toEqual(['retention.json']);
     await expect(nextOf(db.watch({ after: token }))).rejects.toMatchObject(CODE.gone);
     await db.close();
   });

@@ -1,0 +1,41 @@
+import { BaseCommand } from '../cli/base-command.js';
+import { optionsFlag, workdirFlag } from '../cli/flags.js';
+import { openWorkdir } from '../server/open-workdir.js';
+
+/** The result, as --json prints it. */
+interface Report {
+  format_before: number;
+  format: number;
+}
+
+export default class Upgrade extends BaseCommand<typeof Upgrade> {
+  static override summary = 'Raise a workdir to the newest format.';
+  static override description = `A workdir keeps its format, so that the build that created it can still open it, until you run this
+command or a write needs a newer format. The upgrade rewrites only the manifest. It cannot be undone: older builds refuse
+the workdir afterwards. Status 5 while another process has the workdir open.`;
+  static override examples = [
+    '<%= config.bin %> upgrade --workdir ./data',
+    '<%= config.bin %> upgrade --workdir ./data --json',
+  ];
+  static override flags = { workdir: workdirFlag, options: optionsFlag };
+
+  override async run(): Promise<Report> {
+    const { workdir, options } = this.flags;
+    const own = { createIfMissing: false, upgradeFormat: false };
+    const db = await openWorkdir(workdir, options, own);
+    try {
+      const { tree } = db.parts;
+      const before = tree.formatVersion;
+      tree.upgradeFormat();
+      const format = tree.formatVersion;
+      this.log(
+        before === format
+          ? `the workdir already has the newest format, ${format}`
+          : `upgraded the workdir from format ${before} to ${format}`,
+      );
+      return { format_before: before, format };
+    } finally {
+      await db.close();
+    }
+  }
+}

@@ -1,0 +1,24 @@
+/** `nokv upgrade` on a golden workdir of format 3. */
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { WORKDIR } from '../engine/db-fixture.js';
+import { nokv, ROOT } from './spawn.js';
+
+const base = mkdtempSync(join(tmpdir(), 'nokv-upgrade-'));
+afterAll(() => rmSync(base, { recursive: true }));
+
+it('raises the format that other commands keep', () => {
+  const golden = readFileSync(join(ROOT, 'test/engine/golden/version-3.json'), 'utf8');
+  for (const [path, content] of Object.entries(JSON.parse(golden) as Record<string, string>)) {
+    mkdirSync(dirname(join(base, path)), { recursive: true });
+    writeFileSync(join(base, path), content, 'base64');
+  }
+  const place = ['--workdir', join(base, WORKDIR)];
+  expect(nokv(['put', 'k', 'v', ...place]).status).toBe(0);
+  expect(JSON.parse(nokv(['upgrade', '--json', ...place]).stdout)).toMatchObject({
+    data: { format_before: 3, format: 4 },
+  });
+  expect(nokv(['upgrade', ...place]).stdout).toBe('the workdir already has the newest format, 4\n');
+});
