@@ -119,6 +119,7 @@ export type {
   BackupDamage,
   BackupEntry,
   BackupInfo,
+  PruneOptions,
   PruneResult,
   VerifyOptions,
   VerifyReport,

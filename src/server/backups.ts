@@ -10,6 +10,7 @@ import {
   type BackupEntry,
   type BackupInfo,
   listWith,
+  type PruneOptions,
   type PruneResult,
   pruneWith,
   type VerifyOptions,
@@ -83,7 +84,14 @@ export function verifyBackups(
   return verifyWith(createNodeEnv(), directory, options);
 }
 
-/** Removes all backups but the newest `keep`, and the files that only they needed. @throws as listBackups, LockedError, IoError */
-export function pruneBackups(directory: string, keep: number): Promise<PruneResult> {
-  return pruneWith(createNodeEnv(), directory, keep);
+/**
+ * Removes all backups but the newest `keep` of each database, and the files that only they needed. A database at another path, or a
+ * new one at the same path, counts separately. @throws as listBackups, LockedError, IoError
+ */
+export function pruneBackups(
+  directory: string,
+  keep: number,
+  options: PruneOptions = {},
+): Promise<PruneResult> {
+  return pruneWith(createNodeEnv(), directory, keep, options);
 }

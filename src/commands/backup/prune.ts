@@ -1,4 +1,4 @@
-import { integer } from '@oclif/core/flags';
+import { boolean, integer } from '@oclif/core/flags';
 import { fromFlag } from '../../cli/backup-text.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { formatBytes, formatCountOf } from '../../cli/format.js';
@@ -11,9 +11,10 @@ interface Report {
 }
 
 export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
-  static override summary = 'Remove all backups but the newest ones.';
+  static override summary = 'Remove all backups but the newest ones of each database.';
   static override description =
-    'Files that no other backup needs go with them. Status 5 while a backup into the directory is under way.';
+    'A database at another path, or a new one at the same path, counts separately, so it never pushes out the backups of another. ' +
+    'Files that no other backup needs are removed, too. Status 5 while a backup into the directory is under way.';
   static override examples = [
     '<%= config.bin %> backup prune --from /mnt/backups/shop --keep 30',
     '<%= config.bin %> backup prune --from /mnt/backups/shop --keep 7 --json',
@@ -21,19 +22,30 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
   static override flags = {
     from: fromFlag,
     keep: integer({
-      description: 'how many backups stay',
+      description: 'how many backups of each database stay',
       env: 'NOKV_KEEP',
       helpValue: 'N',
       min: 1,
       required: true,
     }),
+    'across-databases': boolean({
+      description: 'count the backups of all databases together; may remove every backup of one',
+      env: 'NOKV_ACROSS_DATABASES',
+      default: false,
+    }),
   };
 
   override async run(): Promise<Report> {
-    const { kept, removed, removedBytes } = await pruneBackups(this.flags.from, this.flags.keep);
+    const { from, keep, 'across-databases': acrossDatabases } = this.flags;
+    const { kept, removed, removedBytes } = await pruneBackups(from, keep, { acrossDatabases });
     this.log(
       `removed ${formatCountOf(removed.length, 'backup')}, ${formatBytes(removedBytes)}; ${kept.length} left`,
     );
+    if (kept.length > keep) {
+      this.note(
+        `more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`,
+      );
+    }
     return { kept, removed, removed_bytes: removedBytes };
   }
 }

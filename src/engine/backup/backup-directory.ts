@@ -143,6 +143,21 @@ export class BackupDirectory {
     return { ...decodeRecord(this.#fs.readFile(path), path), id };
   }
 
+  /** Reads every record, oldest first. `errors` says by id why the others cannot be read. */
+  readAll(): { readonly records: BackupRecord[]; readonly errors: Map<number, NokvError> } {
+    const records: BackupRecord[] = [];
+    const errors = new Map<number, NokvError>();
+    for (const id of this.ids()) {
+      try {
+        records.push(this.read(id));
+      } catch (error) {
+        if (!(error instanceof NokvError)) throw error;
+        errors.set(id, error);
+      }
+    }
+    return { records, errors };
+  }
+
   #recordPath(id: number): string {
     return this.#fs.join(this.path, recordName(id));
   }

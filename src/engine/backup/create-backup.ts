@@ -17,6 +17,7 @@ import { LEVEL_COUNT } from '../../base/limits.js';
 import { shellWord } from '../../base/shell-word.js';
 import { segmentPath } from '../file-names.js';
 import { FIRST_RECORD_AT, type LoggedMemtable } from '../logged-memtable.js';
+import { creationTimeOf } from '../manifest/manifest-reader.js';
 import { EMPTY_VERSION, snapshotEdit, type Version } from '../manifest/version.js';
 import { readMode, STANDALONE } from '../mode-file.js';
 import type { DbParts } from '../parts.js';
@@ -145,6 +146,9 @@ class BackupRun {
       id: this.#backups.nextId(),
       createdMs,
       workdir: this.#parts.workdir,
+      database: this.#parts.tree.manifest.identity,
+      databaseCreatedMs: creationTimeOf(this.#env.fs, this.#parts.workdir),
+      workdirFormat: this.#parts.tree.formatVersion,
       files: taker.files,
     };
     this.#backups.add(head, snapshotEdit(version, createdMs, 'backup'));

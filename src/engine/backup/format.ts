@@ -12,6 +12,7 @@
 import { TextDecoder, TextEncoder } from 'node:util';
 import { crc32Of } from '../../base/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
+import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../log/format-version.js';
 import { decodeEdit, encodeEdit, type VersionEdit } from '../manifest/version-edit.js';
 import {
   applyEdit,
@@ -52,6 +53,12 @@ export interface BackupHead {
   readonly createdMs: number;
   /** Where the database was. */
   readonly workdir: string;
+  /** The identity of the database's manifest. Undefined in records of builds that did not store it. */
+  readonly database: string | undefined;
+  /** Wall milliseconds at which the database was created empty, if its manifest still tells. */
+  readonly databaseCreatedMs: number | undefined;
+  /** The format version of the workdir. Undefined in records without `database`. */
+  readonly workdirFormat: number | undefined;
   /** By their names in `files/`. */
   readonly files: ReadonlyMap<string, StoredFile>;
 }
@@ -153,7 +160,7 @@ export function decodeHead(bytes: Uint8Array, file: string): BackupHead {
   }
   const fields = objectOf(bytes.subarray(0, bytes.indexOf(0x0a)), file);
   checkVersion(fields['version'], file);
-  const { id, createdMs, workdir, files } = fields;
+  const { id, createdMs, workdir, database, databaseCreatedMs, workdirFormat, files } = fields;
   if (
     !Number.isSafeInteger(id) ||
     !Number.isSafeInteger(createdMs) ||
@@ -166,8 +173,24 @@ export function decodeHead(bytes: Uint8Array, file: string): BackupHead {
     id: id as number,
     createdMs: createdMs as number,
     workdir,
+    database: typeof database === 'string' && IDENTITY.test(database) ? database : undefined,
+    databaseCreatedMs: typeof databaseCreatedMs === 'number' ? databaseCreatedMs : undefined,
+    workdirFormat: checkedWorkdirFormat(workdirFormat, file),
     files: storedFilesOf(files, file),
   };
+}
+
+const IDENTITY = /^[0-9a-f]{16}$/;
+
+/** @throws FormatError when the tables of the backup may hold what this build cannot read */
+function checkedWorkdirFormat(found: unknown, file: string): number | undefined {
+  if (typeof found !== 'number' || !Number.isSafeInteger(found)) return undefined;
+  if (found <= FORMAT_VERSION) return Math.max(found, FORMAT_VERSION_WRITTEN_MIN);
+  throw new FormatError(`Cannot read ${file}: workdir format ${found} is newer than this build`, {
+    file,
+    found,
+    supported: FORMAT_VERSION,
+  });
 }
 
 /** @throws CorruptionError, FormatError */

@@ -1,11 +1,12 @@
 /** What a directory of backups has, whether it is still what was written, and which backups are kept. */
 import type { Env } from '../../base/env.js';
-import { CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
+import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { checkNames } from '../requests.js';
 import { settledPath } from '../settled-path.js';
 import { BackupDirectory, type ListedBackup } from './backup-directory.js';
 import { pieces } from './file-copy.js';
 import type { BackupHead, StoredFile } from './format.js';
+import { idsToKeep, seriesOf } from './lineage.js';
 
 /** What a backup is. */
 export interface BackupInfo {
@@ -151,8 +152,28 @@ export interface PruneResult {
   readonly removedBytes: number;
 }
 
-/** Forgets all backups but the newest `keep`, and those that a newer version of nokv has made. @throws as listWith; LockedError */
-export async function pruneWith(env: Env, directory: string, keep: number): Promise<PruneResult> {
+export interface PruneOptions {
+  /** True: `keep` counts the backups of all databases together, so that those of an abandoned database go, too. Default false. */
+  readonly acrossDatabases?: boolean | undefined;
+}
+
+const PRUNE_NAMES = new Set(['acrossDatabases']);
+
+/**
+ * Removes all backups but the newest `keep` of each database. A corrupt record goes once it is older than the newest `keep` backups.
+ * A record that is unreadable for another reason, such as a newer format, stays. @throws as listWith; LockedError
+ */
+export async function pruneWith(
+  env: Env,
+  directory: string,
+  keep: number,
+  options: PruneOptions = {},
+): Promise<PruneResult> {
+  checkNames(options, PRUNE_NAMES);
+  const { acrossDatabases = false } = options;
+  if (typeof acrossDatabases !== 'boolean') {
+    throw new TypeError('Cannot prune: acrossDatabases must be true or false');
+  }
   if (!Number.isSafeInteger(keep) || keep < 1) {
     throw new NokvError(
       'NOKV_INVALID',
@@ -161,11 +182,13 @@ export async function pruneWith(env: Env, directory: string, keep: number): Prom
   }
   const backups = await BackupDirectory.claim(env, settledPath(env.fs, directory), false);
   try {
-    const listed = backups.list();
-    const oldest = listed.filter(({ head }) => head !== undefined).at(-keep)?.id ?? 0;
-    const removed = listed
-      .filter(({ id, error }) => id < oldest && !hasCode(error, 'NOKV_FORMAT'))
-      .map(({ id }) => id);
+    const { records, errors } = backups.readAll();
+    const kept = idsToKeep(acrossDatabases ? [records] : seriesOf(records), keep);
+    const oldest = records.at(-keep)?.id ?? 0;
+    const removed = backups.ids().filter((id) => {
+      const error = errors.get(id);
+      return error === undefined ? !kept.has(id) : error instanceof CorruptionError && id < oldest;
+    });
     for (const id of removed) backups.forget(id);
     const removedBytes = backups.removeUnused();
     backups.finish();

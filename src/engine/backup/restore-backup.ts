@@ -26,7 +26,8 @@ import { settledPath } from '../settled-path.js';
 import { manifestInit } from '../tree.js';
 import { BackupDirectory, othersIn } from './backup-directory.js';
 import { copyFile } from './file-copy.js';
-import type { BackupHead, BackupRecord, StoredFile } from './format.js';
+import type { BackupRecord, StoredFile } from './format.js';
+import { mayBeOfOneDatabase } from './lineage.js';
 import { type BackupInfo, damaged, infoOf } from './list-backups.js';
 
 export interface RestoreOptions {
@@ -96,18 +97,9 @@ function chosen(backups: BackupDirectory, id: number | undefined): BackupRecord 
   });
 }
 
-/**
- * "The newest" means nothing where several databases have their backups. One that was moved, or restored to another place, has files of
- * the backup before.
- */
+/** "The newest" means nothing where several databases have their backups: it may be that of a service that started on an empty volume. */
 function mustBeOfOne(backups: BackupDirectory): void {
-  const heads = backups.list().flatMap(({ head }) => (head === undefined ? [] : [head]));
-  const isOther = (head: BackupHead, i: number): boolean => {
-    const before = heads[i - 1];
-    if (before === undefined || before.workdir === head.workdir) return false;
-    return ![...head.files.keys()].some((name) => before.files.has(name));
-  };
-  if (!heads.some(isOther)) return;
+  if (mayBeOfOneDatabase(backups.readAll().records)) return;
   throw new NokvError(
     'NOKV_INVALID',
     'Cannot restore the newest backup: there are those of several databases',
@@ -162,8 +154,9 @@ class Restore {
     else this.#removeFiles();
     fs.syncDirectory(this.#workdir);
     await this.#copyAll();
-    const { version } = this.#record;
-    const init = manifestInit(this.#env, version.nextFileNumber);
+    const { version, database, workdirFormat } = this.#record;
+    const fresh = manifestInit(this.#env, version.nextFileNumber);
+    const init = { ...fresh, identity: database ?? fresh.identity, formatVersion: workdirFormat };
     ManifestLog.create(fs, this.#workdir, init, clock.nowMs(), undefined, version).close();
     fs.remove(mark);
     fs.syncDirectory(this.#workdir);

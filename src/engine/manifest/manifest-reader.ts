@@ -140,6 +140,19 @@ export function manifestStamp(fs: Fs, workdir: string): string {
   }
 }
 
+/**
+ * The wall time in milliseconds at which the database was created empty, or undefined when its first manifest has been replaced.
+ * @throws CorruptionError, FormatError, IoError
+ */
+export function creationTimeOf(fs: Fs, workdir: string): number | undefined {
+  if (readCurrent(fs, workdir) !== 1) return undefined;
+  const named = readNamedBytes(fs, workdir);
+  if (named?.fileNumber !== 1) return undefined;
+  const { path, bytes } = named;
+  const scanner = scanRecords(bytes, bytes.length, headerOf(bytes, 1, path));
+  return scanner.next() ? editOfRecord(scanner, path).timeMs : undefined;
+}
+
 /** What `manifestStamp` was when this was read. */
 export function stampOf({ fileNumber, tail, header }: LoadedManifest): string {
   return `${fileNumber} ${tail.bytes + tail.tornBytes} ${header.chain}`;

@@ -1,0 +1,120 @@
+/** A workdir of format 3 keeps that format until its owner upgrades it or uses a feature that needs format 4. */
+import { describe, expect, it } from 'vitest';
+import { type Db, openDb } from '../../../src/api/open.js';
+import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
+import { openClusterDb } from '../../../src/engine/cluster-db.js';
+import { openDb as openEngine } from '../../../src/engine/db.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import { CLUSTER, writeMode } from '../../../src/engine/mode-file.js';
+import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { encodeHead } from '../../../src/gateway/keyspace/head.js';
+import { rowKeyOf } from '../../../src/gateway/keyspace/row-keys.js';
+import { openEmbeddedBackend } from '../../../src/server/embedded-backend.js';
+import { text, WORKDIR } from '../db-fixture.js';
+import { diskOf } from './golden-disk.js';
+
+/** The highest format version in the header of any manifest or log: what an older build has to know. */
+function formatOf({ fs }: SimEnv, workdir = WORKDIR): number {
+  const logs = fs.list(workdir).filter((name) => /^MANIFEST|\.wal$/.test(name));
+  return Math.max(...logs.map((name) => fs.readFile(`${workdir}/${name}`)[8] as number));
+}
+
+async function ingest(db: Db, env: SimEnv, key: string): Promise<void> {
+  const writer = new TableWriter(env, '/in');
+  writer.put(key, 'ingested');
+  await db.ingest((await writer.finish()).map(({ file }) => file));
+}
+
+const FEATURES: Record<string, (db: Db, env: SimEnv) => Promise<unknown>> = {
+  'a put of the empty key': (db) => db.put('', 'v'),
+  'a delete of the empty key': (db) => db.del(new Uint8Array(0)),
+  'a batch with the empty key': (db) => db.batch([{ type: 'put', key: '', value: 'v' }]),
+  'a transaction with the empty key': (db) => db.update((txn) => txn.put('', 'v')),
+  'a range delete from the empty key': (db) => db.deleteRange('', 'b'),
+  'a clear without an end': (db) => db.clear({ gte: 'x' }),
+  'a clear in a transaction': (db) => db.update((txn) => txn.clear({ gte: 'x' })),
+  'an ingest of the empty key': (db, env) => ingest(db, env, ''),
+};
+
+describe('a workdir of format 3', () => {
+  it('keeps its format through ordinary work, rewrites of the manifest, a backup and a restore', async () => {
+    const env = diskOf('version-3');
+    const db = await openDb(env, WORKDIR, { manifestRewriteBytes: 4096 });
+    const manifestBefore = db.parts.tree.manifest.fileNumber;
+    for (let i = 0; i < 20; i++) {
+      await db.put(`k${i}`, 'v'.repeat(3000));
+      await db.flush();
+    }
+    await db.deleteRange('k1', 'k2');
+    await db.clear({ prefix: 'k3' });
+    await ingest(db, env, 'z');
+    await expect(db.put('', 'v', { ifValue: 'other' })).rejects.toThrow();
+    await db.compact();
+    await db.backup('/backups');
+    expect(db.parts.tree.manifest.fileNumber).toBeGreaterThan(manifestBefore);
+    await db.close();
+    await restoreWith(env, '/backups', '/restored');
+    expect([formatOf(env), formatOf(env, '/restored')]).toEqual([3, 3]);
+  });
+
+  it.each(Object.entries(FEATURES))('is raised by %s', async (_name, use) => {
+    const env = diskOf('version-3');
+    const db = await openDb(env, WORKDIR);
+    await use(db, env);
+    expect(formatOf(env)).toBe(4);
+    await db.backup('/backups');
+    await db.close();
+    await restoreWith(env, '/backups', '/restored');
+    expect(formatOf(env, '/restored')).toBe(4);
+  });
+
+  it('is raised by upgradeFormat, unless it is opened read-only', async () => {
+    const env = diskOf('version-3');
+    await (await openDb(env, WORKDIR, { upgradeFormat: true, readOnly: true })).close();
+    expect(formatOf(env)).toBe(3);
+    const upgrading = createSimEnv(3, env.fs, { startJob });
+    await (await openDb(upgrading, WORKDIR, { upgradeFormat: true })).close();
+    const again = await openDb(createSimEnv(2, env.fs, { startJob }), WORKDIR);
+    expect(again.parts.tree.formatVersion).toBe(4);
+    expect(text(again.get('key-00'))).toBe('overwritten');
+    await again.close();
+  });
+
+  it('is raised when a cluster node opens it', async () => {
+    const env = diskOf('version-3');
+    writeMode(env.fs, WORKDIR, { mode: CLUSTER });
+    const { db } = await openClusterDb(env, WORKDIR, {});
+    expect(formatOf(env)).toBe(4);
+    await db.close();
+  });
+
+  const key = Buffer.from('k');
+  it.each([
+    ['a string', key, key, 3],
+    ['a collection', key, encodeHead('hash', undefined, key, 1), 4],
+    ['a key of database 1', rowKeyOf(1, key), key, 4],
+  ])('has the right format after the Redis gateway wrote %s', async (_name, row, value, format) => {
+    const env = diskOf('version-3');
+    const db = await openEngine(env, WORKDIR);
+    const backend = await openEmbeddedBackend(env, db);
+    await backend.update([row], (view) => view.set(row, value, 0));
+    expect(formatOf(env)).toBe(format);
+    await backend.close();
+    await db.close();
+  });
+
+  it('refuses the write when the format cannot be raised, and takes it later', async () => {
+    const env = diskOf('version-3');
+    const db = await openDb(env, WORKDIR);
+    await db.settle();
+    env.fs.setCapacity(1 << 30);
+    env.fs.setCapacity((1 << 30) - (env.fs.freeBytes('/') as number));
+    await expect(db.put('', 'v')).rejects.toMatchObject({ code: 'NOKV_NO_SPACE', outcome: 'none' });
+    expect([db.has(''), formatOf(env)]).toEqual([false, 3]);
+    env.fs.setCapacity(undefined);
+    await db.put('', 'v');
+    expect(formatOf(env)).toBe(4);
+    await db.close();
+  });
+});
