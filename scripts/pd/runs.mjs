@@ -14,7 +14,7 @@ const pause = (ms) => new Promise((done) => setTimeout(done, ms));
 
 export async function runTimestamps(timestamps, failovers, seed) {
   const startMs = performance.now();
-  const members = new Nodes(['pd', '--id']);
+  const members = new Nodes(['pd', '--serve-without-reports', '--id']);
   const random = new Prng(seed);
   const judge = new TimestampJudge();
   const counts = { kills: 0, freezes: 0, cuts: 0, refused: 0 };

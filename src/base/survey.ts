@@ -74,8 +74,17 @@ export interface ClusterSurvey {
   readonly controlPlaneMembers: readonly ControlPlaneMember[];
   /** What the control plane should do and cannot, in words. */
   readonly blockedMoves: readonly string[];
+  readonly clocks: ClockSurvey;
   /** What `nokv regions explain` says. Each call looks at all regions. */
   explain(regionId: number): readonly string[];
+}
+
+/** Only differences of more than a few seconds count. Stores of older releases do not report their clocks. */
+export interface ClockSurvey {
+  /** How far the cluster time is ahead of the clocks of the stores; 0: it is not. */
+  readonly leadMs: number;
+  /** Stores whose clocks differ from those of the others. `aheadMs` is negative for a clock that is behind. */
+  readonly wrongClocks: readonly { readonly id: number; readonly aheadMs: number }[];
 }
 
 /** As the leader of the control plane sees it. */

@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
-import { ClosedError, ConflictError, NokvError, TimeoutError } from '../base/errors.js';
+import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../base/errors.js';
 import { wallMsOf } from '../raft/region/timestamp.js';
 import type {
   Call,
@@ -135,7 +135,11 @@ export class ClusterCalls {
     const running = this.#run(name, call, bytes, endMs);
     this.#running.add(running);
     const end = (): boolean => this.#running.delete(running);
-    running.then(end, end);
+    running.then(end, (error: unknown) => {
+      // The refusal may be for a time in the future: a realignment has set the cluster's wall time back. The next read learns it again.
+      if (hasCode(error, 'NOKV_INVALID')) this.#heardMs = 0;
+      end();
+    });
     return running;
   }
 

@@ -49,6 +49,12 @@ export default class Pd extends BaseCommand<typeof Pd> {
       default: false,
       exclusive: ['init'],
     }),
+    'serve-without-reports': boolean({
+      description:
+        'give out timestamps and ids without waiting for the reports of stores; ids of missing regions may be reused',
+      env: 'NOKV_SERVE_WITHOUT_REPORTS',
+      default: false,
+    }),
     workdir: optionalWorkdirFlag,
     addr: string({
       description: 'where it listens, and others reach it (default 127.0.0.1:20270)',
@@ -112,6 +118,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       member: id,
       isFirstStart: flags.init,
       isJoining: flags.join,
+      servesWithoutReports: flags['serve-without-reports'],
       certFile: flags['tls-cert'],
       keyFile: flags['tls-key'],
       caFile: flags['tls-ca'],

@@ -9,6 +9,8 @@ const FIRST_ID = 1_000_000;
 const IDS_MAX = 1_000_000;
 /** The durable bound is raised so far ahead; a new leader leaves out what is left. */
 const AHEAD = 1_000;
+/** A rebuilt PD skips so many: its predecessor also gave out ids that no report shows, such as those of merged regions. */
+const UNSEEN = 1_000_000;
 /** Ids of the control plane itself begin far above. */
 const ID_MAX = 2 ** 39;
 
@@ -25,6 +27,13 @@ export class Ids {
   /** Somebody has this one. */
   pass(id: number): void {
     if (id >= this.#next && id < ID_MAX) this.#next = id + 1;
+  }
+
+  /** A rebuilt PD calls this after it has passed all reported ids. Returns false if none of them came from a PD. */
+  skipUnseen(): boolean {
+    if (this.#next === FIRST_ID) return false;
+    this.#next += UNSEEN;
+    return true;
   }
 
   /** The first of `count`; 0: the durable bound has to be raised to `boundFor` as many. @throws NokvError NOKV_INVALID */

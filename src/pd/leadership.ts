@@ -7,27 +7,16 @@ import { MIB } from '../base/limits.js';
 import type { ReportCall, SafePoints, TimestampCall } from '../rpc/calls.js';
 import type { StoresCall, StoresReport } from '../rpc/stores-report.js';
 import { Conductor, type StoreCaller } from './conductor.js';
-import { DurableBound } from './durable-bound.js';
 import { healthFigures } from './health-figures.js';
-import { Ids } from './ids.js';
+import { Numbers } from './numbers.js';
 import { OldestReads } from './oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
 import { MEMBERS_VIEW } from './pd-region.js';
-import {
-  IDS_ROW,
-  type PdRow,
-  readNumber,
-  readSafePoints,
-  SAFE_POINTS_ROW,
-  safePointsRow,
-  TIMESTAMPS_ROW,
-} from './pd-rows.js';
+import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { type Change, Registry } from './registry.js';
 import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/picture.js';
 import { StoreOrders } from './store-orders.js';
-import { TimestampQueue } from './timestamp-queue.js';
-import { Timestamps } from './timestamps.js';
 import { TrafficHistory } from './traffic-history.js';
 import { CLUSTER_VIEW, clusterView, trafficView } from './views.js';
 
@@ -44,17 +33,20 @@ export interface Scheduling {
   readonly options: ScheduleOptions;
 }
 
+export interface PdOptions {
+  readonly scheduling?: Scheduling | undefined;
+  /** PD gives out timestamps and ids without waiting for the reports of stores. */
+  readonly servesWithoutReports?: boolean | undefined;
+}
+
 export class Leadership {
   readonly term: number;
   readonly registry: Registry;
+  readonly numbers: Numbers;
   /** As they are durable: nobody hears of others. */
   safePoints: SafePoints;
   readonly #env: Env;
   readonly #region: OwnRegion;
-  readonly #timestamps: Timestamps;
-  readonly #queue: TimestampQueue;
-  readonly #ids: Ids;
-  readonly #idBound: DurableBound;
   readonly #reads: OldestReads;
   readonly #historyMs: number;
   readonly #orders: StoreOrders;
@@ -70,7 +62,7 @@ export class Leadership {
     region: OwnRegion,
     term: number,
     rows: readonly PdRow[],
-    scheduling: Scheduling | undefined,
+    { scheduling, servesWithoutReports = false }: PdOptions,
   ) {
     const byName = new Map(rows.map((row) => [row.name, row]));
     const nowMs = env.clock.monotonicMs();
@@ -79,10 +71,8 @@ export class Leadership {
     this.safePoints = readSafePoints(byName.get(SAFE_POINTS_ROW));
     this.#env = env;
     this.#region = region;
-    this.#timestamps = new Timestamps(env.clock, readNumber(byName.get(TIMESTAMPS_ROW)));
-    this.#queue = new TimestampQueue(region, term, this.#timestamps);
-    this.#ids = new Ids(readNumber(byName.get(IDS_ROW)));
-    this.#idBound = new DurableBound(region, term, IDS_ROW, this.#ids);
+    const { registry } = this;
+    this.numbers = new Numbers({ env, region, term, registry, rows: byName, servesWithoutReports });
     this.#historyMs = env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
     this.#reads = new OldestReads(nowMs, this.#historyMs / HISTORY_STEPS);
     const { deadMs } = scheduling?.options ?? DEFAULT_SCHEDULE;
@@ -102,7 +92,6 @@ export class Leadership {
     this.#heardMs = nowMs;
     this.#lookedMs = Number.NEGATIVE_INFINITY;
     this.#isLooking = false;
-    this.#passIds();
   }
 
   /** @throws (rejects) as OwnRegion.confirm; FormatError, CorruptionError */
@@ -110,26 +99,17 @@ export class Leadership {
     env: Env,
     region: OwnRegion,
     term: number,
-    scheduling: Scheduling | undefined,
+    options: PdOptions,
   ): Promise<Leadership> {
     // What was committed before is applied here then.
     await region.confirm(term);
-    return new Leadership(env, region, term, region.rows(), scheduling);
+    return new Leadership(env, region, term, region.rows(), options);
   }
 
-  /** The first one. @throws (rejects) as TimestampQueue.take */
+  /** The first one. @throws (rejects) as Numbers.timestamps */
   timestamps({ count, above, oldest }: TimestampCall): Promise<number> {
     this.#reads.note(this.#env.clock.monotonicMs(), oldest);
-    return this.#queue.take({ count, above });
-  }
-
-  /** The first one. @throws (rejects) NokvError, as Ids.take and OwnRegion.write */
-  async ids(count: number): Promise<number> {
-    for (;;) {
-      const first = this.#ids.take(count);
-      if (first > 0) return first;
-      await this.#idBound.raise(count);
-    }
+    return this.numbers.timestamps({ count, above });
   }
 
   /** A store says how it is doing, and hears how far history may go. */
@@ -141,9 +121,7 @@ export class Leadership {
     this.#heardMs = nowMs;
     this.registry.hear(status, nowMs);
     this.#traffic.look(this.registry.routes, nowMs, this.#env.clock.nowMs());
-    for (const { role, maxVersion } of status.regions) {
-      if (role === 'leader') this.#timestamps.pass(maxVersion);
-    }
+    this.numbers.hear(status);
     if (nowMs - this.#lookedMs >= LOOK_MS && !this.#isLooking) {
       this.#conductor?.tick(nowMs);
       void this.#look(nowMs);
@@ -185,17 +163,11 @@ export class Leadership {
     return JSON.stringify(trafficView(this.#traffic, name));
   }
 
-  /** Those of stores and regions that operators have named. */
-  #passIds(): void {
-    for (const { storeId } of this.registry.stores) this.#ids.pass(storeId);
-    for (const { route } of this.registry.routes) this.#ids.pass(route.regionId);
-  }
-
   /** Makes durable what has changed. What fails is done by the next look. */
   async #look(nowMs: number): Promise<void> {
     this.#isLooking = true;
     this.#lookedMs = nowMs;
-    this.#passIds();
+    this.numbers.refresh();
     this.registry.forgetOld(nowMs);
     const changes = firstOf(this.registry.changes());
     const safePoints = this.#nextSafePoints(nowMs);
@@ -213,8 +185,9 @@ export class Leadership {
 
   #nextSafePoints(nowMs: number): SafePoints {
     const oldestRead = this.#reads.at(nowMs);
-    if (oldestRead === undefined) return this.safePoints;
-    const facts = { nowMs: this.#timestamps.nowMs(), oldestRead, routes: this.registry.routes };
+    const timeMs = this.numbers.nowMs;
+    if (oldestRead === undefined || timeMs === undefined) return this.safePoints;
+    const facts = { nowMs: timeMs, oldestRead, routes: this.registry.routes };
     const next = nextSafePoints(this.safePoints, { ...facts, historyMs: this.#historyMs });
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;

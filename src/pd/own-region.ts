@@ -7,23 +7,17 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ControlPlaneMember } from '../base/survey.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
+import { voterStores } from '../raft/region/region-row.js';
+import type { NodeClocks } from '../raft/store/node-clocks.js';
 import type { OpenedStore } from '../raft/store/open-store.js';
 import type { Peer } from '../raft/store/peer.js';
-import { RegionReader, TIME_UNKNOWN } from '../raft/store/region-reader.js';
+import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raft/store/region-reader.js';
 import type { Call, CommandId, RowOperation } from '../rpc/calls.js';
 import { PD_REGION, pdMemberOf } from './pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
 /** A quorum that takes longer is none. */
 const QUORUM_MS = 2000;
-
-const NO_ROWS = {
-  kind: 'get',
-  family: FAMILY_DEFAULT,
-  keys: [],
-  bytesMax: 0,
-  at: undefined,
-} as const;
 
 const ALL_ROWS = {
   kind: 'scan',
@@ -79,6 +73,16 @@ export class OwnRegion {
   get leaderStore(): number {
     const peer = this.#peer;
     return peer?.row.stores.get(peer.leader) ?? 0;
+  }
+
+  /** The clocks of the other members. The leader adds those of the stores. */
+  get clocks(): NodeClocks {
+    return this.#opened.regions.clocks;
+  }
+
+  /** Store ids of the members that vote. */
+  get storeIds(): readonly number[] {
+    return this.#peer === undefined ? [] : voterStores(this.#peer.row);
   }
 
   /** All members, and whether this one reaches them. */

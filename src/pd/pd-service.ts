@@ -11,7 +11,7 @@ import type { Store } from '../raft/store/store.js';
 import type { Answer, NodeStatus, Request, Result, StoreService } from '../rpc/calls.js';
 import type { Remote } from '../rpc/cluster-record.js';
 import type { PeerNote } from '../rpc/peer-notes.js';
-import { Leadership, type Scheduling } from './leadership.js';
+import { Leadership, type PdOptions } from './leadership.js';
 import { OwnRegion } from './own-region.js';
 import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from './pd-region.js';
@@ -31,7 +31,7 @@ export class PdService implements StoreService {
   readonly #env: Env;
   readonly #store: Store;
   readonly #region: OwnRegion;
-  readonly #scheduling: Scheduling | undefined;
+  readonly #options: PdOptions;
   #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined;
   /** As the last leadership that has begun here. */
   #latest: Leadership | undefined;
@@ -41,9 +41,9 @@ export class PdService implements StoreService {
   /** Given out here. */
   #timestamps: number;
 
-  constructor(env: Env, opened: OpenedStore, scheduling?: Scheduling) {
+  constructor(env: Env, opened: OpenedStore, options: PdOptions = {}) {
     this.#env = env;
-    this.#scheduling = scheduling;
+    this.#options = options;
     this.#store = opened.store;
     this.#region = new OwnRegion(env, opened);
     this.#cluster = opened.cluster;
@@ -77,7 +77,7 @@ export class PdService implements StoreService {
           return first;
         });
       case 'ids':
-        return this.#numbers((leadership) => leadership.ids(call.count));
+        return this.#numbers((leadership) => leadership.numbers.ids(call.count));
       case 'report':
         return this.#answer(async () => {
           const leadership = await this.#lead();
@@ -146,7 +146,7 @@ export class PdService implements StoreService {
 
   async #begin(term: number): Promise<Leadership> {
     try {
-      const leadership = await Leadership.begin(this.#env, this.#region, term, this.#scheduling);
+      const leadership = await Leadership.begin(this.#env, this.#region, term, this.#options);
       this.#latest = leadership;
       return leadership;
     } catch (error) {

@@ -4,13 +4,12 @@
  *
  *   given out ... last | free ... | until (durable) | not yet
  *
- * The next leader begins at `until`, so only what lies below may be given out. Time comes from a RegionClock: it goes on while the wall
- * clock stands back.
+ * The next leader begins at `until`, so only what lies below may be given out. Timestamps follow the time that the
+ * clocks of the cluster confirm, and keep advancing while that time is behind them.
  */
-import type { Clock } from '../base/env.js';
 import { BusyError, NokvError } from '../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../raft/region/timestamp.js';
-import { RegionClock } from '../raft/store/region-clock.js';
+import { RegionClock, type TimeSource } from '../raft/store/region-clock.js';
 
 /** Who asks. */
 export interface WantedTimestamps {
@@ -30,15 +29,15 @@ const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
 
 export class Timestamps {
-  readonly #clock: Clock;
+  readonly #clock: TimeSource;
   readonly #time: RegionClock;
   #last: number;
   /** There are rows with versions up to this one. */
   #passed: number;
   #until: number;
 
-  /** `until`: as the last leadership left it; 0: there was none. */
-  constructor(clock: Clock, until: number) {
+  /** `clock`: the confirmed time. `until`: as the last leadership left it; 0: there was none. */
+  constructor(clock: TimeSource, until: number) {
     this.#clock = clock;
     this.#time = new RegionClock(clock, until === 0 ? 0 : wallMsOf(until));
     this.#last = Math.max(0, until - 1);
@@ -49,6 +48,11 @@ export class Timestamps {
   /** The time that timestamps follow, wall milliseconds. */
   nowMs(): number {
     return this.#time.nowMs();
+  }
+
+  /** False until `clock` has given a time. */
+  get hasTime(): boolean {
+    return this.#time.isSet;
   }
 
   /**
@@ -85,18 +89,24 @@ export class Timestamps {
     }
     if (!this.#isTooLate(above)) return;
     throw new NokvError('NOKV_INVALID', 'Cannot give a timestamp above one of a later day', {
-      details: { above, aboveMs: wallMsOf(above), nowMs: this.#clock.nowMs() },
+      details: { above, aboveMs: wallMsOf(above), nowMs: this.#time.nowMs() },
       hint: 'Set the clocks of all machines right: rows must not be a day ahead of the control plane',
     });
   }
 
   #isTooLate(version: number): boolean {
-    return version > this.#last && wallMsOf(version) > this.#clock.nowMs() + LEAP_MS_MAX;
+    if (version <= Math.max(this.#last, this.#passed)) return false;
+    return wallMsOf(version) > (this.#clock.nowMs() || this.#time.nowMs()) + LEAP_MS_MAX;
   }
 
   /** A row has this version: timestamps are later from now on, unless that is no time of these days. */
   pass(version: number): void {
-    if (version <= this.#passed || this.#isTooLate(version)) return;
+    if (!this.#isTooLate(version)) this.resumeAbove(version);
+  }
+
+  /** An earlier PD may have given out this timestamp. Later ones are above it, however far ahead of the clocks that is. */
+  resumeAbove(version: number): void {
+    if (version <= this.#passed) return;
     this.#passed = version;
     this.#time.hear(wallMsOf(version));
   }

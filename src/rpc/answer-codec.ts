@@ -5,9 +5,16 @@ import { readChanges, writeChanges } from './changes-codec.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import type { DigestTotals } from './digest-totals.js';
 import type { FieldReader } from './field-reader.js';
-import { KIND_ANSWER } from './format.js';
+import { KIND_ANSWER, VERSION_MAX } from './format.js';
 import type { FrameWriter } from './frame-writer.js';
-import { readMoment, readStatus, writeMoment, writeStatus } from './status-codec.js';
+import {
+  readMoment,
+  readStatus,
+  withNodeClock,
+  writeMoment,
+  writeNodeClock,
+  writeStatus,
+} from './status-codec.js';
 import { readStores, writeStores } from './stores-codec.js';
 
 /** By their numbers on the wire. */
@@ -38,7 +45,13 @@ const NO_FAILURE: Failure = {
   details: {},
 };
 
-export function writeAnswer(writer: FrameWriter, id: number, answer: Answer): void {
+/** `protocol`: the version of the connection. */
+export function writeAnswer(
+  writer: FrameWriter,
+  id: number,
+  answer: Answer,
+  protocol = VERSION_MAX,
+): void {
   writer.begin(KIND_ANSWER);
   writer.varint(id);
   writer.u8(OUTCOMES.indexOf(answer.outcome));
@@ -47,6 +60,7 @@ export function writeAnswer(writer: FrameWriter, id: number, answer: Answer): vo
   writer.varint(answer.term);
   if (answer.result === undefined) writeFailure(writer, answer.failure ?? NO_FAILURE);
   else writeResult(writer, answer.result);
+  if (answer.result?.kind === 'status') writeNodeClock(writer, answer.result.status, protocol);
   writer.end();
 }
 
@@ -229,7 +243,7 @@ function readResult(reader: FieldReader, kind: number): Result {
     case RESULT_CHANGES:
       return readChanges(reader);
     case RESULT_STATUS:
-      return { kind: 'status', status: readStatus(reader) };
+      return { kind: 'status', status: withNodeClock(readStatus(reader), reader) };
     case RESULT_DIGEST:
       return { kind: 'digest', totals: readTotals(reader), next: reader.optional() };
     case RESULT_LOCK:

@@ -299,7 +299,13 @@ export interface DigestCall {
   readonly at: ReadMoment;
 }
 
+/** The store adds the lead of the cluster time over the clocks to the time offset. Answered with its status, when that is durable. */
+export interface RealignTimeCall {
+  readonly kind: 'realign-time';
+}
+
 export type Call =
+  | RealignTimeCall
   | WriteCall
   | GetCall
   | ScanCall
@@ -549,6 +555,15 @@ export interface StoreAddress {
   readonly address: string;
 }
 
+/** The clocks of a node, in milliseconds. docs/time.md */
+export interface NodeClock {
+  readonly wallMs: number;
+  /** Cluster time minus wall time, as an operator has accepted it; 0 unless the cluster was realigned. */
+  readonly offsetMs: number;
+  /** The latest cluster time that the node knows; 0: it has no replica and has not heard from PD. */
+  readonly timeMs: number;
+}
+
 export interface NodeStatus {
   readonly clusterId: string;
   readonly storeId: number;
@@ -559,6 +574,8 @@ export interface NodeStatus {
   /** Of all stores that the node knows, its own first. */
   readonly stores: readonly StoreAddress[];
   readonly regions: readonly RegionStatus[];
+  /** Absent for PD and for stores of older releases. */
+  readonly clock?: NodeClock | undefined;
 }
 
 /** What a store needs of the control plane. */

@@ -95,7 +95,7 @@ export class ClientConnection implements CallerHost {
     for (const id of unsent) {
       const asker = this.#askers.get(id);
       if (asker === undefined) this.#askers.delete(id);
-      else writeRequest(writer, id, asker.request(this.caller));
+      else writeRequest(writer, id, asker.request(this.caller), this.caller.node.version);
     }
     for (const id of this.#cancelled.splice(0)) {
       if (!this.#askers.has(id)) continue;

@@ -17,6 +17,8 @@ export const VERSION_OF_RELAYED_VIEWS = 3;
 export const VERSION_OF_EMPTY_KEY = 3;
 /** From this version on, connections carry the cluster record. */
 export const VERSION_OF_CLUSTER_RECORD = 4;
+/** From this version on nodes send their wall clocks, and a store can realign the cluster time. */
+export const VERSION_OF_CLOCKS = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
@@ -43,6 +45,7 @@ export const KIND_MERGE = 15;
 export const KIND_REST = 16;
 export const KIND_RECORD = 17;
 export const KIND_IDENTITY = 18;
+export const KIND_CLOCK = 19;
 
 /** Of a frame, while nobody knows who calls. */
 export const FRAME_BYTES_MAX_OPENING = 4 * KIB;

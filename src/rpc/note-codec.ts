@@ -22,6 +22,7 @@ import type {
 } from './peer-notes.js';
 import type { FieldReader } from './field-reader.js';
 import {
+  KIND_CLOCK,
   KIND_FIRST_START,
   KIND_IDENTITY,
   KIND_MERGE,
@@ -70,6 +71,12 @@ export function writeNote(writer: FrameWriter, note: PeerNote): void {
     case 'identity':
       writeIdentity(writer, note.note);
       return;
+    case 'clock':
+      writer.begin(KIND_CLOCK);
+      writer.varint(note.note.wallMs);
+      writer.varint(note.note.offsetMs);
+      writer.end();
+      return;
     case 'merge':
       writeMerge(writer, note.note);
   }
@@ -92,6 +99,8 @@ export function readNote(kind: number, reader: FieldReader): PeerNote | undefine
       return readMerge(reader);
     case KIND_IDENTITY:
       return readIdentity(reader);
+    case KIND_CLOCK:
+      return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
     case KIND_REST: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
       return { kind: 'rest', note: { regionId, term, index } };

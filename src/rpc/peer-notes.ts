@@ -102,6 +102,12 @@ export interface IdentityNote {
   readonly isDecided: boolean;
 }
 
+/** The wall clock of the sender and the time offset of the cluster, in milliseconds (raft/store/clock-exchange.ts). */
+export interface ClockNote {
+  readonly wallMs: number;
+  readonly offsetMs: number;
+}
+
 /** One-way, between stores; may be lost. */
 export type PeerNote =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
@@ -110,5 +116,6 @@ export type PeerNote =
   | { readonly kind: 'merge'; readonly note: MergeNote }
   | { readonly kind: 'rest'; readonly note: RestNote }
   | { readonly kind: 'identity'; readonly note: IdentityNote }
+  | { readonly kind: 'clock'; readonly note: ClockNote }
   | { readonly kind: 'pull'; readonly note: PullNote }
   | { readonly kind: 'piece'; readonly note: PieceNote };

@@ -29,9 +29,16 @@ import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import { readRecord, type RecordCall, writeRecord } from './cluster-record.js';
 import type { StoresCall, StoresStep } from './stores-report.js';
 import type { FieldReader } from './field-reader.js';
-import { KIND_REQUEST } from './format.js';
+import { KIND_REQUEST, VERSION_MAX } from './format.js';
 import type { FrameWriter } from './frame-writer.js';
-import { readMoment, readStatus, writeMoment, writeStatus } from './status-codec.js';
+import {
+  readMoment,
+  readStatus,
+  withNodeClock,
+  writeMoment,
+  writeNodeClock,
+  writeStatus,
+} from './status-codec.js';
 
 const CALL_WRITE = 1;
 const CALL_GET = 2;
@@ -58,6 +65,7 @@ const CALL_VIEW = 21;
 const CALL_CHANGES = 22;
 const CALL_ESTIMATE = 23;
 const CALL_RECORD = 24;
+const CALL_REALIGN_TIME = 25;
 /** By their numbers on the wire. */
 const SETTLE_STEPS: readonly SettleStep[] = ['commit', 'roll-back', 'ask', 'extend'];
 const STORES_STEPS: readonly StoresStep[] = ['look', 'drain', 'return', 'remove'];
@@ -66,7 +74,13 @@ const REPLACES = 2;
 const OPERATION_PUT = 1;
 const OPERATION_DELETE = 2;
 
-export function writeRequest(writer: FrameWriter, id: number, request: Request): void {
+/** `protocol`: the version of the connection. */
+export function writeRequest(
+  writer: FrameWriter,
+  id: number,
+  request: Request,
+  protocol = VERSION_MAX,
+): void {
   writer.begin(KIND_REQUEST);
   writer.varint(id);
   writer.varint(Math.max(0, Math.ceil(request.leftMs)));
@@ -82,6 +96,7 @@ export function writeRequest(writer: FrameWriter, id: number, request: Request):
     writer.bool(command.isRepeated);
   }
   writeCall(writer, request.call);
+  if (request.call.kind === 'report') writeNodeClock(writer, request.call.status, protocol);
   writer.end();
 }
 
@@ -130,8 +145,9 @@ function writeCall(writer: FrameWriter, call: Call): void {
       writer.varint(call.applied);
       writeMoment(writer, call.at);
       return;
+    case 'realign-time':
     case 'drop-history':
-      writer.u8(CALL_DROP_HISTORY);
+      writer.u8(call.kind === 'drop-history' ? CALL_DROP_HISTORY : CALL_REALIGN_TIME);
       return;
     case 'lock':
     case 'settle':
@@ -386,8 +402,12 @@ function readClusterCall(reader: FieldReader, kind: number): Call {
       };
     case CALL_IDS:
       return { kind: 'ids', count: reader.read() };
-    case CALL_REPORT:
-      return { kind: 'report', status: readStatus(reader), oldest: reader.read() };
+    case CALL_REPORT: {
+      const [status, oldest] = [readStatus(reader), reader.read()];
+      return { kind: 'report', status: withNodeClock(status, reader), oldest };
+    }
+    case CALL_REALIGN_TIME:
+      return { kind: 'realign-time' };
     case CALL_STORES:
       return { kind: 'stores', step: reader.oneOf(STORES_STEPS), storeId: reader.read() };
     case CALL_RECORD:

@@ -341,7 +341,7 @@ export class ServedConnection implements ChannelHost {
     this.#answered = [];
     for (const { id, answer } of answered) {
       this.#requests.delete(id);
-      writeAnswer(writer, id, answer as Answer);
+      writeAnswer(writer, id, answer as Answer, this.#records?.remote.protocol);
     }
   }
 

@@ -1,6 +1,7 @@
 /** How a node is doing, and moments, as fields of calls and answers (docs/formats/rpc.md). */
 import type { Member, NodeStatus, ReadMoment, RegionStatus, Traffic } from './calls.js';
 import type { FieldReader } from './field-reader.js';
+import { VERSION_OF_CLOCKS } from './format.js';
 import type { FrameWriter } from './frame-writer.js';
 
 /** By their numbers on the wire. */
@@ -37,6 +38,19 @@ export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
   }
   writer.varint(status.regions.length);
   for (const region of status.regions) writeRegion(writer, region);
+}
+
+/** Ends a message that carries a status: the clocks of the node follow its other fields, if the receiver can read them. */
+export function writeNodeClock(writer: FrameWriter, { clock }: NodeStatus, protocol: number): void {
+  if (clock === undefined || protocol < VERSION_OF_CLOCKS) return;
+  for (const ms of [clock.wallMs, clock.offsetMs, clock.timeMs]) writer.varint(ms);
+}
+
+/** Returns the status with the clocks that end the message, if there are any. */
+export function withNodeClock(status: NodeStatus, reader: FieldReader): NodeStatus {
+  if (reader.isDone) return status;
+  const clock = { wallMs: reader.read(), offsetMs: reader.read(), timeMs: reader.read() };
+  return { ...status, clock };
 }
 
 function writeRegion(writer: FrameWriter, region: RegionStatus): void {

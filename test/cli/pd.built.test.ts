@@ -49,6 +49,9 @@ async function timestamps(url: string, batch = 1): Promise<Given> {
   return (await response.json()) as Given;
 }
 
+/** The store starts last. */
+const NO_STORES = '--serve-without-reports';
+
 afterAll(() => {
   for (const child of running) child.kill('SIGKILL');
   rmSync(base, { recursive: true, force: true });
@@ -64,7 +67,7 @@ it('three members give timestamps and find a store at any address, while one is 
   }));
   const stores = [{ store_id: 1, addr: addresses[0], work_dir: join(base, 'store') }];
   writeFileSync(config, JSON.stringify({ cluster_id: 'c-1', pd: { members }, stores }));
-  const begin = (id: number): Promise<Started> => start('pd', `--id=${id}`, '--init');
+  const begin = (id: number): Promise<Started> => start('pd', `--id=${id}`, '--init', NO_STORES);
   const [one, two, three] = await Promise.all([begin(1), begin(2), begin(3)]);
   let last = 0;
   const ask = async ({ url }: Started): Promise<void> => {
@@ -75,7 +78,7 @@ it('three members give timestamps and find a store at any address, while one is 
   for (const member of [one, two, three]) await ask(member);
   expect(await end(one.child, 'SIGTERM')).toBe(0);
   for (const member of [two, three]) await ask(member);
-  const again = await start('pd', '--id=1');
+  const again = await start('pd', '--id=1', NO_STORES);
   await end(two.child, 'SIGKILL');
   for (const member of [again, three]) await ask(member);
   expect((await fetch(`${three.url}/tso?batch=x`)).status).toBe(400);

@@ -65,6 +65,8 @@ export class PdWorld extends SimulatedWorld {
       addresses,
       isFirstStart,
       isJoining,
+      // There are no stores in this world.
+      servesWithoutReports: true,
       allowEverybody: true,
       times: TIMES,
       engine: ENGINE,

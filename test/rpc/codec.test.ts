@@ -10,6 +10,7 @@ import { FrameReader } from '../../src/rpc/frame-reader.js';
 import { FrameWriter } from '../../src/rpc/frame-writer.js';
 import { readNote, writeNote } from '../../src/rpc/note-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/request-codec.js';
+import { statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 
 /** All messages of what was written, decoded, as a connection does it. */
@@ -97,6 +98,21 @@ describe('the codec of messages', () => {
       }
       expect(plain(receiver.messages), `seed ${seed}`).toEqual(plain(expected));
     }
+  });
+
+  it('leaves the clocks of a node out for protocol version 3', () => {
+    const older = statusOf(1, []);
+    const status = { ...older, clock: { wallMs: 1, offsetMs: 2, timeMs: 3 } };
+    const messages = new RandomMessages(1);
+    const [request, answer] = [messages.request(), messages.answer()];
+    const writer = new FrameWriter();
+    writeRequest(writer, 1, { ...request, call: { kind: 'report', status, oldest: 0 } }, 3);
+    writeAnswer(writer, 1, { ...answer, outcome: 'done', result: { kind: 'status', status } }, 3);
+    const receiver = new Receiver();
+    receiver.add(Buffer.concat(writer.take()));
+    const [sent, answered] = receiver.messages;
+    expect(sent).toHaveProperty('request.call.status', older);
+    expect(answered).toHaveProperty('answer.result.status', older);
   });
 
   it('refuses every changed byte, and waits for what is cut off', () => {

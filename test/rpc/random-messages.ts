@@ -94,7 +94,7 @@ export class RandomMessages {
             ? { kind: 'lead', storeId: this.#int() }
             : this.#random.chance(1, 2)
               ? this.#random.chance(1, 4)
-                ? { kind: 'drop-history' }
+                ? { kind: this.#random.chance(1, 2) ? 'drop-history' : 'realign-time' }
                 : this.#digest()
               : this.#random.chance(1, 2)
                 ? this.#random.chance(1, 2)
@@ -236,7 +236,9 @@ export class RandomMessages {
     const stores = this.#list(() => ({ storeId: this.#int(), address: '[::1]:20170' }));
     const regions = this.#list(() => this.#region());
     const [host, freeBytes] = [this.#oneOf(['', 'host-1']), this.#int()];
-    return { clusterId: 'c-1', storeId: this.#int(), host, freeBytes, stores, regions };
+    const status = { clusterId: 'c-1', storeId: this.#int(), host, freeBytes, stores, regions };
+    const clock = { wallMs: this.#int(), offsetMs: this.#int(), timeMs: this.#int() };
+    return this.#random.chance(1, 2) ? status : { ...status, clock };
   }
 
   request(): Request {
@@ -414,6 +416,9 @@ export class RandomMessages {
     }
     if (this.#random.chance(1, 6)) {
       return { kind: 'rest', note: { regionId, term: this.#int(), index: this.#int() } };
+    }
+    if (this.#random.chance(1, 6)) {
+      return { kind: 'clock', note: { wallMs: this.#int(), offsetMs: this.#int() } };
     }
     const [ticket, file, at] = [this.#int(), this.#int(), this.#int()];
     if (this.#random.chance(1, 4)) {

@@ -1,7 +1,7 @@
 /** The findings of a cluster. All regions with the same trouble are one finding, which explains the first of them. Pure. */
 import { shellWord } from '../../base/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../../base/survey.js';
-import { formatCountOf } from '../format.js';
+import { formatCountOf, formatDuration } from '../format.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 
@@ -123,6 +123,7 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
         'This is normal for a few seconds after a start. If it lasts, check their --pd flag and the network.',
       commands: [`nokv stores --cluster ${cluster}`],
     },
+    ...clockFindings(survey, cluster),
     {
       id: 'move-blocked',
       severity: 'note',
@@ -130,6 +131,31 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       evidence: survey.blockedMoves,
       advice: 'Most often it needs one more store, or one with more room.',
       commands: [`nokv pd operators --cluster ${cluster}`],
+    },
+  ];
+}
+
+function clockFindings({ clocks }: ClusterSurvey, cluster: string): Finding[] {
+  const { leadMs, wrongClocks } = clocks;
+  return [
+    {
+      id: 'time-ahead',
+      severity: 'error',
+      summary: 'The cluster time is ahead of the clocks. Rows with expiresAt expire too early.',
+      evidence: leadMs === 0 ? [] : [`the cluster time is ${formatDuration(leadMs)} ahead`],
+      advice: 'Check that the clocks of all machines are right, and then realign the time.',
+      commands: [`nokv stores realign-time --cluster ${cluster}`],
+    },
+    {
+      id: 'clock-wrong',
+      severity: 'warning',
+      summary: 'The clocks of some stores differ from those of the others.',
+      evidence: wrongClocks.map(
+        ({ id, aheadMs }) =>
+          `store ${id} is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'ahead' : 'behind'}`,
+      ),
+      advice: 'Synchronize their clocks. The cluster ignores them only while they are a minority.',
+      commands: [],
     },
   ];
 }

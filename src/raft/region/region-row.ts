@@ -265,3 +265,8 @@ export function checkRowFormat(found: number, supported: number, file: string): 
   }
   throw new CorruptionError('row has no format', { file, offset: 0 });
 }
+
+/** Store ids of the voters. In a joint configuration these are the incoming ones, of which a leader also reaches a majority. */
+export function voterStores({ members, stores }: RegionRow): number[] {
+  return [...new Set(members.voters.map((peerId) => stores.get(peerId) ?? 0))];
+}

@@ -13,6 +13,8 @@ const utf8 = new TextEncoder();
 
 export const STORE_KEY = utf8.encode('cluster/store');
 export const LOG_KEY = utf8.encode('cluster/log');
+/** Exists only in a cluster whose time was realigned. */
+export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 
 /** In a standalone database that was a replica: its region kept all history when it was rolled back. */
 export const KEPT_HISTORY_KEY = utf8.encode('cluster/kept-history');
@@ -75,4 +77,20 @@ export function decodeLogRow(bytes: Uint8Array, file: string): LogPosition {
   const position = { fileNumber: reader.read(), bytes: reader.read(), chain: reader.read() };
   if (!reader.isDone) throw new CorruptionError('log row does not decode', { file, offset: 0 });
   return position;
+}
+
+export function encodeTimeOffset(offsetMs: number): Uint8Array {
+  const writer = new ByteWriter(16);
+  writer.u8(FORMAT);
+  writer.varint(offsetMs);
+  return writer.copy();
+}
+
+/** @throws FormatError, CorruptionError */
+export function decodeTimeOffset(bytes: Uint8Array, file: string): number {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  checkRowFormat(reader.u8(), FORMAT, file);
+  const offsetMs = reader.read();
+  if (!reader.isDone) throw new CorruptionError('time offset does not decode', { file, offset: 0 });
+  return offsetMs;
 }

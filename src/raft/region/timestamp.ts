@@ -7,6 +7,8 @@ import { assert } from '../../base/assert.js';
 /** 2020-01-01T00:00:00Z. */
 export const EPOCH_MS = 1_577_836_800_000;
 const PER_MS = 4096;
+/** Clocks are followed up to this time, which leaves a year before timestamps run out in 2054. */
+export const TIME_MS_MAX = EPOCH_MS + 2 ** 40 - 2 ** 35;
 
 /** The first timestamp of a millisecond. A clock before 2020 is one that was never set. */
 export function timestampOf(wallMs: number): number {

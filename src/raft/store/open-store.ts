@@ -32,10 +32,12 @@ import {
 } from '../region/store-rows.js';
 import { AddressBook } from './address-book.js';
 import { systemPut } from './applier.js';
+import { storedTimeOffset } from './clock-exchange.js';
 import { ClusterState } from './cluster-state.js';
 import { firstRows } from './first-rows.js';
 import { Regions } from './regions.js';
 import { DEFAULT_LOG_LIMITS, LogShare } from './log-share.js';
+import { NodeClocks } from './node-clocks.js';
 import type { StoreOptions } from './store-options.js';
 import { StoredChanges } from './stored-changes.js';
 import { StoreTimestamps } from './store-timestamps.js';
@@ -102,7 +104,8 @@ export async function openStore(
     const firstRegions = firstRegionsOf(options);
     const logShare = new LogShare(limits);
     const stored = new StoredChanges(db, env.clock);
-    const common = { env, db, log, times, timestamps, logShare, stored };
+    const clocks = new NodeClocks(env.clock, options.storeId, storedTimeOffset(db));
+    const common = { env, db, log, times, timestamps, clocks, logShare, stored };
     const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
     const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
     const regions = Regions.load({ ...common, firstRegions, foundingRegion, tell, cluster });

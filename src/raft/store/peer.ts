@@ -39,14 +39,16 @@ import {
 import { knownFrom, type KnownCommands } from './known-commands.js';
 import type { LogShare } from './log-share.js';
 import { LockView } from './lock-view.js';
+import type { NodeClocks } from './node-clocks.js';
 import { Proposals } from './proposals.js';
 import { ReadRules } from './read-rules.js';
 import { RegionChanges } from './region-changes.js';
-import { RegionClock, type TimeSource } from './region-clock.js';
+import { RegionClock } from './region-clock.js';
 import { RegionLocks } from './region-locks.js';
 import { RegionOrder } from './region-order.js';
 import { RegionReader } from './region-reader.js';
 import { RegionReads } from './region-reads.js';
+import { regionTime } from './region-time.js';
 import {
   PENDING_BYTES_MAX,
   PENDING_REQUESTS_MAX,
@@ -75,6 +77,7 @@ export interface PeerHost {
   readonly times: RaftTimes;
   readonly logShare: LogShare;
   readonly stored: StoredChanges;
+  readonly clocks: NodeClocks;
   /** Of a cluster with a control plane. */
   readonly timestamps: StoreTimestamps | undefined;
   /** Something has come for a replica outside of its turn. */
@@ -111,12 +114,12 @@ export class Peer {
   restUntilMs: number;
   /** Ticks since somebody wanted something of it. */
   quietTicks: number;
+  readonly clock: RegionClock;
   readonly locks: RegionLocks;
   readonly traffic: TrafficMeter;
   /** Store ids of members that the row does not know yet, by peer id. */
   readonly #joined: Map<number, number>;
   readonly #host: PeerHost;
-  readonly #clock: RegionClock;
   readonly #known: KnownCommands;
   readonly #proposals: Proposals;
   readonly #order: RegionOrder;
@@ -137,10 +140,10 @@ export class Peer {
     this.log = log;
     this.row = row;
     this.#rowSeq = 0;
-    this.#clock = new RegionClock(this.#newTime(row.nowMs), row.nowMs);
+    this.clock = new RegionClock(regionTime(host, this), row.nowMs);
     this.#known = from === undefined ? knownFrom(log, row, env) : from.#known.copy();
     this.#proposals = new Proposals();
-    this.#order = new RegionOrder(this.#clock);
+    this.#order = new RegionOrder(this.clock);
     this.#safePoint = new SafePoint(env.simulation);
     this.locks = new RegionLocks(db, row);
     this.traffic = new TrafficMeter(env.clock.monotonicMs());
@@ -185,16 +188,6 @@ export class Peer {
     return isOrderedAlone(this.row) ? undefined : this.#host.timestamps;
   }
 
-  /** Of the control plane, when that says the order. */
-  #newTime(toldMs: number): TimeSource {
-    const { clock } = this.#host.env;
-    const common = this.#host.timestamps?.timeFor(toldMs);
-    return {
-      monotonicMs: () => clock.monotonicMs(),
-      nowMs: () => (this.#timestamps === undefined ? clock : (common ?? clock)).nowMs(),
-    };
-  }
-
   #newWrites(reader: RegionReader): RegionWrites {
     const locks = new LockView(this.locks, this.#proposals);
     const writes = new WriteDecider(reader, this.#proposals, locks);
@@ -237,7 +230,7 @@ export class Peer {
       get rowSeq() {
         return rowSeq();
       },
-      clock: this.#clock,
+      clock: this.clock,
       order: this.#order,
       reader,
       rules: new ReadRules(this.locks, this.#proposals, this.#order, () => this.#timestamps),
@@ -272,8 +265,8 @@ export class Peer {
     const { env, stored, logShare } = this.#host;
     const host = {
       ...{ clock: env.clock, peer: this, stored, logShare },
-      nowMs: () => this.#clock.nowMs(),
-      isGiven: (ts: number) => this.#timestamps?.isGiven(ts, this.#clock.nowMs()) !== false,
+      nowMs: () => this.clock.nowMs(),
+      isGiven: (ts: number) => this.#timestamps?.isGiven(ts, this.clock.nowMs()) !== false,
       writes: this.#writes,
       wake: () => {
         this.#host.onWork(this);
@@ -406,6 +399,8 @@ export class Peer {
       this.#refuseAll();
       return;
     }
+    // After a restart, requests wait until other nodes have confirmed the time.
+    if (!this.clock.isSet) return;
     // What earlier leaders left is not decided before that.
     if (this.row.appliedTerm === this.term) {
       this.#writes.propose();
@@ -422,7 +417,7 @@ export class Peer {
     const { row, log } = this;
     const safePoint =
       this.#timestamps === undefined
-        ? this.#safePoint.next(row, nowMs, this.#clock.nowMs())
+        ? this.#safePoint.next(row, nowMs, this.clock.nowMs())
         : toldSafePoint(row, this.#timestamps.safePoints);
     let keepFrom = 0;
     if (this.#host.logShare.isLong(log)) {
@@ -510,7 +505,7 @@ export class Peer {
     // It knows by now who is none any more.
     if (row.memberVersion !== memberVersion) this.#joined.clear();
     this.#rowSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
-    this.#clock.hear(row.nowMs);
+    this.clock.hear(row.nowMs);
     const nowMs = this.#host.env.clock.monotonicMs();
     for (const { commands, operations, merge } of decoded) {
       const source = merge?.kind === 'take' ? taken.get(merge.source.regionId) : undefined;

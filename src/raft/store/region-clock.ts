@@ -1,13 +1,13 @@
 /**
- * The time of a region. Every replica follows the times that entries carry, so that a new leader goes on where the last one was. It is the
- * wall clock, but never goes back and never stands still: when that was set back, or had been ahead, rows expire in due time all the same.
+ * The cluster time as a region or the PD leader keeps it. It follows a time source that other nodes confirm (node-clocks.ts) and the times
+ * in applied entries. It never goes back and never stands still, so TTLs keep counting while the source is behind or unknown.
  */
 import type { Clock } from '../../base/env.js';
 
-/** How fast it goes while it is ahead of the wall clock, which so catches up. */
+/** Its speed while it is ahead of the source, so that the source catches up with a small lead. */
 const PACE = 0.999;
 
-/** Wall and monotonic milliseconds. */
+/** Wall and monotonic milliseconds. A source that does not know the time yet returns 0 from `nowMs`. */
 export type TimeSource = Pick<Clock, 'nowMs' | 'monotonicMs'>;
 
 export class RegionClock {
@@ -15,12 +15,20 @@ export class RegionClock {
   /** What it showed, and when by the monotonic clock. */
   #ms: number;
   #atMs: number;
+  #isSet: boolean;
 
   /** `toldMs`: the latest time that an applied entry carried. */
   constructor(clock: TimeSource, toldMs: number) {
     this.#clock = clock;
     this.#ms = toldMs;
     this.#atMs = clock.monotonicMs();
+    this.#isSet = false;
+  }
+
+  /** False until the source has given a time. Before that, this clock is behind by however long the process was down. */
+  get isSet(): boolean {
+    if (!this.#isSet) this.nowMs();
+    return this.#isSet;
   }
 
   /** An entry carries this time. */
@@ -32,7 +40,9 @@ export class RegionClock {
 
   /** Whole milliseconds since 1970. */
   nowMs(): number {
-    this.hear(this.#clock.nowMs());
+    const sourceMs = this.#clock.nowMs();
+    if (sourceMs > 0) this.#isSet = true;
+    this.hear(sourceMs);
     return Math.floor(this.#ms);
   }
 }

@@ -52,6 +52,15 @@ export interface ReadTimes {
   readonly leaderMs: number;
 }
 
+/** A read of no keys. It succeeds only after a quorum has confirmed the leader. */
+export const NO_ROWS: GetCall = {
+  kind: 'get',
+  family: FAMILY_DEFAULT,
+  keys: [],
+  bytesMax: 0,
+  at: undefined,
+};
+
 /** Some row has expired for the leader and for nobody else: an entry has to say so before it may be told. */
 export const TIME_UNKNOWN = Symbol('time unknown');
 

@@ -72,6 +72,7 @@ export class Regions {
   readonly peers: Map<number, Peer>;
   readonly cluster: ClusterState;
   readonly logShare: LogShare;
+  readonly clocks: PeerHost['clocks'];
   /** undefined: the cluster has no control plane. */
   readonly timestamps: StoreTimestamps | undefined;
   /** Asked for a whole copy of a region, for a member that needs one. undefined: not now. */
@@ -95,6 +96,7 @@ export class Regions {
     this.#host = host;
     this.cluster = host.cluster;
     this.logShare = host.logShare;
+    this.clocks = host.clocks;
     this.timestamps = host.timestamps;
     this.peers = new Map();
     this.copyOf = () => undefined;

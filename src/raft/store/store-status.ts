@@ -1,5 +1,11 @@
 /** How a node is doing, from memory: for its clients, `nokv regions --cluster`, metrics and health checks. */
-import { type Member, NO_REPLICA, type NodeStatus, type RegionStatus } from '../../rpc/calls.js';
+import {
+  type Member,
+  NO_REPLICA,
+  type NodeClock,
+  type NodeStatus,
+  type RegionStatus,
+} from '../../rpc/calls.js';
 import {
   STATE_CANDIDATE,
   STATE_FOLLOWER,
@@ -28,6 +34,7 @@ export interface StatusHost {
   readonly sizes: StoreSizes;
   /** As NodeStatus has it. */
   readonly host: string;
+  readonly nodeClock: () => NodeClock;
   /** Monotonic. */
   readonly nowMs: () => number;
   /** Why the store cannot write. */
@@ -54,7 +61,15 @@ export function nodeStatus(from: StatusHost): NodeStatus {
     problem: problem === '' ? 'waits for the other members' : problem,
   }));
   const { freeBytes } = sizes;
-  return { clusterId, storeId, host, freeBytes, stores, regions: [...running, ...waiting] };
+  return {
+    clusterId,
+    storeId,
+    host,
+    freeBytes,
+    stores,
+    regions: [...running, ...waiting],
+    clock: from.nodeClock(),
+  };
 }
 
 /** True for the leader itself, and for a follower that answers it. A broken connection shows sooner than silence does. */

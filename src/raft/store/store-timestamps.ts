@@ -14,7 +14,6 @@ import type {
 } from '../../rpc/calls.js';
 import type { StoresCall, StoresReport } from '../../rpc/stores-report.js';
 import { found, refused, refusedFor, type Reply } from './answers.js';
-import type { TimeSource } from './region-clock.js';
 import { wallMsOf } from '../region/timestamp.js';
 
 /** A client may hold a timestamp that is this much later than the cluster time as this store knows it. */
@@ -24,6 +23,8 @@ const SUSPECTS_MAX = 1_000;
 /** Between two reports; with many regions a millisecond for each of them, or telling of them would take a good part of the time. */
 const REPORT_MS = 1_000;
 const REPORT_MS_MAX = 4_000;
+/** The interval while this store gets no timestamps: a PD that has just started waits for reports. */
+const REPORT_MS_MIN = 200;
 /** What clients still read at is remembered for at least so long. */
 const OLDEST_MS = 30_000;
 
@@ -78,8 +79,8 @@ export class StoreTimestamps {
   #heardAtMs: number;
   #isAway: boolean;
   #isTrying: boolean;
-  /** When the next report is due, monotonic. */
-  #reportMs: number;
+  /** When the last report was sent, by the monotonic clock, and how many regions it had. */
+  #reported: { readonly ms: number; readonly regions: number };
   #isReporting: boolean;
   /** Of this while, and of the one before. */
   #oldest: readonly [now: number, before: number];
@@ -97,7 +98,7 @@ export class StoreTimestamps {
     this.#heardAtMs = 0;
     this.#isAway = false;
     this.#isTrying = false;
-    this.#reportMs = 0;
+    this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0 };
     this.#isReporting = false;
     this.#oldest = [Infinity, Infinity];
     this.#oldestAtMs = 0;
@@ -106,22 +107,15 @@ export class StoreTimestamps {
     this.latest = 0;
   }
 
-  /** The time of the control plane, as far as it is known, wall milliseconds; 0: not at all. */
-  get #nowMs(): number {
+  /** The cluster time as PD last gave it, advanced by the monotonic clock; 0 until this store has heard from PD. */
+  get nowMs(): number {
     if (this.#heardMs === 0) return 0;
     return this.#heardMs + this.#clock.monotonicMs() - this.#heardAtMs;
   }
 
-  /** For a region whose entries have told this time. A new one, for which nobody has a time, takes that of this machine. */
-  timeFor(toldMs: number): TimeSource {
-    const monotonicMs = (): number => this.#clock.monotonicMs();
-    const ownMs = (): number => (toldMs === 0 ? this.#clock.nowMs() : 0);
-    return { monotonicMs, nowMs: () => this.#nowMs || ownMs() };
-  }
-
   /** True if the timestamp is not noticeably later than the time of PD or of the region, as this store knows them. */
   isPlausible(timestamp: number, regionMs: number): boolean {
-    const nowMs = Math.max(this.#nowMs, regionMs);
+    const nowMs = Math.max(this.nowMs, regionMs);
     return timestamp <= this.latest || wallMsOf(timestamp) <= nowMs + AHEAD_MS;
   }
 
@@ -168,7 +162,7 @@ export class StoreTimestamps {
     this.#isAway = false;
     this.latest = Math.max(this.latest, first);
     const heardMs = wallMsOf(first);
-    if (heardMs > this.#nowMs) {
+    if (heardMs > this.nowMs) {
       this.#heardMs = heardMs;
       this.#heardAtMs = this.#clock.monotonicMs();
     }
@@ -215,22 +209,23 @@ export class StoreTimestamps {
   /** At every tick: tells how the store is doing when it is time for that. */
   tick(status: () => NodeStatus): void {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#isReporting || nowMs < this.#reportMs) return;
+    const leastMs = this.#isAway || this.latest === 0 ? REPORT_MS_MIN : REPORT_MS;
+    const pauseMs = Math.min(REPORT_MS_MAX, Math.max(leastMs, this.#reported.regions));
+    if (this.#isReporting || nowMs < this.#reported.ms + pauseMs) return;
     const told = status();
-    const pauseMs = Math.min(REPORT_MS_MAX, Math.max(REPORT_MS, told.regions.length));
-    this.#reportMs = nowMs + pauseMs;
+    this.#reported = { ms: nowMs, regions: told.regions.length };
     this.#isReporting = true;
     this.#turnOldest();
     const oldest = Math.min(...this.#oldest);
     this.#pd
       .report(told, Number.isFinite(oldest) ? oldest : 0)
-      .then(async ({ safePoint, released }) => {
+      .then(({ safePoint, released }) => {
         this.safePoints = {
           safePoint: Math.max(safePoint, this.safePoints.safePoint),
           released: Math.max(released, this.safePoints.released),
         };
         // Where nobody writes, the time goes on all the same.
-        await this.ask(1, 0);
+        void this.#tryAgain();
       })
       .catch(() => undefined)
       .finally(() => {

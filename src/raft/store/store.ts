@@ -10,8 +10,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../../engine/cluster-db.js';
-import { FAMILY_DEFAULT } from '../../engine/key.js';
-import type { Answer, GetCall, Request, StoreService, Transport } from '../../rpc/calls.js';
+import type { Answer, Request, StoreService, Transport } from '../../rpc/calls.js';
 import type { PeerNote, RaftEnvelope } from '../../rpc/peer-notes.js';
 import { hostOf } from '../../rpc/address.js';
 import {
@@ -32,6 +31,7 @@ import { findPeer } from './find-peer.js';
 import { FollowerActivity } from './follower-activity.js';
 import { handOver } from './hand-over.js';
 import { giveNumbers, passOn } from './store-timestamps.js';
+import { ClockExchange } from './clock-exchange.js';
 import { CopyInstaller } from './copy-installer.js';
 import { CopyReceiver } from './copy-receiver.js';
 import { CopySender } from './copy-sender.js';
@@ -45,20 +45,14 @@ import { LEADERS_SAY, type Peer } from './peer.js';
 import type { PendingRequest } from './region-writes.js';
 import { digestPage } from './region-digest.js';
 import { estimateRegion } from './region-estimate.js';
+import { NO_ROWS } from './region-reader.js';
 import type { Regions } from './regions.js';
 import type { StoreOptions } from './store-options.js';
 import { UnownedRows } from './unowned-rows.js';
 import { StoreSizes } from './store-sizes.js';
+import { toClusterTime, toWallTime } from './wall-times.js';
 
 const DISK_SILENT = 'the disk does not answer';
-
-const NO_ROWS: GetCall = {
-  kind: 'get',
-  family: FAMILY_DEFAULT,
-  keys: [],
-  bytesMax: 0,
-  at: undefined,
-};
 
 export class Store implements StoreService {
   readonly options: StoreOptions;
@@ -78,6 +72,7 @@ export class Store implements StoreService {
   readonly #unowned: UnownedRows;
   readonly #merges: Merges;
   readonly #resting: Resting;
+  readonly #clocks: ClockExchange;
   readonly syncer: LogSyncer;
   /** Replicas that something happened to since the last turn. */
   #due: Set<Peer>;
@@ -108,9 +103,11 @@ export class Store implements StoreService {
     this.book = book;
     for (const { row } of regions.peers.values()) book.fill(row.addresses);
     this.#transport = transport;
+    this.#clocks = new ClockExchange({ env, db, regions, book, transport });
     this.#activity = new FollowerActivity(options.times.electionTicks);
     this.#orders = new Orders({
       ...{ clock: env.clock, times: options.times, activity: this.#activity },
+      nodeClock: () => this.#clocks.status,
       regions,
       book,
       transport,
@@ -225,6 +222,7 @@ export class Store implements StoreService {
   }
 
   greeted(storeId: number, address: string): void {
+    this.#clocks.greeted(storeId);
     if (address !== '') this.book.learn(storeId, address);
   }
 
@@ -274,6 +272,9 @@ export class Store implements StoreService {
         return;
       case 'identity': // The node's IdentitySearch has handled it.
         return;
+      case 'clock':
+        this.#clocks.hear(fromStore, note.note);
+        return;
       case 'merge':
         this.#merges.hear(fromStore, note.note);
     }
@@ -301,7 +302,8 @@ export class Store implements StoreService {
     this.counters.requests++;
     // How the leader of a term is doing is read like a row: one that was overruled does not know it.
     const isOfLeader = asked.call.kind === 'status' && asked.term !== 0;
-    const request = isOfLeader ? { ...asked, call: NO_ROWS } : asked;
+    const { offsetMs } = this.#regions.clocks;
+    const request = isOfLeader ? { ...asked, call: NO_ROWS } : toClusterTime(asked, offsetMs);
     const { clock } = this.#env;
     const { call, regionId } = request;
     const peer = findPeer(this.#regions.peers, request);
@@ -327,7 +329,7 @@ export class Store implements StoreService {
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
     const said = reply === NOT_LEADER && leaderStore === 0 ? NO_LEADER : reply;
     // Field by field: a spread took 5 % of a leader's time.
-    const { outcome, result, failure } = said;
+    const { outcome, result, failure } = toWallTime(said, offsetMs);
     const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
     return { outcome, result, failure, clockMs, leaderStore, term };
   }
@@ -338,6 +340,7 @@ export class Store implements StoreService {
     if (call.kind === 'status') return this.#orders.status();
     if (this.#isClosed) return STOPPING;
     if (this.failure !== '') return refused('NOKV_READ_ONLY', this.failure, { isRetryable: true });
+    if (call.kind === 'realign-time') return this.#clocks.realign(() => this.#orders.status());
     if (peer === undefined) return this.#regions.refusal(regionId);
     if (isOrder(call)) {
       this.#wakeFor(peer);
@@ -518,6 +521,7 @@ export class Store implements StoreService {
     // Who cannot write neither campaigns nor leads.
     const isStuck = this.trouble !== '';
     this.#resting.tick();
+    this.#clocks.tick();
     for (const peer of this.peers) {
       if (this.#installer.replaces(peer) || (!isStuck && this.#resting.keeps(peer))) continue;
       this.#regions.watch(peer);

@@ -13,6 +13,7 @@ import { wallMsOf } from '../../raft/region/timestamp.js';
 import type { RegionStatus } from '../../rpc/calls.js';
 import type { StoresReport } from '../../rpc/stores-report.js';
 import { REGION_BYTES } from '../region-splitter.js';
+import { clockSurvey, timeOffsetOf } from './clock-survey.js';
 import { COPIES_WANTED } from './explain-members.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import { addressesOf, answeringStores, memberStates, problemsOf } from './member-states.js';
@@ -23,13 +24,13 @@ import { compareStarts } from './topology.js';
 /** The report of the control plane, or why there is none. undefined: the cluster has no control plane. */
 export type ControlPlaneAnswer = StoresReport | Error | undefined;
 
-/** `nowMs`: wall time. */
 export function clusterSurvey(
   statuses: Statuses,
   answer: ControlPlaneAnswer,
-  nowMs: number,
+  wallMs: number,
   controlPlaneMembers: readonly ControlPlaneMember[] = [],
 ): ClusterSurvey {
+  const nowMs = wallMs + timeOffsetOf(statuses);
   const report = answer instanceof Error ? undefined : answer;
   const operators = report?.operators ?? [];
   const regions = seenRegions(statuses).filter(({ replicas }) =>
@@ -45,6 +46,7 @@ export function clusterSurvey(
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? answer.message : '',
     controlPlaneMembers,
+    clocks: clockSurvey(statuses),
     blockedMoves: operators
       .filter(({ state }) => state === 'refused')
       .map(({ regionId, reason }) => `region ${regionId}: ${reason}`),

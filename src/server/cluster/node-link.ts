@@ -6,7 +6,11 @@ import { addressOf } from '../../rpc/address.js';
 import type { Answer, Call } from '../../rpc/calls.js';
 import { ClientConnection } from '../../rpc/client-connection.js';
 import type { RecordHolder } from '../../rpc/cluster-record.js';
-import { VERSION_OF_CLUSTER_RECORD, VERSION_OF_RELAYED_VIEWS } from '../../rpc/format.js';
+import {
+  VERSION_OF_CLOCKS,
+  VERSION_OF_CLUSTER_RECORD,
+  VERSION_OF_RELAYED_VIEWS,
+} from '../../rpc/format.js';
 import { TurnOutbox } from '../../rpc/turn-outbox.js';
 import type { Credentials } from '../connect-to.js';
 
@@ -33,6 +37,7 @@ export type LinkCredentials = Credentials & {
 const FIRST_VERSIONS: Partial<Record<Call['kind'], number>> = {
   view: VERSION_OF_RELAYED_VIEWS,
   record: VERSION_OF_CLUSTER_RECORD,
+  'realign-time': VERSION_OF_CLOCKS,
 };
 
 export class NodeLink {

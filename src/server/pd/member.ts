@@ -32,6 +32,8 @@ export interface PdMemberOptions {
   readonly allowEverybody?: boolean | undefined;
   readonly times?: RaftTimes | undefined;
   readonly engine?: OpenOptions | undefined;
+  /** Timestamps and ids are given out without waiting for the reports of stores. */
+  readonly servesWithoutReports?: boolean | undefined;
   /** Regions are moved, as these want it. Absent: they stay where they are. */
   readonly schedule?: Partial<ScheduleOptions> | undefined;
 }
@@ -100,7 +102,8 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
       options: { ...DEFAULT_SCHEDULE, ...wanted },
       caller: storeCaller({ env, ...own, records: pinnedTo(opened.cluster) }),
     };
-    service = new PdService(env, opened, scheduling);
+    const { servesWithoutReports } = options;
+    service = new PdService(env, opened, { scheduling, servesWithoutReports });
     provide(service.records);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);

@@ -25,6 +25,7 @@ export interface ServePdOptions extends TlsFiles {
   readonly addresses: ReadonlyMap<number, string>;
   readonly isFirstStart: boolean;
   readonly isJoining: boolean;
+  readonly servesWithoutReports?: boolean | undefined;
   /** Of the HTTP endpoint. */
   readonly http?: string | undefined;
   readonly secret?: string | undefined;

@@ -6,6 +6,7 @@ import { MIB } from '../../base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../engine/key.js';
 import { NO_EXPIRY } from '../../gateway/backend.js';
 import { type RowSpan, spansOf } from '../../gateway/keyspace/row-keys.js';
+import { LEAD_MS_MAX } from '../../raft/store/node-clocks.js';
 import type { FoundRow, FoundValue, Result, ScanCall } from '../../rpc/calls.js';
 import { EMPTY_KEY } from '../redis/layout.js';
 import { READ_BYTES_MAX } from './body-limits.js';
@@ -66,7 +67,7 @@ export class ClusterReader {
     const keys = [...wants.keys].filter(([name]) => name !== '');
     if (keys.length > 0) await this.#get(keys, reads, needed);
     if (wants.keys.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
-    if (wants.hasTime && reads.at === undefined) await this.#get([], reads, 0);
+    if (wants.hasTime && !reads.hasAnswer) await this.#get([], reads, 0);
     for (const [name, start] of wants.runs) await this.#extend(name, start, reads);
     for (const db of wants.counts) await this.#count(db, reads);
     for (const [db, random] of wants.draws) {
@@ -95,9 +96,14 @@ export class ClusterReader {
   }
 
   #hear({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {
-    this.#heardMs = Math.max(nowMs, this.#heardMs);
+    // Only a realignment of the cluster time sets the leader's wall time back so far.
+    const isRealigned = nowMs < this.#heardMs - LEAD_MS_MAX;
+    this.#heardMs = isRealigned ? nowMs : Math.max(nowMs, this.#heardMs);
     this.#heardAtMs = this.#calls.nowMs();
     if (reads.at === undefined) reads.begin(at, nowMs);
+    // The time of a timestamp is ahead of wall time in a realigned cluster. Otherwise the leader's time is never earlier.
+    else if (!reads.hasAnswer) reads.nowMs = Math.min(reads.nowMs, nowMs);
+    reads.hasAnswer = true;
   }
 
   #add([name]: Named, found: FoundValue | undefined, reads: MomentReads): void {

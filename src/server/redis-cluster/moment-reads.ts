@@ -35,6 +35,8 @@ export class MomentReads {
   readonly unused: Set<string>;
   /** Of values. */
   bytes: number;
+  /** True once a store has answered one of these reads. */
+  hasAnswer: boolean;
   readonly #onMoment: () => void;
   #at: ReadMoment | undefined;
 
@@ -49,6 +51,7 @@ export class MomentReads {
     this.drawn = new Map();
     this.unused = new Set();
     this.bytes = 0;
+    this.hasAnswer = false;
   }
 
   /** undefined: nothing was read yet. */

@@ -1,0 +1,29 @@
+import { clusterFlags } from '../../cli/flags.js';
+import { formatDuration } from '../../cli/format.js';
+import { InspectingCommand } from '../../cli/inspecting-command.js';
+
+export default class StoresRealignTime extends InspectingCommand<typeof StoresRealignTime> {
+  static override summary = 'Make expiresAt and asOf work again after the cluster time has leaped.';
+  static override description =
+    'Timestamps never go back, so the cluster keeps its lead over the clocks as a fixed offset, and converts the wall times of clients. ' +
+    'Rows keep their remaining time to live, and expired rows stay expired. Correct the clocks first: this cannot be undone. docs/time.md';
+  static override examples = [
+    '<%= config.bin %> stores realign-time --cluster 127.0.0.1:20170',
+    '<%= config.bin %> stores realign-time --json',
+  ];
+  static override flags = clusterFlags;
+
+  override async run(): Promise<{ offset_ms: number; added_ms: number }> {
+    const [{ realignTime }, { credentialsOf, nodesOf }] = await Promise.all([
+      import('../../server/cluster/realign-time.js'),
+      import('../../server/connect-to.js'),
+    ]);
+    const { offsetMs, addedMs } = await realignTime(nodesOf(this.flags), credentialsOf(this.flags));
+    await this.text(
+      addedMs === 0
+        ? 'the cluster time agrees with the clocks: nothing changed'
+        : `the cluster time was ${formatDuration(addedMs)} ahead of the clocks, and is realigned`,
+    );
+    return { offset_ms: offsetMs, added_ms: addedMs };
+  }
+}

@@ -1,0 +1,20 @@
+/** The time source of a replica: PD's time if PD orders the region and has been heard, and otherwise the time that the voters confirm. */
+import { isOrderedAlone, type RegionRow, voterStores } from '../region/region-row.js';
+import type { NodeClocks } from './node-clocks.js';
+import type { TimeSource } from './region-clock.js';
+import type { StoreTimestamps } from './store-timestamps.js';
+
+interface TimeHost {
+  readonly clocks: NodeClocks;
+  readonly timestamps: StoreTimestamps | undefined;
+}
+
+/** `peer.row` is read at every call, because members and range change. */
+export function regionTime(
+  { clocks, timestamps }: TimeHost,
+  peer: { readonly row: RegionRow },
+): TimeSource {
+  const voters = clocks.confirmedBy(() => voterStores(peer.row));
+  const pdMs = (): number => (isOrderedAlone(peer.row) ? 0 : (timestamps?.nowMs ?? 0));
+  return { ...voters, nowMs: () => pdMs() || voters.nowMs() };
+}

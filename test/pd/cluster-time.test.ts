@@ -1,0 +1,166 @@
+import { describe, expect, it } from 'vitest';
+import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
+import type { TypedClient } from '../../src/client/index.js';
+import { reachCluster } from '../../src/client/reach-cluster.js';
+import { ALL_KEYS } from '../../src/gateway/backend.js';
+import { ClusterBackend } from '../../src/server/cluster-backend.js';
+import { askCluster } from '../../src/server/cluster/ask-node.js';
+import { clusterSurvey } from '../../src/server/cluster/cluster-survey.js';
+import { realignTime } from '../../src/server/cluster/realign-time.js';
+import { TimeWorld } from './time-world.js';
+
+type Db = TypedClient<string, string>;
+
+const DAY_MS = 86_400_000;
+const ALL = [1, 2, 3];
+
+/** Checks that `expiresAt` and `asOf` mean the wall time that is `skewMs` after the true one. */
+async function expectWallTime(world: TimeWorld, db: Db, skewMs = 0): Promise<void> {
+  const expiresAt = world.nowMs + skewMs + 8_000;
+  await world.settled(db.put('ticket', 'old', { expiresAt }));
+  await world.pass(2_000);
+  const asOf = world.nowMs + skewMs;
+  await world.pass(2_000);
+  await world.settled(db.put('ticket', 'new', { expiresAt }));
+  expect(await world.settled(db.get('ticket', { asOf }))).toBe('old');
+  const rows = await world.settled(db.scan({ prefix: 'ticket' }).take(10));
+  expect(rows).toMatchObject([{ value: 'new', expiresAt }]);
+  await world.pass(expiresAt - skewMs - world.nowMs + 500);
+  expect(await world.settled(db.get('ticket'))).toBeUndefined();
+}
+
+/** The ids of the doctor's findings about clocks. */
+async function clockFindings(world: TimeWorld): Promise<string[]> {
+  const statuses = await world.settled(askCluster(world.addresses, world.asking));
+  const { findings } = diagnoseCluster(clusterSurvey(statuses, undefined, world.nowMs), {});
+  return findings.map(({ id }) => id).filter((id) => /time|clock/.test(id));
+}
+
+describe.each([
+  ['one region without PD', [ALL]],
+  ['two regions with PD', [ALL, ALL]],
+])('the time of %s', (_name, homes) => {
+  it('ignores the leap of any one clock', async () => {
+    const world = new TimeWorld(1, homes);
+    const db = await world.begin();
+    for (const node of world.nodes) {
+      world.jumpClocks([node], 2 * DAY_MS);
+      await world.pass(1_500);
+      await world.settled(db.put('a', 'written meanwhile'));
+      expect(await clockFindings(world)).toEqual(node === 'pd' ? [] : ['clock-wrong']);
+      world.jumpClocks([node], -2 * DAY_MS);
+      await world.pass(500);
+    }
+    await expectWallTime(world, db);
+  });
+
+  it('ignores a clock that is ahead when its node starts before all others', async () => {
+    const world = new TimeWorld(2, homes);
+    const db = await world.begin();
+    for (const node of world.nodes) {
+      world.kill(world.nodes);
+      world.jumpClocks([node], 2 * DAY_MS);
+      await world.start([node]);
+      await world.pass(15_000);
+      await world.start(world.nodes.filter((other) => other !== node));
+      await expectWallTime(world, db);
+      world.jumpClocks([node], -2 * DAY_MS);
+    }
+  });
+
+  it('follows a correction of all clocks, and a long shutdown', async () => {
+    const world = new TimeWorld(3, homes);
+    const db = await world.begin();
+    world.jumpClocks(world.nodes, DAY_MS);
+    await world.pass(2_500);
+    await expectWallTime(world, db, DAY_MS);
+    world.kill(world.nodes);
+    world.jumpClocks(world.nodes, 30 * DAY_MS);
+    await world.start(world.nodes);
+    await expectWallTime(world, db, 31 * DAY_MS);
+  });
+
+  it('is realigned after a leap of all clocks, and stays so through restarts', async () => {
+    const world = new TimeWorld(4, homes);
+    const db = await world.begin();
+    await world.settled(db.put('expired', '1', { ttlMs: DAY_MS }));
+    world.jumpClocks(world.nodes, 2 * DAY_MS);
+    await world.pass(2_500);
+    await world.settled(db.put('a', 'written meanwhile'));
+    world.jumpClocks(world.nodes, -2 * DAY_MS);
+    await world.pass(2_500);
+    await world.settled(db.put('lease', '1', { ttlMs: 60_000 }));
+    expect(await clockFindings(world)).toEqual(['time-ahead']);
+
+    // A store that is down gets the offset from the others.
+    world.kill([3]);
+    const { addedMs } = await world.settled(realignTime(world.addresses, world.asking));
+    expect(Math.abs(addedMs - 2 * DAY_MS)).toBeLessThan(1_000);
+    await world.start([3]);
+    await expectWallTime(world, db);
+    expect(await clockFindings(world)).toEqual([]);
+    expect(await world.settled(db.getMany(['expired', 'lease']))).toEqual([undefined, '1']);
+
+    world.kill(world.nodes);
+    await world.pass(60_000);
+    await world.start(world.nodes);
+    expect(await world.settled(db.getMany(['expired', 'lease']))).toEqual([undefined, undefined]);
+    await expectWallTime(world, db);
+    const again = await world.settled(realignTime(world.addresses, world.asking));
+    expect(again).toEqual({ offsetMs: addedMs, addedMs: 0 });
+
+    const expiresAt = world.nowMs + 3_000;
+    const both = db.transaction((txn) => {
+      for (const key of ['b', 'y']) txn.put(key, '1', { expiresAt });
+    });
+    await world.settled(both);
+    const copy = db.transaction(
+      async (txn) => {
+        txn.put('x', `${await txn.get('b')}${await txn.get('y')}`);
+      },
+      { isolation: 'serializable' },
+    );
+    await world.settled(copy);
+    await world.pass(3_500);
+    expect(await world.settled(db.getMany(['b', 'x', 'y']))).toEqual([undefined, '11', undefined]);
+  });
+
+  it('is wall time again for a Redis gateway and a stale reader that were connected during the leap', async () => {
+    const world = new TimeWorld(6, homes);
+    const db = await world.begin();
+    const env = world.clientEnv();
+    const redis = new ClusterBackend(env, await world.settled(reachCluster(env, world.addresses)));
+    const redisLeadMs = async (): Promise<number> =>
+      (await world.settled(Promise.resolve(redis.update(ALL_KEYS, (view) => view.nowMs)))) -
+      world.nowMs;
+    world.jumpClocks(world.nodes, DAY_MS);
+    await world.pass(2_500);
+    await world.settled(db.put('a', '1'));
+    await world.settled(db.get('a'));
+    world.jumpClocks(world.nodes, -DAY_MS);
+    await world.pass(2_500);
+    expect(await redisLeadMs()).toBeGreaterThan(DAY_MS - 1_000);
+    await world.settled(realignTime(world.addresses, world.asking));
+    await world.pass(10_000);
+    expect(Math.abs(await redisLeadMs())).toBeLessThan(1_000);
+    const stale = () => world.settled(db.get('a', { staleMs: 5_000 }));
+    await expect(stale()).rejects.toThrow(/that time is to come/);
+    expect([await stale(), await stale()]).toEqual(['1', '1']);
+  });
+});
+
+it('stores that start before PD count the time that they were down', async () => {
+  const world = new TimeWorld(5, [ALL, ALL]);
+  const db = await world.begin();
+  await world.settled(db.put('a/ticket', 'valid', { ttlMs: 10_000 }));
+  world.kill(world.nodes);
+  await world.pass(20_000);
+  await world.start(world.stores);
+  expect(await world.settled(db.get('a/ticket'))).toBeUndefined();
+  await world.settled(db.put('a/lease', 'first', { ttlMs: 15_000 }));
+  await world.start(['pd']);
+  await world.pass(14_000);
+  expect(await world.settled(db.get('a/lease'))).toBe('first');
+  await world.pass(1_500);
+  expect(await world.settled(db.get('a/lease'))).toBeUndefined();
+});

@@ -1,0 +1,74 @@
+import { describe, expect, it } from 'vitest';
+import type { Call } from '../../src/rpc/calls.js';
+import { askFor } from '../../src/server/cluster/ask-node.js';
+import { splitRegion } from '../../src/server/cluster/split-region.js';
+import { TimeWorld } from './time-world.js';
+
+const DAY_MS = 86_400_000;
+const [LOW, HIGH] = [
+  [1, 2, 3],
+  [4, 5, 6],
+];
+const TIMESTAMP = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
+const ID = { kind: 'ids', count: 1 } as const;
+
+async function ask(world: TimeWorld, call: Call): Promise<number> {
+  const asked = askFor('numbers', world.addresses[0] ?? '', world.asking, { call });
+  return (await world.settled(asked)).first;
+}
+
+describe('a PD that starts with empty disks', () => {
+  it('gives out nothing until all keys are reported, and then only new ids', async () => {
+    const world = new TimeWorld(1, [LOW, HIGH]);
+    const db = await world.begin();
+    await world.settled(splitRegion(world.addresses, world.asking, Buffer.from('t')));
+    const unused = await ask(world, ID);
+    world.kill(['pd', ...HIGH]);
+    await world.rebuildPd();
+    await world.pass(3_000);
+    for (const call of [ID, TIMESTAMP]) {
+      await expect(ask(world, call)).rejects.toThrow(/empty disks.*begins at key m/);
+    }
+    await world.settled(db.put('a', 'single regions go on'));
+    // The wait is not forgotten in a restart.
+    world.kill(['pd']);
+    await world.start(['pd']);
+    await world.pass(3_000);
+    await expect(ask(world, ID)).rejects.toThrow(/empty disks/);
+    await world.start(HIGH);
+    await world.pass(3_000);
+    expect(await ask(world, ID)).toBeGreaterThan(unused);
+  });
+
+  it('continues above a timestamp that was only read at, though all clocks are behind it', async () => {
+    const world = new TimeWorld(2, [LOW, LOW]);
+    await world.begin();
+    world.jumpClocks(world.nodes, 3 * DAY_MS);
+    await world.pass(3_000);
+    const before = await ask(world, TIMESTAMP);
+    world.kill(['pd']);
+    world.jumpClocks(world.nodes, -3 * DAY_MS);
+    await world.rebuildPd();
+    await world.pass(2_000);
+    expect(await ask(world, TIMESTAMP)).toBeGreaterThan(before);
+  });
+
+  it('serves at once when an operator says so', async () => {
+    const world = new TimeWorld(3, [LOW, HIGH]);
+    await world.begin();
+    const before = await ask(world, TIMESTAMP);
+    world.kill(['pd', ...HIGH]);
+    await world.rebuildPd(true);
+    await world.pass(2_000);
+    expect(await ask(world, TIMESTAMP)).toBeGreaterThan(before);
+    expect(await ask(world, ID)).toBe(1_000_000);
+  });
+
+  it('delays a new cluster by little more than its elections', async () => {
+    const world = new TimeWorld(4, [LOW, LOW]);
+    const startMs = world.nowMs;
+    await world.begin();
+    expect(await ask(world, ID)).toBe(1_000_000);
+    expect(world.nowMs - startMs).toBeLessThan(2_500);
+  });
+});
