@@ -33,3 +33,10 @@ export function orUsage(url, read) {
 export function flagsOf(url, options) {
   return orUsage(url, () => parseArgs({ options }).values);
 }
+
+/** The value of a flag as an integer from `min` to `max`. Throws a RangeError, which `orUsage` reports. */
+export function integerOf(flags, name, min, max) {
+  const value = /^\d+$/.test(flags[name]) ? Number(flags[name]) : NaN;
+  if (value >= min && value <= max) return value;
+  throw new RangeError(`--${name} must be a whole number from ${min} to ${max}`);
+}

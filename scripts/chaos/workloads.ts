@@ -1,0 +1,55 @@
+/** Starts all workloads together, and checks their final state. */
+import { BANK_CUT, startBank } from './bank.js';
+import { COUNTER_CUT, Counters } from './counters.js';
+import { startLeases } from './leases.js';
+import type { Db, Load, Workload } from './load.js';
+import { REDIS_CUT, startRedis } from './redis.js';
+import { check } from './run.js';
+import { SCAN_CUT, type ScanRead, startScans } from './scans.js';
+import { Watchers } from './watchers.js';
+
+/** The region boundaries that make the workloads span regions. No fault merges across them. */
+export const CUTS = [BANK_CUT, COUNTER_CUT, REDIS_CUT, SCAN_CUT];
+/** A run in which a workload has completed fewer operations is void. */
+const OPERATIONS_MIN = 10;
+
+/** `db` is a client with a long timeout. It writes the initial rows and reads the final state. */
+export async function startWorkloads(
+  load: Load,
+  db: Db,
+  redisPort: number,
+  reads: readonly ScanRead[],
+): Promise<() => Promise<void>> {
+  const counters = new Counters(load);
+  const watchers = new Watchers(load, counters.pairs);
+  const workloads: Workload[] = [
+    counters,
+    watchers,
+    await startBank(load, db),
+    startScans(load, db, reads),
+    startLeases(load),
+    startRedis(load, redisPort),
+  ];
+  counters.start();
+  await load.untilProgress();
+  return async () => {
+    await load.stop();
+    for (const workload of workloads) await workload.verify(db);
+    for (const [name, { acknowledged }] of load.counts) {
+      check(
+        acknowledged >= OPERATIONS_MIN,
+        () => `void: only ${acknowledged} operations of "${name}" succeeded`,
+      );
+    }
+  };
+}
+
+export function operationsTable(load: Load): (string | number)[][] {
+  const rows = [...load.counts].map(([name, { acknowledged, none, unknown }]) => [
+    name,
+    acknowledged,
+    none,
+    unknown,
+  ]);
+  return [['operation', 'acknowledged', 'none', 'unknown'], ...rows.sort()];
+}
