@@ -94,7 +94,7 @@ const DEFAULT_EXPORT_BANNED = {
 };
 
 export default tseslint.config(
-  { ignores: ['dist/**', 'coverage/**', 'demo/**', 'node_modules/**'] },
+  { ignores: ['dist/**', 'coverage/**', 'demo/**', 'node_modules/**', '.cache/**'] },
   {
     files: ['**/*.ts'],
     extends: [...tseslint.configs.strictTypeChecked],
