@@ -8,7 +8,7 @@ import { check, range } from './run.js';
 
 const LEASES = 3;
 const TTL_MS = 4000;
-/** Cluster time may differ from the wall clock by this much: a new PD leader starts up to 500 ms ahead, and then runs slower than time. */
+/** Cluster time may gain or lose this much during a lease. For example, a new PD leader skips up to 500 ms. */
 const CLOCK_ERROR_MS = 1000;
 
 /** The lease was granted at some time between `sentMs` and `endMs`. */
