@@ -39,6 +39,8 @@ export class ClusterWatch implements Watch, Questioner {
   /** Behind the rows. */
   #to: ChangePlace | undefined;
   #token: string | undefined;
+  /** The token of the caller, until the first answer has arrived. */
+  #unchecked: string | undefined;
   #waiters: Waiter[];
   #isAsking: boolean;
   #isOver: boolean;
@@ -62,6 +64,7 @@ export class ClusterWatch implements Watch, Questioner {
     this.#at = 0;
     this.#to = place;
     this.#token = after;
+    this.#unchecked = after;
     this.#waiters = [];
     this.#isAsking = false;
     this.#isOver = false;
@@ -118,6 +121,7 @@ export class ClusterWatch implements Watch, Questioner {
       while (this.#waiters.length > 0 && !this.#isOver) {
         const { value } = await this.#batches.next();
         if (this.#isOver) break;
+        this.#checkToken();
         [this.#rows, this.#at, this.#to] = [value.rows, 0, value.to];
         this.#serve();
       }
@@ -126,6 +130,13 @@ export class ClusterWatch implements Watch, Questioner {
     } finally {
       this.#isAsking = false;
     }
+  }
+
+  /** The client may have learned the identity of its cluster only after the watch began. @throws as placeOf */
+  #checkToken(): void {
+    if (this.#unchecked === undefined) return;
+    placeOf(this.#unchecked, this.#family, this.#calls.nodes.record.identity);
+    this.#unchecked = undefined;
   }
 
   #serve(): void {

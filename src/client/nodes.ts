@@ -3,6 +3,7 @@
  * asked. Nodes tell of the others. One that cannot be reached is left alone for a while, longer each time.
  */
 import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
 import { addressOf } from '../rpc/address.js';
 import type { Answer, NodeStatus, Request, StoreAddress } from '../rpc/calls.js';
 import type { Caller, CallerIdentity } from '../rpc/caller.js';
@@ -239,6 +240,13 @@ export class Nodes {
       return;
     }
     const { clusterId, storeId } = connection.caller.node;
+    const { clusterId: wanted } = this.#identity;
+    if (wanted !== '' && clusterId !== wanted) {
+      // This connection was opened beside the first one, before the name was known.
+      connection.caller.close();
+      const message = `Cannot connect: the node belongs to cluster ${clusterId}`;
+      throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses' });
+    }
     // From now on a node of another cluster is none of ours.
     this.#identity = { ...this.#identity, clusterId };
     place.storeId = storeId;

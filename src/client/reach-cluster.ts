@@ -8,6 +8,7 @@ import { checkNames } from '../engine/requests.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
 import { addressOf } from '../rpc/address.js';
 import type { CallerIdentity } from '../rpc/caller.js';
+import type { RecordHolder } from '../rpc/cluster-record.js';
 import { CallQueue, RUNNING_MAX } from './call-queue.js';
 import { ClusterCalls } from './cluster-calls.js';
 import { Nodes } from './nodes.js';
@@ -32,11 +33,12 @@ export interface ReachedCluster {
 const NAMES = new Set(['timeoutMs', 'secret', 'tls', 'clusterId']);
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-/** @throws as `connect` */
+/** `records` binds the client to the cluster of the node in which it runs. @throws as `connect` */
 export async function reachCluster(
   env: Env,
   addresses: string | readonly string[],
   options: ConnectOptions = {},
+  records?: RecordHolder,
 ): Promise<ReachedCluster> {
   checkNames(options, NAMES);
   const { timeoutMs = 10_000, clusterId = '', tls } = options;
@@ -48,7 +50,8 @@ export async function reachCluster(
   if (list.length === 0) throw new NokvError('NOKV_INVALID', 'Cannot connect: give an address');
   list.forEach(addressOf);
   const secret = secretOf(options.secret);
-  return reachAs(env, list, { clusterId, storeId: 0, wantedStoreId: 0, tls, secret }, timeoutMs);
+  const identity = { clusterId, storeId: 0, wantedStoreId: 0, tls, secret, records };
+  return reachAs(env, list, identity, timeoutMs);
 }
 
 /** Requires addresses that `addressOf` reads. @throws as `connect` */

@@ -4,11 +4,12 @@
  * PD never chooses an identity. Its leader takes that of the first store that reports one, and commits it as a row. Members adopt it
  * only from that row, so they agree even if stores of two clusters call an empty PD at once. A rebuilt PD learns it in the same way.
  */
+import { compareArrays } from '../base/bytes.js';
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ClusterState } from '../raft/store/cluster-state.js';
 import { observeNode } from '../raft/store/record-calls.js';
-import type { NodeStatus } from '../rpc/calls.js';
+import type { NodeStatus, RegionStatus } from '../rpc/calls.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -101,15 +102,23 @@ export class PdIdentity implements RecordHolder {
 }
 
 /**
- * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows its regions but none of
- * their members. @throws NokvError NOKV_REFUSED
+ * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows regions for the keys of
+ * its replicas, but none of the members that they name. @throws NokvError NOKV_REFUSED
  */
 function checkReplicas({ storeId, regions }: NodeStatus, routes: readonly KnownRoute[]): void {
   const known = new Set(routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
-  const regionIds = new Set(routes.map(({ route }) => route.regionId));
   const live = regions.filter(({ members }) => members.length > 0);
   if (live.some(({ members }) => members.some(({ peerId }) => known.has(peerId)))) return;
-  if (!live.some(({ regionId }) => regionIds.has(regionId))) return;
+  const isRouted = (region: RegionStatus): boolean =>
+    routes.some(
+      ({ route }) => isBelow(route.start, region.end) && isBelow(region.start, route.end),
+    );
+  if (!live.some(isRouted)) return;
   const message = `Cannot accept store ${storeId}: its replicas belong to another cluster`;
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
+}
+
+/** True if a range that begins at `start` has keys below `end`. Undefined means no bound. */
+function isBelow(start: Uint8Array | undefined, end: Uint8Array | undefined): boolean {
+  return start === undefined || end === undefined || compareArrays(start, end) < 0;
 }

@@ -143,7 +143,7 @@ export class ServedConnection implements ChannelHost {
     }
     if (kind === KIND_RECORD && this.#caller.storeId !== 0) {
       this.#records?.receive(fields);
-      if (!this.#isAdmitted) this.#admit(this.#caller);
+      this.#admit(this.#caller);
       return;
     }
     if (!this.#isAdmitted) throw nonsense('a message of a node before its cluster record');
@@ -274,7 +274,7 @@ export class ServedConnection implements ChannelHost {
 
   #admit({ storeId, address }: Hello): void {
     this.#isAdmitted = true;
-    if (storeId !== 0) this.#state.service.greeted(storeId, address);
+    if (storeId !== 0) this.#state.service.greeted(storeId, address, this.#records?.remote);
   }
 
   /** The own record may have changed: the caller gets it, and must still fit it. */

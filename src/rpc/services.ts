@@ -9,8 +9,8 @@ export interface StoreService {
   readonly clusterId: string;
   /** Decides which nodes may connect. Without it, all nodes with the right cluster id may. */
   readonly records?: RecordHolder;
-  /** Another store has called, and says where it is reached; '': it does not say. */
-  greeted(storeId: number, address: string): void;
+  /** Another store has called, and says where it is reached; '': it does not say. Called again when its record changes. */
+  greeted(storeId: number, address: string, caller?: Remote): void;
   /** Never throws. */
   receive(fromStore: number, notes: readonly PeerNote[]): void;
   /** Never rejects. `isGone`: nobody waits for the answer any more. `caller` is absent for a call within the process. */

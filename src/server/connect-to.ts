@@ -4,6 +4,7 @@ import { ClusterClient } from '../client/cluster-client.js';
 import { type ConnectOptions, reachCluster } from '../client/reach-cluster.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
+import type { RecordHolder } from '../rpc/cluster-record.js';
 import { readSecretFile } from './secret-file.js';
 
 /** Which cluster, as the flags of a command say it. */
@@ -16,6 +17,8 @@ export interface ClusterPlace {
   readonly 'tls-ca': string | undefined;
   readonly 'tls-cert': string | undefined;
   readonly 'tls-key': string | undefined;
+  /** Set by a store for its own Redis gateway, which must serve no other cluster. */
+  readonly recordHolder?: RecordHolder | undefined;
 }
 
 export type Credentials = Pick<ConnectOptions, 'secret' | 'tls'>;

@@ -12,8 +12,14 @@ import { answerRecordCall, observeNode } from '../raft/store/record-calls.js';
 import type { Regions } from '../raft/store/regions.js';
 import type { Store } from '../raft/store/store.js';
 import type { Answer, Request, StoreService, Transport } from '../rpc/calls.js';
-import type { ClusterRecord, RecordHolder, Remote } from '../rpc/cluster-record.js';
-import type { PeerNote } from '../rpc/peer-notes.js';
+import {
+  BLANK_RECORD,
+  type ClusterRecord,
+  type RecordHolder,
+  type Remote,
+} from '../rpc/cluster-record.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../rpc/format.js';
+import type { IdentityNote, PeerNote } from '../rpc/peer-notes.js';
 import { olderGatewayRefusal } from './older-gateways.js';
 
 export class NodeService implements StoreService, RecordHolder {
@@ -22,6 +28,8 @@ export class NodeService implements StoreService, RecordHolder {
   readonly #regions: Regions;
   readonly #cluster: ClusterState;
   readonly #search: IdentitySearch;
+  /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
+  readonly #unprovenAddresses: Map<number, string>;
 
   constructor(env: Env, { store, regions, cluster }: OpenedStore, transport: Transport) {
     this.#env = env;
@@ -29,6 +37,7 @@ export class NodeService implements StoreService, RecordHolder {
     this.#regions = regions;
     this.#cluster = cluster;
     this.#search = new IdentitySearch(env, regions, transport);
+    this.#unprovenAddresses = new Map();
   }
 
   get clusterId(): string {
@@ -44,19 +53,27 @@ export class NodeService implements StoreService, RecordHolder {
   }
 
   observe(remote: Remote): void {
-    if (this.record.identity !== 0) {
-      observeNode(this.#cluster, remote, false);
-    } else if (!this.#regions.isFounding) {
-      // A store without data takes the identity of the cluster that has added it, or that it was created for.
-      observeNode(this.#cluster, remote, this.clusterId !== '' && this.#regions.peers.size === 0);
-    } else if (isPdStore(remote.storeId) && remote.record.identity !== 0) {
-      // Its reports would replace the address of the store that has the same id in that cluster.
+    const isTrusted = this.record.identity === 0 && this.#mayAdoptFrom(remote);
+    observeNode(this.#cluster, remote, isTrusted);
+  }
+
+  /**
+   * Decides for a store without an identity. A store with replicas never adopts one here: see IdentitySearch and `confirmedBy`.
+   * @throws NokvError NOKV_REFUSED for the PD of an existing cluster, while this store is creating a new one
+   */
+  #mayAdoptFrom({ storeId, record }: Remote): boolean {
+    const { firstStarts, foundingRegion, peers } = this.#regions;
+    if (firstStarts.length > 0 && isPdStore(storeId) && record.identity !== 0) {
+      // A report would replace the address of the store that has the same id in that cluster.
       const message =
-        'Cannot connect: this store is about to create a cluster, and the control plane already serves one';
+        'Cannot connect: this store waits for the first start of a new cluster, and the control plane already serves one';
       throw new NokvError('NOKV_REFUSED', message, {
         hint: 'Check --pd. To add a store to an existing cluster, start it with --join',
       });
     }
+    // The first members of the founding region derive the identity themselves.
+    const isFounder = firstStarts.includes(foundingRegion ?? 0);
+    return !isFounder && this.clusterId !== '' && peers.size === 0;
   }
 
   /** PD has accepted a report. It has compared the replicas in it with its routes, so its identity is the right one. */
@@ -65,13 +82,32 @@ export class NodeService implements StoreService, RecordHolder {
     if (needsIdentity && pdRecord.identity !== 0) this.#cluster.learn(pdRecord);
   }
 
-  greeted(storeId: number, address: string): void {
-    this.#store.greeted(storeId, address);
+  /** A store that has data but no identity may belong to another cluster, so it cannot replace a known address yet. */
+  greeted(storeId: number, address: string, caller?: Remote): void {
+    const isUnproven =
+      caller !== undefined &&
+      caller.protocol >= VERSION_OF_CLUSTER_RECORD &&
+      caller.record.identity === 0 &&
+      caller.record.revision !== BLANK_RECORD.revision;
+    if (isUnproven && this.#store.book.addressOf(storeId) !== '') {
+      this.#unprovenAddresses.set(storeId, address);
+    } else {
+      this.#unprovenAddresses.delete(storeId);
+      this.#store.greeted(storeId, address);
+    }
   }
 
   receive(fromStore: number, notes: readonly PeerNote[]): void {
-    for (const one of notes) if (one.kind === 'identity') this.#search.receive(fromStore, one.note);
+    for (const one of notes)
+      if (one.kind === 'identity') this.#receiveIdentity(fromStore, one.note);
     this.#store.receive(fromStore, notes);
+  }
+
+  #receiveIdentity(fromStore: number, note: IdentityNote): void {
+    if (!this.#search.receive(fromStore, note) || note.isDecided) return;
+    // The sender knows the peer ids of a region here, which proves that it belongs to this cluster.
+    const address = this.#unprovenAddresses.get(fromStore);
+    if (address !== undefined) this.greeted(fromStore, address);
   }
 
   handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer> {

@@ -69,7 +69,7 @@ export async function openDatabaseStore(
 
 /** @throws what `connect` throws */
 export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promise<RedisStore> {
-  const cluster = await reachCluster(env, nodesOf(place), credentialsOf(place));
+  const cluster = await reachCluster(env, nodesOf(place), credentialsOf(place), place.recordHolder);
   const backend = new ClusterBackend(env, cluster);
   return {
     backend,

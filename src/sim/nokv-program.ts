@@ -133,6 +133,9 @@ class WatchedLog implements Log {
       this.#events.onRemoved?.(Number(fields?.['peer']));
     } else if (event === 'operator done') {
       this.#events.onMove?.();
+    } else if (String(fields?.['reason']).includes('another cluster')) {
+      // A simulation has one cluster, so all of its nodes must arrive at one identity.
+      this.#onFailure(new Error(`${event}: ${String(fields?.['reason'])}`));
     } else if (event === 'store stopped') {
       this.#onFailure(new NokvError('NOKV_READ_ONLY', message));
     } else if (event === 'replica failed') {

@@ -14,6 +14,7 @@ import type {
   Unchanged,
   WriteCall,
 } from '../../src/rpc/calls.js';
+import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/cluster-record.js';
 import type { ChangePlace } from '../../src/rpc/changes.js';
 import type { PeerNote } from '../../src/rpc/peer-notes.js';
 
@@ -147,11 +148,18 @@ export class RandomMessages {
   }
 
   /** Of transactions over several regions, and to the control plane. */
+  #record(): ClusterRecord {
+    const [version, revision] = [1 + this.#random.below(9), this.#random.below(1000)];
+    return { identity: this.#int(), version, isolation: this.#oneOf(ISOLATIONS), revision };
+  }
+
   #clusterCall(): Call {
     const primary = { family: this.#random.below(256), key: this.#bytes() };
     const transaction = { start: this.#int(), primary };
     const version = this.#int();
-    switch (this.#random.below(13)) {
+    switch (this.#random.below(14)) {
+      case 13:
+        return { kind: 'record', merge: this.#maybe(() => this.#record()) };
       case 12:
         return {
           kind: 'estimate',
@@ -330,7 +338,9 @@ export class RandomMessages {
 
   #result(): Result {
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
-    switch (this.#random.below(13)) {
+    switch (this.#random.below(14)) {
+      case 13:
+        return { kind: 'record', record: this.#record(), versionMax: this.#int() };
       case 12:
         return {
           kind: 'estimate',
@@ -419,6 +429,11 @@ export class RandomMessages {
     }
     if (this.#random.chance(1, 6)) {
       return { kind: 'clock', note: { wallMs: this.#int(), offsetMs: this.#int() } };
+    }
+    if (this.#random.chance(1, 6)) {
+      const [from, to, identity] = [this.#int(), this.#int(), this.#int()];
+      const isDecided = this.#random.chance(1, 2);
+      return { kind: 'identity', note: { regionId, from, to, identity, isDecided } };
     }
     const [ticket, file, at] = [this.#int(), this.#int(), this.#int()];
     if (this.#random.chance(1, 4)) {

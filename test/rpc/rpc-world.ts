@@ -68,8 +68,8 @@ export class FakeService implements StoreService {
   /** Answers at once. */
   reply: ((request: Request) => Answer) | undefined;
 
-  greeted(...caller: [number, string]): void {
-    this.callers.push(caller);
+  greeted(storeId: number, address: string): void {
+    this.callers.push([storeId, address]);
   }
 
   receive(from: number, notes: readonly PeerNote[]): void {

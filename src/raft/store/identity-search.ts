@@ -40,10 +40,11 @@ export class IdentitySearch {
     this.#schedule();
   }
 
-  receive(fromStore: number, note: IdentityNote): void {
+  /** Returns false if the message does not come from a member of one of this store's regions. */
+  receive(fromStore: number, note: IdentityNote): boolean {
     const { regionId, from, to, identity, isDecided } = note;
     const row = this.#regions.peers.get(regionId)?.row;
-    if (row?.peerId !== to || row.stores.get(from) !== fromStore) return;
+    if (row?.peerId !== to || row.stores.get(from) !== fromStore) return false;
     const own = this.#cluster.record.identity;
     if (own !== 0) {
       if (!isDecided) this.#send(row, from, own, true);
@@ -52,6 +53,7 @@ export class IdentitySearch {
     } else if (row.start === undefined) {
       this.#proposals.set(from, identity);
     }
+    return true;
   }
 
   #schedule(): void {

@@ -71,6 +71,8 @@ export interface WaitingReplica {
 export class Regions {
   readonly peers: Map<number, Peer>;
   readonly cluster: ClusterState;
+  /** As RegionsHost defines it. */
+  readonly foundingRegion: number | undefined;
   readonly logShare: LogShare;
   readonly clocks: PeerHost['clocks'];
   /** undefined: the cluster has no control plane. */
@@ -95,6 +97,7 @@ export class Regions {
   private constructor(host: RegionsHost) {
     this.#host = host;
     this.cluster = host.cluster;
+    this.foundingRegion = host.foundingRegion;
     this.logShare = host.logShare;
     this.clocks = host.clocks;
     this.timestamps = host.timestamps;
@@ -156,9 +159,12 @@ export class Regions {
     return this.cluster.store;
   }
 
-  /** True while this store waits for the first start that will create its cluster. */
-  get isFounding(): boolean {
-    return this.#starting.get(this.#host.foundingRegion ?? 0)?.problem === '';
+  /** The regions whose first start this store is waiting for, as one of their first members. */
+  get firstStarts(): readonly number[] {
+    const pending = [...this.#starting].filter(
+      ([, one]) => one.problem === '' && !one.first.isLate,
+    );
+    return pending.map(([regionId]) => regionId);
   }
 
   /** Takes note of what another member says of a new region. */
@@ -539,7 +545,7 @@ export class Regions {
 
   /** The cluster record is durable before the founding region serves. After a crash in between, the same ids give the same record. */
   async #keepFirst(row: RegionRow): Promise<void> {
-    if (row.state === 'live' && row.regionId === this.#host.foundingRegion) {
+    if (row.state === 'live' && row.regionId === this.foundingRegion) {
       await this.cluster.merge(newClusterRecord(identityOfFirstPeers(row.stores.keys())));
     }
     await this.#keep(row);

@@ -5,7 +5,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { isPdStore } from '../../pd/pd-region.js';
 import { addressOf } from '../../rpc/address.js';
 import type { Call, Failure, NodeStatus, Result, StoreAddress } from '../../rpc/calls.js';
-import type { RecordHolder } from '../../rpc/cluster-record.js';
+import { ClientRecord, type RecordHolder } from '../../rpc/cluster-record.js';
 import type { Credentials } from '../connect-to.js';
 import { ANYBODY, NodeLink, TIMEOUT_MS, type WantedNode } from './node-link.js';
 
@@ -17,6 +17,11 @@ export interface Asking extends Credentials {
   readonly sharedSecret?: SharedSecret | undefined;
   /** Refuses the nodes of other clusters. Default: every cluster is accepted. */
   readonly records?: RecordHolder | undefined;
+}
+
+/** Binds all requests that use the result to the first cluster that answers one of them. */
+export function withinOneCluster(asking: Asking): Asking {
+  return { ...asking, records: asking.records ?? new ClientRecord() };
 }
 
 const NO_ANSWER = {
@@ -86,9 +91,10 @@ export async function askFor<K extends Result['kind']>(
  */
 export async function askCluster(
   addresses: readonly string[],
-  credentials: Asking = {},
+  given: Asking = {},
   regionId = 0,
 ): Promise<ReadonlyMap<string, NodeStatus | undefined>> {
+  const credentials = withinOneCluster(given);
   addresses.forEach(addressOf);
   let first: NodeStatus | undefined;
   let reason: unknown;

@@ -3,7 +3,7 @@ import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Member, MembersCall, NodeStatus, RegionStatus } from '../../rpc/calls.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
-import { askCluster, askNode, type Asking } from './ask-node.js';
+import { askCluster, askNode, type Asking, withinOneCluster } from './ask-node.js';
 import { mustExist, type Statuses } from './seen-regions.js';
 
 const PAUSE_MS = 500;
@@ -45,10 +45,11 @@ export const changeMembers = (
 /** The same, of a cluster that is asked in another way. */
 export async function changeMembersOf(
   addresses: readonly string[],
-  credentials: Asking,
+  asking: Asking,
   change: MemberChange,
   isAdded: boolean,
 ): Promise<ChangedMembers> {
+  const credentials = withinOneCluster(asking);
   const { clock } = credentials.env ?? createNodeEnv();
   const { region, store, replaces, wait: waitMs, signal } = change;
   const startMs = clock.monotonicMs();

@@ -13,7 +13,7 @@ import {
   mergeRecords,
 } from '../../rpc/cluster-record.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { askCluster, askFor, type Asking, askNode } from './ask-node.js';
+import { askCluster, askFor, type Asking, askNode, withinOneCluster } from './ask-node.js';
 import { askStores, LOOK } from './ask-stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
@@ -45,8 +45,9 @@ export interface ClusterSettings {
 /** Asks every node that the stores or PD know. @throws as askCluster */
 export async function readSettings(
   addresses: readonly string[],
-  asking: Asking,
+  given: Asking,
 ): Promise<ClusterSettings> {
+  const asking = withinOneCluster(given);
   const statuses = await askCluster(addresses, asking);
   const answered = [...statuses].filter((one): one is [string, NodeStatus] => one[1] !== undefined);
   const relays = [...addresses, ...answered.map(([address]) => address)];
@@ -171,24 +172,10 @@ function reasonOf({ name, address, problem }: NodeVersion): string {
   return problem === '' ? `${node} runs an older version` : `${node} cannot be asked (${problem})`;
 }
 
-/** Merges the records. A node with another identity than the first one is reported as a problem. */
-function merged(asked: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {
-  let record = BLANK_RECORD;
-  const nodes = asked.map((node): NodeVersion => {
-    if (node.problem !== '') return node;
-    const other = node.record ?? LEGACY_RECORD;
-    if (record.identity !== 0 && other.identity !== 0 && other.identity !== record.identity) {
-      return {
-        ...node,
-        versionMax: 0,
-        record: undefined,
-        problem: 'it belongs to another cluster',
-      };
-    }
-    record = mergeRecords(record, other);
-    return node;
-  });
-  return { record, nodes };
+function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {
+  const answered = nodes.filter(({ problem }) => problem === '');
+  const records = answered.map(({ record }) => record ?? LEGACY_RECORD);
+  return { record: records.reduce(mergeRecords, BLANK_RECORD), nodes };
 }
 
 /** Never rejects. */

@@ -6,6 +6,7 @@ import type { FirstRegion } from '../../raft/region/first-region.js';
 import type { StoreAddress } from '../../rpc/calls.js';
 import { addressOf } from '../../rpc/address.js';
 import type { HeldCredentials } from '../http-access.js';
+import { pinnedTo, type RecordHolder } from '../../rpc/cluster-record.js';
 import type { MetricsServer } from '../metrics-server.js';
 import { DEFAULT_TIMES, startNode } from '../node.js';
 import type { RedisNode } from '../redis-node.js';
@@ -80,7 +81,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   try {
     const source = { stats: () => nodeStats(node), health: () => healthOf(node), credentials };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
-    redis = await startRedis(options);
+    redis = await startRedis(options, pinnedTo(node.cluster));
     return {
       address: node.server.address,
       metricsUrl: metrics?.url,
@@ -102,7 +103,10 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
 }
 
 /** The gateway is a client of the cluster like any other: it begins with this node. */
-async function startRedis(options: ServeOptions): Promise<RedisNode | undefined> {
+async function startRedis(
+  options: ServeOptions,
+  recordHolder: RecordHolder,
+): Promise<RedisNode | undefined> {
   const { redis, storeId, stores, secret, certFile, keyFile, caFile } = options;
   if (redis === undefined) return undefined;
   const address = addressOf(redis.address);
@@ -113,7 +117,7 @@ async function startRedis(options: ServeOptions): Promise<RedisNode | undefined>
   const { startRedisNode } = await import('../redis-node.js');
   return startRedisNode({
     workdir: undefined,
-    cluster: { cluster, secret, 'secret-file': undefined, ...files },
+    cluster: { cluster, secret, 'secret-file': undefined, ...files, recordHolder },
     address,
     password: redis.password,
     keyspaceEvents: redis.keyspaceEvents,
