@@ -290,7 +290,7 @@ export class CallQueue implements CallOwner {
     const { connection, name, lastFailure } = pending;
     if (connection !== undefined) this.#takeBack(pending, connection);
     this.#settle(pending);
-    const cause = lastFailure ?? this.#nodes?.lastFailure;
+    const cause = this.#nodes?.refusal ?? lastFailure ?? this.#nodes?.lastFailure;
     const why = cause === undefined ? 'no answer' : cause.message;
     const message = `Cannot ${name} within ${this.timeoutMs} ms: ${why}`;
     const details = { call: name, timeoutMs: this.timeoutMs };

@@ -3,7 +3,7 @@
  * asked. Nodes tell of the others. One that cannot be reached is left alone for a while, longer each time.
  */
 import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { hasCode, NokvError } from '../base/errors.js';
 import { addressOf } from '../rpc/address.js';
 import type { Answer, NodeStatus, Request, StoreAddress } from '../rpc/calls.js';
 import type { Caller, CallerIdentity } from '../rpc/caller.js';
@@ -87,6 +87,12 @@ export class Nodes {
   /** The cluster record as the nodes have sent it. They send every change within a second. */
   get record(): ClusterRecord {
     return this.#records.record;
+  }
+
+  /** Set if no node is connected and the last one refused this client. It explains a timeout better than a lost connection does. */
+  get refusal(): Error | undefined {
+    const isCutOff = this.#places.every(({ connection }) => connection === undefined);
+    return isCutOff && hasCode(this.lastFailure, 'NOKV_REFUSED') ? this.lastFailure : undefined;
   }
 
   /** Resolves when one of the addresses has told of the cluster. @throws what the last one failed with, when none did */
