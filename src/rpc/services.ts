@@ -13,13 +13,13 @@ export interface StoreService {
   greeted(storeId: number, address: string, caller?: Remote): void;
   /** Never throws. */
   receive(fromStore: number, notes: readonly PeerNote[]): void;
-  /** Never rejects. `isGone`: nobody waits for the answer any more. `caller` is absent for a call within the process. */
+  /** Never rejects. `isGone` is true once the caller has stopped waiting. `caller` is absent for a call within the process. */
   handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer>;
 }
 
 /** How a store reaches the others. Never throws, never waits; what cannot be sent is lost. */
 export interface Transport {
-  /** Who does not belong to it is not talked to. '': nobody knows it yet. */
+  /** The transport talks only to nodes with this cluster id. '' means that the store does not know it yet. */
   clusterId: string;
   /** A store that it did not know, or that has moved. Requires an address that `addressOf` reads. */
   reach(toStore: number, address: string): void;

@@ -49,7 +49,7 @@ export class ClusterState {
     return this.#row.record;
   }
 
-  /** As RecordRow defines it. */
+  /** The identity that this store proposes for a cluster that has none yet, or 0. */
   get proposal(): number {
     return this.#row.proposal;
   }

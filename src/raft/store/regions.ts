@@ -71,7 +71,7 @@ export interface WaitingReplica {
 export class Regions {
   readonly peers: Map<number, Peer>;
   readonly cluster: ClusterState;
-  /** As RegionsHost defines it. */
+  /** The region whose first start creates the cluster record. A PD member has none. */
   readonly foundingRegion: number | undefined;
   readonly logShare: LogShare;
   readonly clocks: PeerHost['clocks'];
