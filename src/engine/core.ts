@@ -39,7 +39,7 @@ export interface CoreParts {
   readonly blockCache: BlockCache;
   readonly tableCache: TableCache;
   readonly report: RecoveryReport;
-  /** Of a writable database: where the retention settings in `options` come from. */
+  /** Says where the retention settings in `options` come from. Undefined for a read-only database. */
   readonly retention?: LoadedRetention;
   /** Of a read-only database: how it keeps up with the process that writes. */
   readonly follower?: Follower;
