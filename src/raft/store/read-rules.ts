@@ -56,17 +56,16 @@ export class ReadRules {
     return undefined;
   }
 
-  /** A read of now will name the last version: is that still good for a while? */
+  /**
+   * A read of the newest state names the last version as its snapshot. A commit can be validated against that version only if it is
+   * recent and not among the refused timestamps; otherwise the region moves on first.
+   */
   admitNewest({ maxVersion }: RegionRow): typeof NEEDS_TIMESTAMP | typeof IS_BEHIND | undefined {
+    if (this.#order.isAlone) return undefined;
     const latest = this.#timestamps()?.latest ?? 0;
-    if (wallMsOf(latest) - wallMsOf(maxVersion) <= BEHIND_MS || this.#order.isAlone)
-      return undefined;
+    const isRecent = wallMsOf(latest) - wallMsOf(maxVersion) <= BEHIND_MS;
+    if (isRecent && !this.#order.refuses(maxVersion)) return undefined;
     return this.#order.isFresh ? IS_BEHIND : NEEDS_TIMESTAMP;
-  }
-
-  /** What a transaction has read at a timestamp may have changed unseen. @throws ConflictError */
-  mustKnow(timestamp: number): void {
-    if (this.#order.refuses(timestamp)) throw tooLate(timestamp);
   }
 
   /**

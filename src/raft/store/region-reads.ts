@@ -323,11 +323,10 @@ export class RegionReads {
   }
 
   #validate(call: ValidateCall): Found {
-    const { row, rules, reader, clock } = this.#host;
+    const { row, rules, reader, clock, order } = this.#host;
     const { start, version, unchanged } = call;
     mustBeFree(row);
     mustHoldUnchanged(row, unchanged);
-    for (const { since } of unchanged) rules.mustKnow(since);
     const unknown = rules.admit(start, row) ?? rules.admit(version, row);
     if (unknown !== undefined) return unknown;
     const blocker = rules.blockerOfCheck(call, clock.nowMs());
@@ -335,8 +334,9 @@ export class RegionReads {
     const atMs = wallMsOf(version);
     const unmet = unchanged.findIndex((read) => {
       const isLive = read.expiresAt === 0 || read.expiresAt > atMs;
-      // Compaction may have dropped a delete below the safe point.
-      return !isLive || read.since < row.safePoint || !reader.isUnchanged(read);
+      // Compaction may have dropped a delete below the safe point, and a write without PD may lie below a refused timestamp.
+      const isCheckable = read.since >= row.safePoint && !order.refuses(read.since);
+      return !isLive || !isCheckable || !reader.isUnchanged(read);
     });
     return { kind: 'write', unmet };
   }

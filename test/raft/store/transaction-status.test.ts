@@ -52,6 +52,37 @@ it('takes a read from below the safe point for changed, because a delete may be 
   await two.close();
 });
 
+it('validates a read of the newest state that follows an outage of PD', async () => {
+  const two = await new TwoRegions(6).start();
+  const keys = [bytes('a')];
+  const snapshot = async (): Promise<number> => {
+    const get = {
+      kind: 'get',
+      family: FAMILY_DEFAULT,
+      keys,
+      bytesMax: 1e6,
+      at: undefined,
+    } as const;
+    const { result } = await two.ask('a', get);
+    return result?.kind === 'get' ? result.at.version : 0;
+  };
+  await two.write('a', '1');
+  two.pd.isAway = true;
+  await two.write('a', '2');
+  const during = await snapshot();
+  two.pd.isAway = false;
+  await two.group.pass(2_000);
+  const results = [];
+  for (const since of [await snapshot(), during]) {
+    const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
+    const [start, version] = [await two.timestamp(), await two.timestamp()];
+    results.push((await two.ask('a', { kind: 'validate', unchanged, start, version })).result);
+  }
+  // A conflict would make the Redis gateway repeat EXEC with the same WATCH until its time is over.
+  expect(results).toEqual([-1, 0].map((unmet) => ({ kind: 'write', unmet })));
+  await two.close();
+});
+
 it('asks PD before it refuses a timestamp as invented', async () => {
   const two = await new TwoRegions(4).start();
   await two.write('a', 'old');
