@@ -93,9 +93,11 @@ export class ClusterScan implements AsyncIterable<Row> {
 
   /** Rows that came together, `countMax` at most; none at the end only. @throws (rejects) as `get` */
   async page(countMax = PAGE_ROWS_MAX): Promise<Row[]> {
+    if (!(countMax >= 0))
+      throw new RangeError('Cannot scan: the size of a page must not be negative');
     while (this.#at === this.#rows.length && !this.#isClosed) await this.#turnPage();
     const start = this.#at;
-    this.#at = Math.min(this.#rows.length, start + countMax);
+    this.#at = Math.min(this.#rows.length, start + Math.floor(countMax));
     return this.#rows.slice(start, this.#at).map(ownRow);
   }
 

@@ -14,6 +14,7 @@ import {
 import { encodeKey } from '../engine/key.js';
 import {
   checkNames,
+  expiryOf,
   familyOf,
   isLimit,
   type Key,
@@ -24,7 +25,7 @@ import { shownKey } from '../engine/shown-key.js';
 import type { Attempted } from '../engine/txn/attempts.js';
 import type { Call, FoundValue, ReadMoment, Result, RowOperation } from '../rpc/calls.js';
 import { ClusterScan, ownValue, type ScanPlan } from './cluster-scan.js';
-import { type KeyRange, keyRangeOf } from '../engine/key-range.js';
+import { isEmptyRange, type KeyRange, keyRangeOf } from '../engine/key-range.js';
 import { type ClusterSavepoint, OwnWrites } from './own-writes.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
@@ -249,11 +250,9 @@ export class ClusterTransaction implements Attempted<object> {
     const family = familyOf(options);
     const bytes = valueBytes(value);
     const { ttlMs = 0, expiresAt = 0 } = options;
-    for (const time of [ttlMs, expiresAt]) {
-      if (!Number.isSafeInteger(time) || time < 0) {
-        throw new RangeError('Cannot put: ttlMs and expiresAt must be positive integers');
-      }
-    }
+    // The checks of `db.put`, except that 0 means no expiry here, and that ttlMs overrides expiresAt.
+    if (ttlMs !== 0) expiryOf({ ttlMs }, this.#host.env.clock.nowMs());
+    if (expiresAt !== 0) expiryOf({ expiresAt }, 0);
     const own = detach(bytes, 0, bytes.length);
     const row = { family, key: this.#host.keyBytes(family, key), value: own };
     this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt });
@@ -299,9 +298,7 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   #noteRange(family: number, rows: KeyRange): void {
-    const { start, end } = rows;
-    const isEmpty = start !== undefined && end !== undefined && end.length === 0;
-    if (!this.#isValidated || isEmpty || this.#at === undefined) return;
+    if (!this.#isValidated || isEmptyRange(rows) || this.#at === undefined) return;
     this.#reads.addRange(family, rows);
   }
 

@@ -69,11 +69,17 @@ export async function commitAcross(
   }
 }
 
+const SHORT_KEY_BYTES = 64;
+
 /** Returns the parts that are prewritten, beginning with that of the primary key. */
 function choosePrimary(parts: readonly WritePart[]): { primary: RowKey; locking: WritePart[] } {
   const operations = parts.flatMap((part) => part.operations);
   // During an upgrade a region may refuse to store a record under the empty key, and could then decide nothing.
-  const first = operations.find(({ key }) => key.length > 0) ?? operations[0];
+  const candidates = operations.filter(({ key }) => key.length > 0);
+  // Every lock repeats the primary key, so a long one could make the prewrite too large for a log entry.
+  const shortest = candidates.reduce((least, { key }) => Math.min(least, key.length), Infinity);
+  const lengthMax = Math.max(shortest, SHORT_KEY_BYTES);
+  const first = candidates.find(({ key }) => key.length <= lengthMax) ?? operations[0];
   const home = parts.find((part) => first !== undefined && part.operations.includes(first));
   assert(first !== undefined && home !== undefined, 'two-phase: something is written');
   const others = parts.filter((part) => part !== home && isLocking(part));

@@ -55,7 +55,10 @@ export class Broker {
     throw new RedisError(`ERR too large for a cluster: a message of ${bytes} bytes exceeds ${max}`);
   }
 
-  /** `signal` as in Receiver.push. On a cluster it settles with Relay.send. A failure has the outcome `unknown`: local subscribers have the messages. */
+  /**
+   * `signal` as in Receiver.push. On a cluster the result settles with Relay.send. A failure has the outcome `unknown`, because
+   * the local subscribers already have the messages.
+   */
   publish(messages: readonly Message[], signal?: CommitSignal): Promise<void> | undefined {
     if (messages.length === 0) return undefined;
     for (const message of messages) this.channels.deliver(message, signal);

@@ -62,13 +62,7 @@ function changed({ byName, cleared }: Changes): Pick<WriteCall, 'clears' | 'oper
       operations.push({ type: 'put', ...row, value: bytes, ttlMs: 0, expiresAt });
     }
   }
-  const clears = rangesOf(cleared);
-  // The client clears ranges region by region, unless the write also names a row. Then it uses two-phase commit, which is atomic.
-  const first = clears[0]?.start;
-  if (operations.length === 0 && first !== undefined) {
-    operations.push({ type: 'del', family: FAMILY_DEFAULT, key: first });
-  }
-  return { clears, operations };
+  return { clears: rangesOf(cleared), operations };
 }
 
 /** Of what a client keeps of a key that it watches. */

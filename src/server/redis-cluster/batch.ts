@@ -2,7 +2,7 @@
  * A batch of commands: their bodies run one after another on rows of one moment, until nothing is missing; then one write commits
  * all changes, on condition that nobody has written meanwhile what they depend on. If somebody has, all runs again.
  *
- * A batch runs again only when its write is known to have had no effect. After an error with the outcome `unknown`, its jobs get that error.
+ * A batch runs again only when its write is known to have had no effect. An error with the outcome `unknown` goes to its jobs.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';

@@ -13,13 +13,8 @@ const STEP_BYTES = 1024 * 1024;
 
 /** True if a region has refused a write because it clears too many rows, and no part of the write had an effect. */
 export function isTooMuchToClear(error: unknown): boolean {
-  return hasRefusedClear(error) && (error as NokvError).outcome === 'none';
-}
-
-/** True if a region has refused to clear its rows. Other regions may have cleared theirs. */
-function hasRefusedClear(error: unknown): boolean {
   if (!(error instanceof NokvError)) return false;
-  return error.details['reason'] === CLEAR_REFUSED || hasRefusedClear(error.cause);
+  return error.details['reason'] === CLEAR_REFUSED && error.outcome === 'none';
 }
 
 export interface ClearHost {
@@ -27,13 +22,13 @@ export interface ClearHost {
   readonly reader: ClusterReader;
 }
 
-/** Deletes rows that no client reads or writes any more, so that deleting one twice does no harm. Takes one write where that is possible. */
+/** Deletes the rows of `spans` in one write where that is possible, and else in steps. */
 export async function clearRows(host: ClearHost, spans: readonly RowSpan[]): Promise<void> {
   const clears = spans.map((span) => ({ family: FAMILY_DEFAULT, ...span }));
   try {
     await host.calls.run('write', { kind: 'write', conditions: [], clears, operations: [] }, 0);
   } catch (error) {
-    if (!hasRefusedClear(error)) throw error;
+    if (!isTooMuchToClear(error)) throw error;
     await clearInSteps(host, spans, new Set());
   }
 }
