@@ -2,6 +2,9 @@
 import { ByteReader } from '../base/byte-reader.js';
 import { nonsense } from './format.js';
 
+/** An item may take one byte on the wire and a hundred in memory. No valid message has a list of this length. */
+const LIST_ITEMS_MAX = 2 ** 21;
+
 export class FieldReader extends ByteReader {
   /** Begins with another message. */
   reset(bytes: Uint8Array, start: number, end: number): void {
@@ -48,7 +51,9 @@ export class FieldReader extends ByteReader {
   /** So many as it says; ends early where the bytes do. */
   list<T>(item: (reader: FieldReader) => T): T[] {
     const items: T[] = [];
-    for (let left = this.read(); left > 0 && this.ok; left--) items.push(item(this));
+    const length = this.read();
+    if (length > LIST_ITEMS_MAX) this.ok = false;
+    while (items.length < length && this.ok) items.push(item(this));
     return items;
   }
 }

@@ -1,20 +1,20 @@
 /**
- * Versions of rows in a cluster: 40 bits of milliseconds since 2020 and 12 bits that count within one. Every version that an
+ * Versions of rows in a cluster: 41 bits of milliseconds since 2020 and 12 bits that count within one. Every version that an
  * embedded database gave out is a sequence number, and so below all of them.
  */
-import { assert } from '../../base/assert.js';
 
 /** 2020-01-01T00:00:00Z. */
 export const EPOCH_MS = 1_577_836_800_000;
 const PER_MS = 4096;
-/** Clocks are followed up to this time, which leaves a year before timestamps run out in 2054. */
+/** Clocks are followed up to this time, which leaves a year before the timestamps of earlier releases run out in 2054. */
 export const TIME_MS_MAX = EPOCH_MS + 2 ** 40 - 2 ** 35;
 
-/** The first timestamp of a millisecond. A clock before 2020 is one that was never set. */
+/** In 2089. The 2^42 versions above it are left for writes under a clock that is later still. */
+const MS_MAX = 2 ** 41 - 2 ** 30;
+
+/** The first timestamp of a millisecond. A time before 2020 or after 2089 comes from a wrong clock, and counts as that limit. */
 export function timestampOf(wallMs: number): number {
-  const ms = Math.max(0, Math.floor(wallMs) - EPOCH_MS);
-  assert(ms < 2 ** 40, 'timestamp: the clock is before 2054');
-  return ms * PER_MS;
+  return Math.min(MS_MAX, Math.max(0, Math.floor(wallMs) - EPOCH_MS)) * PER_MS;
 }
 
 /** The last one of a millisecond. */

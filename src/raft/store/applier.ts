@@ -8,11 +8,11 @@
 import { assert } from '../../base/assert.js';
 import type { Clock, Log } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
+import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
-import { FAMILY_SYSTEM } from '../../engine/key.js';
+import { FAMILY_SYSTEM, REGION_FAMILIES } from '../../engine/key.js';
 import type { Durability } from '../../engine/options.js';
 import type { LogPosition } from '../../log/record-log.js';
 import { decodeEntryChange, type Entry, type Message } from '../core/index.js';
@@ -241,6 +241,7 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
       ({ maxVersion, nowMs, safePoint, refused } = changed);
     }
     for (const operation of change.operations) {
+      if (!isStorable(operation)) continue;
       batch.operations.push(operation);
       maxVersion = Math.max(maxVersion, operation.version);
     }
@@ -252,6 +253,14 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
   const told = { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused };
   const row = { ...changed, ...told, keepsHistory };
   return { peer, message, row, entries, decoded, born, taken };
+}
+
+/**
+ * Leaders of earlier releases did not check the primary key of a transaction, so their logs may hold a commit record with an oversized
+ * key or a foreign family. No row depends on such a record. Every replica skips it, because applying it would stop the store at each start.
+ */
+function isStorable({ family, key }: BatchOperation): boolean {
+  return key.length <= KEY_BYTES_MAX && REGION_FAMILIES.includes(family);
 }
 
 /** Returns the row behind a split, or a step of a merge. @throws RaftError when the rows of a region that is taken in are not here */

@@ -7,12 +7,7 @@ import { locksOf } from '../../engine/key.js';
 import type { RowKey } from '../../rpc/calls.js';
 import type { OutcomeRow } from '../region/transaction-rows.js';
 import type { Proposals } from './proposals.js';
-import {
-  type HeldLock,
-  isWithin,
-  type RegionLocks,
-  type TransactionChanges,
-} from './region-locks.js';
+import { type HeldLock, type RegionLocks, type TransactionChanges } from './region-locks.js';
 import { rowName } from './row-name.js';
 
 export class LockView {
@@ -39,21 +34,15 @@ export class LockView {
     return pending === undefined ? this.#applied.find(name) : pending.changes.locks.get(name);
   }
 
-  /** One of those in a range, if there are any, but for those of the transaction `own`. */
-  within(
-    family: number,
-    start: Uint8Array | undefined,
-    end: Uint8Array | undefined,
-    draft: TransactionChanges,
-    own: number,
-  ): HeldLock | undefined {
-    const changed = [draft, ...this.#proposals.changes()].flatMap(({ locks }) => [...locks.keys()]);
-    for (const name of new Set([...changed, ...[...this.#applied.all()].map(([known]) => known)])) {
-      const lock = this.#now(name, draft);
-      if (lock === undefined || lock.start === own) continue;
-      if (isWithin(lock, family, start, end)) return lock;
+  /** All locks, except those of the transaction with the startTs `own`. */
+  ofOthers(draft: TransactionChanges, own: number): HeldLock[] {
+    const locks = new Map<string, HeldLock | undefined>(this.#applied.all());
+    for (const changes of [...this.#proposals.changes(), draft]) {
+      for (const [name, lock] of changes.locks) locks.set(name, lock);
     }
-    return undefined;
+    return [...locks.values()]
+      .filter((lock) => lock !== undefined)
+      .filter(({ start }) => start !== own);
   }
 
   /** Those of a transaction that will be there, also by what is in flight. */

@@ -72,6 +72,15 @@ export class Orders {
     if (call.kind === 'drop-history') return peer.dropHistory() ?? this.status();
     if (call.kind === 'split') {
       const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));
+      // Without a replica that waits for it, the new region would never start, and its range would be lost.
+      const { regions } = this.#host;
+      const ownPeer = regions.waitingPeer(call.regionId);
+      const ids = new Set(peers.values());
+      const isOwn = ownPeer !== 0 && ownPeer === peers.get(regions.store.storeId);
+      if (!isOwn || ids.has(0) || ids.size < peers.size) {
+        const message = `Cannot split: the named replicas do not wait for region ${call.regionId}`;
+        return refused('NOKV_INVALID', message);
+      }
       return peer.split({ key: call.key, regionId: call.regionId, peers }) ?? this.status();
     }
     if (call.kind === 'lead') return this.#handOver(peer, call.storeId) ?? this.status();

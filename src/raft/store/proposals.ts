@@ -112,9 +112,9 @@ export class Proposals {
     return this.#rows.get(rowName(family, key));
   }
 
-  /** Does an entry in flight have such a change? */
-  some(isSuch: (change: BatchOperation) => boolean): boolean {
-    return this.last(isSuch) !== undefined;
+  /** The changes of all entries in flight, in a new array. */
+  operations(): BatchOperation[] {
+    return this.#list.flatMap(({ entry }) => entry.operations);
   }
 
   /** The last entry in flight that has such a change. */

@@ -51,7 +51,9 @@ export class ReadRules {
       throw tooLate(timestamp);
     }
     // Before a time of silence everything is as it was.
-    if (!this.#order.isFresh && !this.#order.isAlone) return NEEDS_TIMESTAMP;
+    // A region that covers all keys orders its writes by itself, and never asks PD for a timestamp.
+    const isOrderedByPd = this.#timestamps() !== undefined && !this.#order.isAlone;
+    if (isOrderedByPd && !this.#order.isFresh) return NEEDS_TIMESTAMP;
     this.#order.meet(timestamp);
     return undefined;
   }

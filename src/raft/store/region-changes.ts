@@ -73,6 +73,8 @@ const READ_BYTES_MAX = 2 * MIB;
 /** Nobody has asked for so long: what lies in memory is given up. */
 const FORGET_MS = 60_000;
 const FOLLOWERS_MAX = 100_000;
+/** The longest delay of a timer. */
+const WAIT_MS_MAX = 2 ** 31 - 1;
 /** Who commits over several regions needs some milliseconds. Behind it somebody has to look after the locks. */
 const LOCKED_MS = 100;
 
@@ -119,7 +121,7 @@ export class RegionChanges {
         pending.resolve(this.#beginningOf(call));
         return;
       }
-      const dueMs = Math.min(pending.untilMs, nowMs + call.waitMs);
+      const dueMs = Math.min(pending.untilMs, nowMs + Math.min(call.waitMs, WAIT_MS_MAX));
       const none = { isTouched: true, lockedBy: 0, lockedMs: Infinity };
       this.#look({ pending, call, after, dueMs, ...none });
     } catch (error) {
@@ -346,7 +348,8 @@ const historyGone = (): NokvError =>
     hint: 'Read the rows anew, and watch from then on. A cluster keeps changes for ten minutes',
   });
 
-const unknownPlace = (): NokvError =>
+/** The error for a watch token whose version has not been issued yet. */
+export const unknownPlace = (): NokvError =>
   new NokvError('NOKV_INVALID', 'Cannot go on: the token is of a time that is to come', {
     hint: 'It is of another cluster, or of one that was set back since',
   });

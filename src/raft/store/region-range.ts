@@ -1,5 +1,6 @@
 /** What lies in a region. Who asks for something else has to find out which regions there are by now. */
 import { NokvError } from '../../base/errors.js';
+import { isEmptyRange } from '../../engine/key-range.js';
 import type { GetCall, ReadMoment, ScanCall, Unchanged } from '../../rpc/calls.js';
 import { holds, holdsKey, holdsRead, type Range } from '../region/holds.js';
 import type { RegionRow, Tie } from '../region/region-row.js';
@@ -23,7 +24,8 @@ export function mustHoldRead(row: RegionRow, call: GetCall | ScanCall): void {
 export function mustHoldUnchanged(row: RegionRow, reads: readonly Unchanged[]): void {
   for (const { rows } of reads) {
     if ('key' in rows) mustHoldKey(row, rows.key);
-    else mustHold(row, rows);
+    // An inverted range has no rows, so it lies in no other region.
+    else if (!isEmptyRange(rows)) mustHold(row, rows);
   }
 }
 

@@ -360,7 +360,7 @@ export class RegionReads {
     }
     for (const [number, reads] of this.#confirming) {
       if (!reads.every(isOver)) continue;
-      over.push(...reads);
+      for (const read of reads) over.push(read);
       this.#confirming.delete(number);
     }
     return over;

@@ -30,7 +30,13 @@ import type { RegionOrder } from './region-order.js';
 import type { StoreTimestamps } from './store-timestamps.js';
 import type { TrafficMeter } from './traffic-meter.js';
 import { tooLate, type TransactionDecider } from './transaction-decider.js';
-import { checkWrite, EntryDraft, type Write, type WriteDecider } from './write-decider.js';
+import {
+  checkTransaction,
+  checkWrite,
+  EntryDraft,
+  type Write,
+  type WriteDecider,
+} from './write-decider.js';
 
 /** Somebody who waits for an answer. */
 export interface PendingRequest {
@@ -437,7 +443,7 @@ export class RegionWrites {
       ...(isNew ? { refused: order.refused } : {}),
       ...more,
     };
-    const data = this.#host.propose(entry);
+    const data = this.#tryToPropose(entry);
     if (!(data instanceof Uint8Array)) {
       for (const waiter of waiters) {
         proposals.forget(waiter);
@@ -450,6 +456,16 @@ export class RegionWrites {
     this.#host.traffic.addWrites(operations.length, draft.bytes);
     if (more.split !== undefined || more.merge !== undefined) this.#split = proposal;
     order.proposed(operations.length > 0 ? version : (more.closed ?? 0), timeMs);
+  }
+
+  /** An entry that cannot be encoded has reached no log. Its writes are refused, and the store goes on. */
+  #tryToPropose(entry: RegionEntry): Uint8Array | Reply {
+    try {
+      return this.#host.propose(entry);
+    } catch (error) {
+      if (!(error instanceof RangeError)) throw error;
+      return refused('NOKV_INVALID', `Cannot encode the log entry: ${error.message}`);
+    }
   }
 
   /** The entries up to there are applied, and `row` says so. `rangeVersion`: of the region before the first of them. */
@@ -503,6 +519,7 @@ export class RegionWrites {
 
 /** Checks what a client sent, so that what is in the log can be applied everywhere. @throws NokvError NOKV_INVALID */
 function checkCommand(call: Call): number {
+  if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
   if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
   const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.version > 0;
   if (isBad) throw new NokvError('NOKV_INVALID', 'Cannot settle: only a commit has a version');

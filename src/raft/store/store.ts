@@ -47,6 +47,7 @@ import { digestPage } from './region-digest.js';
 import { estimateRegion } from './region-estimate.js';
 import { NO_ROWS } from './region-reader.js';
 import type { Regions } from './regions.js';
+import { futureTimestampRefusal } from './request-checks.js';
 import type { StoreOptions } from './store-options.js';
 import { UnownedRows } from './unowned-rows.js';
 import { StoreSizes } from './store-sizes.js';
@@ -353,7 +354,9 @@ export class Store implements StoreService {
         : digestPage(this.#env.clock, this.#db, peer, call, rangeVersion);
     }
     if (this.#stuckSinceMs !== undefined || this.syncer.isSilent) return OVERLOADED;
-    return olderMemberRefusal(call, peer, this.#transport);
+    const wallMs = this.#env.clock.nowMs();
+    const refusal = futureTimestampRefusal(call, peer, wallMs, this.#regions.timestamps);
+    return refusal ?? olderMemberRefusal(call, peer, this.#transport);
   }
 
   /** Before it stops. */

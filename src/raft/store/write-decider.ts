@@ -4,17 +4,20 @@
  */
 import { compareArrays, equalBytes } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import {
+  CLEAR_BYTES_MAX,
   CLEAR_REFUSED,
   CLEAR_ROWS_MAX,
   type Condition,
-  type KeyOrRange,
+  type LockCall,
   type PutOperation,
+  type RowKey,
   type RowOperation,
   type RowRange,
+  type TransactionId,
   type Unchanged,
   UNCHANGED_BYTES_MAX,
   UNCHANGED_MAX,
@@ -22,14 +25,22 @@ import {
   WRITE_OPERATIONS_MAX,
   type WriteCall,
 } from '../../rpc/calls.js';
+import { FRAME_BYTES_MAX_CALL } from '../../rpc/format.js';
 import type { NamedCommand } from '../region/region-entry.js';
 import type { RegionRow } from '../region/region-row.js';
 import { keyLocked, type LockView } from './lock-view.js';
 import type { Proposals } from './proposals.js';
 import { type HeldLock, TransactionChanges } from './region-locks.js';
 import { familyNameOf, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
+import { RowIndex } from './row-index.js';
 
 const NOTHING = new Uint8Array(0);
+/** Ranges that one write may clear. The leader scans each of them. */
+const CLEARS_MAX = 1_000;
+/** An entry must fit one frame to the followers, together with the smaller writes that share it. */
+const ENTRY_BYTES_MAX = FRAME_BYTES_MAX_CALL - 2 * MIB;
+/** The most that an entry needs for a locked row, beside keys and value. */
+const LOCK_OVERHEAD_BYTES = 56;
 
 /** Also of one that locks. */
 export type Write = Omit<WriteCall, 'kind'>;
@@ -41,6 +52,7 @@ export function checkWrite(call: Write): number {
     throw invalid(`more than ${WRITE_OPERATIONS_MAX} operations`);
   }
   if (unchanged.length > UNCHANGED_MAX) throw invalid(`more than ${UNCHANGED_MAX} reads`);
+  if (clears.length > CLEARS_MAX) throw invalid(`more than ${CLEARS_MAX} ranges to clear`);
   let bytes = 0;
   for (const { family, key, value } of conditions) {
     checkKey(family, key);
@@ -48,6 +60,7 @@ export function checkWrite(call: Write): number {
   }
   let readBytes = 0;
   for (const { family, rows } of unchanged) {
+    familyNameOf(family);
     for (const key of 'key' in rows ? [rows.key] : [rows.start, rows.end]) {
       if (key === undefined) continue;
       checkKey(family, key);
@@ -70,6 +83,35 @@ export function checkWrite(call: Write): number {
     throw invalid(`${readBytes} bytes of keys that were read exceed ${UNCHANGED_BYTES_MAX}`);
   }
   return bytes + readBytes;
+}
+
+/** The primary key becomes the key of a commit record, and startTs its version. @throws NokvError NOKV_INVALID */
+export function checkTransaction({ start, primary }: TransactionId): void {
+  checkKey(primary.family, primary.key);
+  if (start === 0) throw invalid('a transaction without a start timestamp');
+}
+
+/**
+ * Every lock repeats the primary key, and the commit names every key twice. So both entries may be far larger than the request.
+ * @throws NokvError NOKV_INVALID when the followers could not receive one of them
+ */
+function checkLockBytes(
+  { transaction, clears = [] }: LockCall,
+  operations: readonly RowOperation[],
+): void {
+  const primaryBytes = transaction.primary.key.length;
+  let [prewriteBytes, commitBytes] = [0, 0];
+  for (const operation of operations) {
+    const { length } = operation.key;
+    const bytes =
+      LOCK_OVERHEAD_BYTES + length + (operation.type === 'put' ? operation.value.length : 0);
+    prewriteBytes += bytes + primaryBytes;
+    commitBytes += bytes + length;
+  }
+  const bytes = Math.max(prewriteBytes, commitBytes);
+  if (bytes <= ENTRY_BYTES_MAX) return;
+  if (clears.length > 0) throw tooManyToClear();
+  throw invalid(`the locks of the transaction take ${bytes} bytes, more than ${ENTRY_BYTES_MAX}`);
 }
 
 function checkKey(family: number, key: Uint8Array): void {
@@ -152,8 +194,9 @@ export class WriteDecider {
     const check = (lock: HeldLock | undefined): void => {
       if (lock !== undefined && lock.start !== own) throw keyLocked(lock, timeMs);
     };
-    const checkRange = ({ family, start, end }: RowRange): void => {
-      check(this.#locks.within(family, start, end, changes, own));
+    const others = new RowIndex(() => this.#locks.ofOthers(changes, own));
+    const checkRange = (range: RowRange): void => {
+      check(others.find(range));
     };
     for (const row of [...call.conditions, ...call.operations]) check(this.#locks.on(row, changes));
     for (const { family, rows } of call.unchanged ?? []) {
@@ -167,39 +210,48 @@ export class WriteDecider {
   firstUnmet({ conditions, unchanged = [] }: Write, draft: EntryDraft, row: RegionRow): number {
     const unmet = conditions.findIndex((condition) => !this.#holds(condition, draft, row));
     if (unmet >= 0) return unmet;
-    const changed = unchanged.findIndex((read) => !this.#isUnchanged(read, draft, row));
+    const inFlight = new RowIndex(() => this.#inFlight(draft));
+    const changed = unchanged.findIndex((read) => !this.#isUnchanged(read, draft, row, inFlight));
     return changed < 0 ? -1 : conditions.length + changed;
   }
 
-  /** What it does to rows, with a delete for each that it clears. @throws NokvError NOKV_INVALID when those are too many */
-  operationsOf(
-    { clears = [], operations }: Write,
-    draft: EntryDraft,
-    row: RegionRow,
-  ): readonly RowOperation[] {
-    if (clears.length === 0) return operations;
-    const cleared = clears.flatMap((range) => this.#keysIn(range, draft, row));
-    return [...cleared.map((one) => ({ type: 'del', ...one }) as const), ...operations];
+  /** The operations of a write, after a delete for each row that it clears. @throws NokvError NOKV_INVALID when they do not fit an entry */
+  operationsOf(call: Write | LockCall, draft: EntryDraft, row: RegionRow): readonly RowOperation[] {
+    const { clears = [] } = call;
+    const operations =
+      clears.length === 0
+        ? call.operations
+        : [...this.#cleared(clears, draft, row), ...call.operations];
+    if ('transaction' in call) checkLockBytes(call, operations);
+    return operations;
   }
 
-  /** Of all rows that a range has, or may get from what is in flight. */
-  #keysIn(
-    range: RowRange,
-    draft: EntryDraft,
-    row: RegionRow,
-  ): { family: number; key: Uint8Array }[] {
-    const { family } = range;
-    const stored = this.#reader.keysIn(range, row);
-    if (stored === undefined) throw tooManyToClear();
-    const keys = [...stored];
-    const add = (one: BatchOperation): boolean => {
-      const key = one.key as Uint8Array;
-      if (one.family === family && one.kind === KIND_PUT && covers(range, key)) keys.push(key);
-      return false;
-    };
-    this.#proposals.some(add);
-    draft.operations.forEach(add);
-    return keys.map((key) => ({ family, key }));
+  /** A delete for each row that the ranges have, or get from a change in flight. The limits count for all ranges together. */
+  #cleared(ranges: readonly RowRange[], draft: EntryDraft, row: RegionRow): RowOperation[] {
+    const puts = this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT);
+    const index = new RowIndex(() => [...puts]);
+    const deletes: RowOperation[] = [];
+    let bytes = 0;
+    for (const range of ranges) {
+      const { family } = range;
+      const stored = this.#reader.keysIn(range, row);
+      if (stored === undefined) throw tooManyToClear();
+      const pending =
+        index.find(range) === undefined ? [] : puts.filter((put) => covers(range, put));
+      for (const key of [...stored, ...pending.map((put) => put.key)]) {
+        deletes.push({ type: 'del', family, key });
+        bytes += key.length;
+      }
+      // A scan ends after the key that passes its limit.
+      if (deletes.length > CLEAR_ROWS_MAX || bytes > CLEAR_BYTES_MAX + KEY_BYTES_MAX)
+        throw tooManyToClear();
+    }
+    return deletes;
+  }
+
+  /** The changes that are decided and not applied yet, in a new array. The keys of a region's changes are always bytes. */
+  #inFlight(draft: EntryDraft): (BatchOperation & RowKey)[] {
+    return this.#proposals.operations().concat(draft.operations) as (BatchOperation & RowKey)[];
   }
 
   #holds({ family, key, value }: Condition, draft: EntryDraft, row: RegionRow): boolean {
@@ -209,17 +261,22 @@ export class WriteDecider {
   }
 
   /** What is in the draft, or in flight, comes after every read. */
-  #isUnchanged(read: Unchanged, draft: EntryDraft, { safePoint }: RegionRow): boolean {
+  #isUnchanged(
+    read: Unchanged,
+    draft: EntryDraft,
+    { safePoint }: RegionRow,
+    inFlight: RowIndex<RowKey>,
+  ): boolean {
     const { family, rows, since, expiresAt } = read;
     // Of deletes below it nothing may be left.
     if (since < safePoint || !isLive(expiresAt, draft.timeMs)) return false;
-    const isIn = (one: BatchOperation): boolean =>
-      one.family === family && covers(rows, one.key as Uint8Array);
-    if (draft.operations.some(isIn)) return false;
     const isWritten =
       'key' in rows
-        ? this.#proposals.row(family, rows.key) !== undefined
-        : this.#proposals.some(isIn);
+        ? this.#proposals.row(family, rows.key) !== undefined ||
+          draft.operations.some(
+            (one) => one.family === family && isSameKey(one.key as Uint8Array, rows.key),
+          )
+        : inFlight.find({ family, ...rows }) !== undefined;
     return !isWritten && this.#reader.isUnchanged(read);
   }
 
@@ -248,11 +305,11 @@ export class WriteDecider {
   }
 }
 
-function covers(rows: KeyOrRange, key: Uint8Array): boolean {
-  if ('key' in rows) return isSameKey(key, rows.key);
-  const { start, end } = rows;
-  const isBefore = start !== undefined && compareArrays(key, start) < 0;
-  return !isBefore && (end === undefined || compareArrays(key, end) < 0);
+function covers({ family, start, end }: RowRange, row: RowKey): boolean {
+  const isBefore = start !== undefined && compareArrays(row.key, start) < 0;
+  return (
+    row.family === family && !isBefore && (end === undefined || compareArrays(row.key, end) < 0)
+  );
 }
 
 function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
@@ -274,6 +331,6 @@ export function deletion(family: number, key: Uint8Array, version: number): Batc
   return { kind: KIND_DELETE, family, key, value: NOTHING, expiresAt: 0, version };
 }
 
-/** Wall milliseconds; 0: never. */
+/** Wall milliseconds; 0: never. A time beyond what an entry can store becomes the latest one that it can. */
 export const expiryOf = ({ ttlMs, expiresAt }: PutOperation, timeMs: number): number =>
-  ttlMs > 0 ? timeMs + ttlMs : expiresAt;
+  ttlMs > 0 ? Math.min(timeMs + ttlMs, Number.MAX_SAFE_INTEGER) : expiresAt;

@@ -46,6 +46,10 @@ it('refuses to clear more than goes into one write, and has done nothing then', 
   expect(refused.outcome).toBe('none');
   expect(refused.failure?.details).toMatchObject({ reason: CLEAR_REFUSED });
   expect(await stores.get('last')).toBeUndefined();
+  // The limit counts for all ranges of a write together.
+  const half = { family, start: utf8.encode('k02'), end: undefined };
+  const twice = { kind: 'write', conditions: [], clears: [half, half], operations: [] } as const;
+  expect((await stores.do(twice, stores.name())).failure?.details['reason']).toBe(CLEAR_REFUSED);
   expect((await clear(stores, 'k000001')).outcome).toBe('done');
   expect([await stores.get('k000000'), await stores.get('k000001')]).toEqual(['', undefined]);
   await stores.closeAll();

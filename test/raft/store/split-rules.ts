@@ -21,11 +21,11 @@ const bearAll = (): Undo =>
     'waitingPeer',
     (original) =>
       function (this: Regions, regionId) {
-        return named.get(regionId) ?? original.call(this, regionId);
+        return named.get(`${this.store.storeId} ${regionId}`) ?? original.call(this, regionId);
       },
   );
-/** By region: the replica of a split on the store that a story is about. */
-const named = new Map<number, number>();
+/** By store and region: the replica of a split on the store that a story is about. */
+const named = new Map<string, number>();
 
 /** A replica takes part again, whichever id a message has. */
 const welcomeAll = (): Undo =>
@@ -78,7 +78,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       const { group } = two;
       await two.write('f', '1');
       const late = await splitWithout(two, async ({ storeId, peerId }) => {
-        named.set(UPPER, peerId);
+        named.set(`${storeId} ${UPPER}`, peerId);
         const opened = group.stores.get(storeId) as OpenedStore;
         let isForgotten = false;
         // With it goes what it may have voted.
