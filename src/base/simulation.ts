@@ -36,4 +36,6 @@ export interface SimulationHooks {
   knob(name: Knob, usual: number): number;
   /** Counts that the product took a rare branch. */
   reach(branch: RareBranch): void;
+  /** A client is about to send the commit of a primary key. The simulator aims faults at this moment. */
+  beforeCommit(primary: Uint8Array): void;
 }

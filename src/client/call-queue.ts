@@ -242,7 +242,9 @@ export class CallQueue implements CallOwner {
   /** Half of the wait is drawn: clients that failed together do not come back together. */
   #askLater(pending: PendingCall): void {
     if (this.#env.simulation?.buggify('deadline at retry') === true) {
-      this.#expire(pending);
+      // The next look expires it. Doing so here could start a waiting call on a connection that is being closed.
+      pending.deadlineMs = this.nowMs();
+      this.#hurried.add(pending);
       return;
     }
     pending.hops = 0;

@@ -376,6 +376,7 @@ export class ClusterCalls {
   ): Promise<ResultOf<'settle'>> {
     const step = { transaction, step: 'commit', version, isOverdue: false } as const;
     const sent = new WriteName();
+    this.#env.simulation?.beforeCommit(transaction.primary.key);
     try {
       return await this.#settle(transaction.primary.key, step, endMs, sent);
     } catch (error) {

@@ -55,7 +55,7 @@ export class PendingCall implements Asker {
   /** The epoch version that the region must have; 0: any. */
   readonly rangeVersion: number;
   /** Monotonic, as all times here. */
-  readonly deadlineMs: number;
+  deadlineMs: number;
   /** Of the nodes, at the moment that the call speaks of. */
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
   readonly resolve: (result: Result) => void;

@@ -4,45 +4,79 @@
  */
 import { NokvError } from '../base/errors.js';
 import type { Store } from './cluster.js';
-import { ACCOUNTS, belowPrimaries, COUNTER_PRIMARIES, RECORDED } from './keys.js';
+import type { SeedHooks } from './hooks.js';
+import { REDIS_PREFIX } from './keys.js';
 import type { OperatorHost } from './operator.js';
 import { pick } from './pick.js';
 import { commitMsOf } from './plan.js';
 import type { SimOperator } from './program.js';
 
-const PAUSE_MS_MAX = 2500;
+const PAUSE_MS_MAX = 2400;
+/** While some commits pass, others reach their last step, so that a fault meets several. */
+const SKIPPED_COMMITS_MAX = 6;
+const COMMIT_WAIT_MS = 1500;
+/** For this time after a loss of replies, deadlines expire at retries with a raised chance. */
+const HASTE_MS = 400;
+const HASTE_PERCENT = 35;
 
 export class CommitStorm {
   readonly #host: OperatorHost;
   readonly #operator: SimOperator;
+  readonly #hooks: SeedHooks;
   readonly #rush: (ms: number) => void;
   #splits: number;
 
   /** `rush` makes the clients commit without a pause for so many milliseconds. */
-  constructor(host: OperatorHost, operator: SimOperator, rush: (ms: number) => void) {
+  constructor(
+    host: OperatorHost,
+    operator: SimOperator,
+    hooks: SeedHooks,
+    rush: (ms: number) => void,
+  ) {
     this.#host = host;
     this.#operator = operator;
+    this.#hooks = hooks;
     this.#rush = rush;
     this.#splits = 0;
   }
 
   async run(isOver: () => boolean): Promise<void> {
     const { plan, random, sleep } = this.#host;
-    const commitMs = commitMsOf(plan);
     for (;;) {
-      await sleep(PAUSE_MS_MAX / 5 + random.below(PAUSE_MS_MAX));
-      const rushMs = commitMs + random.below(commitMs);
-      this.#rush(rushMs);
-      await sleep(rushMs);
+      await sleep(PAUSE_MS_MAX / 3 + random.below(PAUSE_MS_MAX));
+      const primary = await this.#awaitCommit();
       if (isOver()) return;
       if (pick(random, ...plan.commitFaults) === 'blackout') await this.#blackout();
-      else await this.#dropReplies();
+      else await this.#dropReplies(primary, isOver);
     }
+  }
+
+  /** Resolves with a primary key when its commit is sent. With one region there is no such commit, and any moment will do. */
+  async #awaitCommit(): Promise<string | undefined> {
+    const { plan, random, sleep } = this.#host;
+    const waitMs = plan.pdMembers === 0 ? commitMsOf(plan) : COMMIT_WAIT_MS;
+    // The counters of the Redis clients commit less often than the others, so some faults wait for them.
+    const isForRedis = plan.api?.workloads.includes('redis') === true && random.chance(1, 2);
+    const wanted = isForRedis ? new RegExp(`^${REDIS_PREFIX}`) : /^[!-~]{1,20}$/;
+    let skipped = isForRedis ? 0 : random.below(SKIPPED_COMMITS_MAX);
+    const sent = new Promise<string>((resolve) => {
+      this.#hooks.onCommit = (primary) => {
+        const key = Buffer.from(primary).toString('latin1');
+        if (wanted.test(key) && skipped-- <= 0) resolve(key);
+      };
+    });
+    this.#rush(waitMs);
+    const primary = await Promise.race([sent, sleep(waitMs).then(() => undefined)]);
+    this.#hooks.onCommit = undefined;
+    this.#rush(0);
+    return primary;
   }
 
   /** Kills all nodes. The stores return first, and serve for a while before they hear from PD. */
   async #blackout(): Promise<void> {
-    const { cluster, counts, random, sleep, note } = this.#host;
+    const { cluster, counts, plan, random, sleep, note } = this.#host;
+    // The commit may or may not reach the logs in this time, which is shorter than its round trip.
+    if (random.chance(1, 2)) await sleep(random.below(Math.ceil(commitMsOf(plan) / 8)));
     const storesMs = random.below(300);
     const pdMs = storesMs + 1500 + random.below(2000);
     const death = random.chance(1, 3)
@@ -59,7 +93,7 @@ export class CommitStorm {
   }
 
   /** Requests of the clients arrive, but the replies are lost. Meanwhile the primary keys may move to a new region. */
-  async #dropReplies(): Promise<void> {
+  async #dropReplies(primary: string | undefined, isOver: () => boolean): Promise<void> {
     const { cluster, counts, plan, random, sleep, note } = this.#host;
     const { net } = cluster;
     const users = cluster.users.map(({ address }) => address);
@@ -70,21 +104,32 @@ export class CommitStorm {
     const isLong = plan.timeoutMs <= 2000 && random.chance(1, 2);
     const ms = isLong ? plan.timeoutMs - random.below(150) : 50 + random.below(600);
     counts.replyLosses++;
-    note(`replies to clients are lost for ${ms} ms`);
+    note(`replies to clients are lost for ${ms} ms or more`);
     for (const link of links) link.cut();
-    const splitting = this.#splitAtPrimaries();
+    const splitting = primary === undefined ? undefined : this.#splitBelow(primary);
     await sleep(ms);
+    if (!isLong) await Promise.race([splitting, sleep(ms)]);
     // Without a reset, TCP would deliver the replies late.
     net.breakConnections((from, to) => users.includes(from) && to !== from);
     for (const link of links) link.heal();
-    await splitting;
+    await Promise.all([splitting, this.#hasten(isOver)]);
   }
 
-  async #splitAtPrimaries(): Promise<void> {
+  async #hasten(isOver: () => boolean): Promise<void> {
+    const { plan, sleep } = this.#host;
+    if (plan.buggifyPercent === 0 || isOver()) return;
+    this.#hooks.buggifyPercent = HASTE_PERCENT;
+    await sleep(HASTE_MS);
+    if (!isOver()) this.#hooks.buggifyPercent = plan.buggifyPercent;
+  }
+
+  /** Splits just below the key. Each split is closer to it than the earlier ones, so the key moves to a new region every time. */
+  async #splitBelow(primary: string): Promise<void> {
     const { counts, plan, random, sleep, note } = this.#host;
     const maySplit = plan.api === undefined ? plan.splitEveryMs > 0 : plan.pdMembers > 0;
     if (!maySplit || random.chance(1, 4)) return;
-    const key = this.#splitKey();
+    const before = String.fromCharCode(primary.charCodeAt(primary.length - 1) - 1);
+    const key = `${primary.slice(0, -1)}${before}~${String(++this.#splits).padStart(6, '0')}`;
     await sleep(random.below(commitMsOf(plan)));
     note(`a region is split at ${key} while commits are in doubt`);
     try {
@@ -94,12 +139,5 @@ export class CommitStorm {
       if (!(error instanceof NokvError)) throw error;
       note(`the split at ${key} failed: ${error.message}`);
     }
-  }
-
-  #splitKey(): string {
-    const { plan, random } = this.#host;
-    if (plan.api === undefined) return pick(random, ...ACCOUNTS, ...RECORDED);
-    if (random.chance(1, 5)) return pick(random, ...COUNTER_PRIMARIES);
-    return belowPrimaries(++this.#splits);
   }
 }

@@ -41,14 +41,16 @@ export function drawKnobs(random: Prng, mayDropHistory: boolean): Knobs {
 
 export class SeedHooks implements SimulationHooks {
   readonly branches: BranchCounts;
-  /** The chance of each injected event, out of 100. The run raises it only while faults strike. */
+  /** The chance of each injected event, out of 100. It is 0 before and after the storm. */
   buggifyPercent: number;
+  onCommit: ((primary: Uint8Array) => void) | undefined;
   readonly #knobs: Knobs;
   readonly #random: Prng;
 
   constructor(knobs: Knobs, random: Prng) {
     this.branches = noBranches();
     this.buggifyPercent = 0;
+    this.onCommit = undefined;
     this.#knobs = knobs;
     this.#random = random;
   }
@@ -63,5 +65,9 @@ export class SeedHooks implements SimulationHooks {
 
   reach(branch: RareBranch): void {
     this.branches[branch]++;
+  }
+
+  beforeCommit(primary: Uint8Array): void {
+    this.onCommit?.(primary);
   }
 }

@@ -35,12 +35,14 @@ export const ROWS = numbered('row', 16);
 
 /** The first row of each counter pair, which is the primary key of its transactions. */
 export const COUNTER_PRIMARIES = numbered('ca/', 12);
+/** The first rows of the Redis clients' counters begin with this prefix. */
+export const REDIS_PREFIX = 'ca/r';
 /** All second rows sort after this key, and all first rows before it. */
 export const COUNTER_CUT = 'cm';
 export const secondaryOf = (primary: string): string => primary.replace('ca/', 'cz/');
 
-/** Ascending keys just below the primary keys of all counters. A split at the next one moves the primary keys to a new region. */
-export const belowPrimaries = (number: number): string => `ca.${String(number).padStart(6, '0')}`;
+/** No workload writes below this key, so a region that ends here applies no entries. */
+export const QUIET_END = 'b';
 
 /** The keys at which the regions of the API workloads are split. */
 export const API_CUTS: readonly string[] = [COUNTER_CUT, ...ROWS.slice(1)];

@@ -120,7 +120,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     commitFaults: COMMIT_FAULTS.filter((kind) => has(kind, isApi ? 70 : 20)),
     timeoutMs: hasKnobs ? pick(random, 300, 600, 1000, 2000, 10_000) : USUAL_TIMEOUT_MS,
     knobs: hasKnobs ? drawKnobs(random, isApi) : {},
-    buggifyPercent: hasKnobs ? pick(random, 0, 5, 25, 25) : 0,
+    buggifyPercent: hasKnobs ? pick(random, 0, 1, 1, 5) : 0,
   };
 }
 

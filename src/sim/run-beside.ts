@@ -10,8 +10,11 @@ import { FAULT_KINDS } from './plan.js';
 import { addPlain, failureOf } from './report-json.js';
 import { quietnessOf, type SimReport, type SimSettings } from './run-seeds.js';
 
-/** Seeds of one process: a start takes half a second. */
-const CHUNK = 10;
+/** The seeds of one process. Its first seeds cost several times as much as later ones, because the code is not optimized yet. */
+const CHUNK_MIN = 10;
+const CHUNK_MAX = 50;
+/** Each job gets several chunks, so that all jobs end at about the same time. */
+const CHUNKS_PER_JOB = 2;
 
 type Plain = Readonly<Record<string, unknown>>;
 
@@ -35,14 +38,16 @@ export async function runSeedsBeside(
   const { signal = new AbortController().signal } = settings;
   const kinds = faults.length === FAULT_KINDS.length ? 'all' : faults.join(',') || 'none';
   const reports: Plain[] = [];
-  const chunks = Math.ceil(seeds / CHUNK);
+  const share = Math.ceil(seeds / (processes * CHUNKS_PER_JOB));
+  const size = Math.min(CHUNK_MAX, Math.max(CHUNK_MIN, share));
+  const chunks = Math.ceil(seeds / size);
   let [next, done] = [0, 0];
   const work = async (): Promise<void> => {
     while (next < chunks) {
       signal.throwIfAborted();
       const chunk = next++;
-      const count = Math.min(CHUNK, seeds - chunk * CHUNK);
-      const args = ['sim', '--seed', String(first + chunk * CHUNK), '--seeds', String(count)];
+      const count = Math.min(size, seeds - chunk * size);
+      const args = ['sim', '--seed', String(first + chunk * size), '--seeds', String(count)];
       const rest = ['--faults', kinds, '--seconds', `${stormMs / 1000}`];
       const report = await run([...args, ...rest], signal);
       reports[chunk] = report;

@@ -169,7 +169,7 @@ class SeedRun {
   #beginCommitStorm(api: ApiRun | undefined, isOver: () => boolean): () => boolean {
     if (this.#plan.commitFaults.length === 0) return () => true;
     return this.#beginActor('commit-storm', '10.0.2.20', (host, program) =>
-      new CommitStorm(host, program, (ms) => api?.rush(ms)).run(isOver),
+      new CommitStorm(host, program, this.hooks, (ms) => api?.rush(ms)).run(isOver),
     );
   }
 

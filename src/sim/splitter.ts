@@ -1,6 +1,6 @@
 /** Who splits regions while faults strike, at keys that clients use or between them; and who makes one of two again. */
 import { NokvError } from '../base/errors.js';
-import { ACCOUNTS, API_CUTS, RECORDED, registerName } from './keys.js';
+import { ACCOUNTS, API_CUTS, QUIET_END, RECORDED, registerName } from './keys.js';
 import type { OperatorHost } from './operator.js';
 import type { SimOperator } from './program.js';
 
@@ -15,7 +15,10 @@ export async function splitRegions(
     await sleep(random.below(2 * plan.splitEveryMs));
     if (isOver()) return;
     const at = keys[random.below(keys.length)] as string;
-    const key = random.chance(1, 3) ? `${at}.1` : at;
+    const drawn = random.chance(1, 3) ? `${at}.1` : at;
+    // The first split of the only region leaves a quiet region behind, whose snapshots lag behind the writes of the new one.
+    const isFirst = plan.api !== undefined && plan.cuts.length === 0 && counts.splits === 0;
+    const key = isFirst ? QUIET_END : drawn;
     note(`a region is split at ${key}`);
     try {
       await program.split(key);

@@ -22,11 +22,11 @@ const edit = (file: string, search: string, replace: string): Edit => ({
   replace,
 });
 
-/** A store that has not heard from PD since its start takes valid timestamps for future ones. */
+/** A store that has not heard from PD since its start takes the timestamps of a commit for future ones. */
 const REFUSE_VALID_TIMESTAMPS = edit(
-  'raft/store/store-timestamps.ts',
-  'if (this.isPlausible(timestamp, regionMs)) return true;',
-  'return this.isPlausible(timestamp, 0);',
+  'raft/store/region-writes.ts',
+  'timestamps?.isGiven(timestamp, order.nowMs()) === false',
+  'timestamps?.isPlausible(timestamp, 0) === false',
 );
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */
@@ -87,7 +87,13 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'a watcher ends when the stores restart before PD',
     breaks: ['typed-errors'],
-    edits: [REFUSE_VALID_TIMESTAMPS],
+    edits: [
+      edit(
+        'raft/store/store-timestamps.ts',
+        'if (this.isPlausible(timestamp, regionMs)) return true;',
+        'return this.isPlausible(timestamp, 0);',
+      ),
+    ],
   },
   {
     name: 'a later page of a scan misses an acknowledged batch',

@@ -19,8 +19,12 @@ export function fitToApi(plan: Plan, random: Prng, hasPdFaults: boolean): Plan {
   );
   const cuts = new Set([COUNTER_CUT, ...pickSome(random, API_CUTS, 1 + random.below(3))]);
   const isSpread = hasPd && !startsWhole && random.chance(1, 8);
+  // The split of the only region needs clients that sleep through it.
+  const workloads = new Set(plan.api.workloads);
+  if (hasPd && startsWhole) workloads.add('idle');
   return {
     ...plan,
+    api: { hasTrueClocks, workloads: [...workloads] },
     stores: isSpread ? 5 : 3,
     clients: 0,
     keys: 1,

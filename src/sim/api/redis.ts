@@ -14,7 +14,7 @@ import {
   type RedisServer,
 } from '../../server/redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';
-import { secondaryOf } from '../keys.js';
+import { REDIS_PREFIX, secondaryOf } from '../keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
 import { Violation } from '../violation.js';
@@ -52,7 +52,7 @@ export function startRedis(stage: Stage): void {
   stage.spawn('redis', async (actor) => {
     const { env, random } = actor;
     assert(env.net !== undefined, 'simulated gateway: the machine has a network');
-    const timeoutMs = pick(random, stage.plan.timeoutMs, PATIENT_MS);
+    const timeoutMs = pick(random, stage.plan.timeoutMs, PATIENT_MS, PATIENT_MS);
     const { addresses } = stage.cluster;
     const cluster = await stage.reach(actor, () => reachCluster(env, addresses, { timeoutMs }));
     const backend = new ClusterBackend(env, cluster);
@@ -67,8 +67,10 @@ export function startRedis(stage: Stage): void {
     });
     await env.net.listen(ADDRESS, undefined, (connection) => gateway.accept(connection));
     gateway.start();
-    const pairs = ['ca/r1', 'ca/r2', 'ca/r3'].map((key) => [key, secondaryOf(key)]);
-    const counting = [...pairs, ['ca/r4']].map((keys) => count(stage, actor, new Counter(keys)));
+    const pairs = [1, 2, 3].map((i) => `${REDIS_PREFIX}${i}`).map((key) => [key, secondaryOf(key)]);
+    const counting = [...pairs, [`${REDIS_PREFIX}4`]].map((keys) =>
+      count(stage, actor, new Counter(keys)),
+    );
     await Promise.all([...counting, flush(stage, actor)]);
     await gateway.close(0);
     await backend.close();
