@@ -46,7 +46,7 @@ export class CommitStorm {
       await sleep(PAUSE_MS_MAX / 3 + random.below(PAUSE_MS_MAX));
       const primary = await this.#awaitCommit();
       if (isOver()) return;
-      if (pick(random, ...plan.commitFaults) === 'blackout') await this.#blackout();
+      if (pick(random, ...plan.commitFaults) === 'blackout') await this.#blackout(isOver);
       else await this.#dropReplies(primary, isOver);
     }
   }
@@ -73,10 +73,11 @@ export class CommitStorm {
   }
 
   /** Kills all nodes. The stores return first, and serve for a while before they hear from PD. */
-  async #blackout(): Promise<void> {
+  async #blackout(isOver: () => boolean): Promise<void> {
     const { cluster, counts, plan, random, sleep, note } = this.#host;
-    // The commit may or may not reach the logs in this time, which is shorter than its round trip.
-    if (random.chance(1, 2)) await sleep(random.below(Math.ceil(commitMsOf(plan) / 8)));
+    // Mostly the commit gets the time to be applied, and only its reply is lost.
+    const restore = this.#cutReplies();
+    if (random.chance(3, 4)) await sleep(commitMsOf(plan));
     const storesMs = random.below(300);
     const pdMs = storesMs + 1500 + random.below(2000);
     const death = random.chance(1, 3)
@@ -89,37 +90,48 @@ export class CommitStorm {
     };
     kill(cluster.stores, storesMs);
     kill(cluster.pdMembers, pdMs);
-    await sleep(pdMs + 500);
+    restore();
+    // The clients retry many times until the stores are back. Injected deadlines would end nearly all of their calls before that.
+    await this.#buggifyFor(pdMs + 500, 0, isOver);
+  }
+
+  /** Holds back everything that stores send to the users. Returns a function that drops what was held back, and ends the fault. */
+  #cutReplies(): () => void {
+    const { net, stores, users } = this.#host.cluster;
+    const addresses = users.map(({ address }) => address);
+    const links = addresses.flatMap((user) =>
+      stores.map(({ machine }) => net.link(machine.address, user)),
+    );
+    for (const link of links) link.cut();
+    return () => {
+      // Without a reset, TCP would deliver the replies late.
+      net.breakConnections((from, to) => addresses.includes(from) && to !== from);
+      for (const link of links) link.heal();
+    };
   }
 
   /** Requests of the clients arrive, but the replies are lost. Meanwhile the primary keys may move to a new region. */
   async #dropReplies(primary: string | undefined, isOver: () => boolean): Promise<void> {
-    const { cluster, counts, plan, random, sleep, note } = this.#host;
-    const { net } = cluster;
-    const users = cluster.users.map(({ address }) => address);
-    const links = users.flatMap((user) =>
-      cluster.stores.map(({ machine }) => net.link(machine.address, user)),
-    );
+    const { counts, plan, random, sleep, note } = this.#host;
     // A client that reconnects just before its deadline gives up in the middle of its retries.
-    const isLong = plan.timeoutMs <= 2000 && random.chance(1, 2);
+    const isLong = plan.timeoutMs <= 2000 && random.chance(1, 4);
     const ms = isLong ? plan.timeoutMs - random.below(150) : 50 + random.below(600);
     counts.replyLosses++;
     note(`replies to clients are lost for ${ms} ms or more`);
-    for (const link of links) link.cut();
+    const restore = this.#cutReplies();
     const splitting = primary === undefined ? undefined : this.#splitBelow(primary);
     await sleep(ms);
     if (!isLong) await Promise.race([splitting, sleep(ms)]);
-    // Without a reset, TCP would deliver the replies late.
-    net.breakConnections((from, to) => users.includes(from) && to !== from);
-    for (const link of links) link.heal();
-    await Promise.all([splitting, this.#hasten(isOver)]);
+    restore();
+    const percent = plan.buggifyPercent === 0 ? 0 : HASTE_PERCENT;
+    await Promise.all([splitting, this.#buggifyFor(HASTE_MS, percent, isOver)]);
   }
 
-  async #hasten(isOver: () => boolean): Promise<void> {
+  /** Waits for `ms`, with another chance of injected events than the seed's. */
+  async #buggifyFor(ms: number, percent: number, isOver: () => boolean): Promise<void> {
     const { plan, sleep } = this.#host;
-    if (plan.buggifyPercent === 0 || isOver()) return;
-    this.#hooks.buggifyPercent = HASTE_PERCENT;
-    await sleep(HASTE_MS);
+    if (!isOver()) this.#hooks.buggifyPercent = percent;
+    await sleep(ms);
     if (!isOver()) this.#hooks.buggifyPercent = plan.buggifyPercent;
   }
 
@@ -127,7 +139,7 @@ export class CommitStorm {
   async #splitBelow(primary: string): Promise<void> {
     const { counts, plan, random, sleep, note } = this.#host;
     const maySplit = plan.api === undefined ? plan.splitEveryMs > 0 : plan.pdMembers > 0;
-    if (!maySplit || random.chance(1, 4)) return;
+    if (!maySplit || random.chance(1, 8)) return;
     const before = String.fromCharCode(primary.charCodeAt(primary.length - 1) - 1);
     const key = `${primary.slice(0, -1)}${before}~${String(++this.#splits).padStart(6, '0')}`;
     await sleep(random.below(commitMsOf(plan)));

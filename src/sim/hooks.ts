@@ -26,7 +26,7 @@ const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   historyMs: [1500, 4000],
   deduplicatedWritesMax: [2, 20],
   clearRowsMax: [2, 3, 5],
-  runningCallsMax: [4],
+  runningCallsMax: [4, 16, 64],
 };
 
 /** The judge of recorded transactions reads all versions from the disks, so only seeds without it `mayDropHistory`. */

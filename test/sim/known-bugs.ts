@@ -22,11 +22,12 @@ const edit = (file: string, search: string, replace: string): Edit => ({
   replace,
 });
 
-/** A store that has not heard from PD since its start takes the timestamps of a commit for future ones. */
+/** A store that has not heard from PD since its start takes the timestamps of a primary commit for future ones. */
 const REFUSE_VALID_TIMESTAMPS = edit(
   'raft/store/region-writes.ts',
   'timestamps?.isGiven(timestamp, order.nowMs()) === false',
-  'timestamps?.isPlausible(timestamp, 0) === false',
+  "call.step === 'commit' && Buffer.compare(call.key, call.transaction.primary.key) === 0 && " +
+    'timestamps?.isPlausible(timestamp, 0) === false',
 );
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */

@@ -110,9 +110,12 @@ describe('Counter', () => {
       [3, 3],
       [2, 1],
     ]) {
-      expect(() => counter.check(values)).toThrow('1 acknowledged increments and 1 of unknown');
+      expect(() => counter.check(values)).toThrow('from 1 to 2');
     }
     expect([counter.check([1, 1]), counter.check([2, 2])]).toEqual([1, 2]);
-    expect(() => counter.check([1, 1])).toThrow('at least 2');
+    expect(() => counter.check([1, 1])).toThrow('from 2 to 2');
+    counter.end('unknown');
+    counter.end('done');
+    expect(() => counter.check([4, 4])).toThrow('from 3 to 3');
   });
 });
