@@ -14,6 +14,7 @@ import type { SimOperator } from './program.js';
 const PAUSE_MS_MAX = 2400;
 /** While some commits pass, others reach their last step, so that a fault meets several. */
 const SKIPPED_COMMITS_MAX = 6;
+const RUSHED_COMMITS = 3;
 const COMMIT_WAIT_MS = 1500;
 /** For this time after a loss of replies, deadlines expire at retries with a raised chance. */
 const HASTE_MS = 400;
@@ -65,7 +66,8 @@ export class CommitStorm {
         if (wanted.test(key) && skipped-- <= 0) resolve(key);
       };
     });
-    this.#rush(waitMs);
+    // The rush is short because it is expensive, and commits also come without it.
+    this.#rush(RUSHED_COMMITS * commitMsOf(plan));
     const primary = await Promise.race([sent, sleep(waitMs).then(() => undefined)]);
     this.#hooks.onCommit = undefined;
     this.#rush(0);

@@ -116,6 +116,8 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
   const hasKnobs = has('knobs', isApi ? 90 : 40);
   return {
     ...cluster,
+    // Busy clients on several regions cost the most CPU time. Where the API seeds cover those paths too, three clients are enough.
+    clients: allowed.includes('api') && cluster.pdMembers > 0 ? 3 : cluster.clients,
     api: isApi ? drawApi(random) : undefined,
     commitFaults: COMMIT_FAULTS.filter((kind) => has(kind, isApi ? 70 : 20)),
     timeoutMs: hasKnobs ? pick(random, 300, 600, 1000, 2000, 10_000) : USUAL_TIMEOUT_MS,
