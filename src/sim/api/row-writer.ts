@@ -18,8 +18,6 @@ interface Attempt {
   readonly seen: Seen;
 }
 
-const NO_CONDITIONS: Rows = new Map();
-
 export class RowWriter {
   readonly #stage: Stage;
   readonly #actor: Actor;
@@ -49,7 +47,7 @@ export class RowWriter {
   }
 
   /** Sends a put, a delete or a batch with the values that `expected` has as conditions. @throws Violation */
-  async write(rows: Rows, expected = NO_CONDITIONS, ttlMs?: number): Promise<Outcome> {
+  async write(rows: Rows, expected: Rows = new Map(), ttlMs?: number): Promise<Outcome> {
     const history = this.#stage.rows;
     const name = `${this.#actor.name} ${expected.size > 0 ? 'conditional ' : ''}write`;
     const write = history.begin(name, rows, ttlMs);
