@@ -40,6 +40,13 @@ const REPORT_CONFLICTS_IN_DOUBT = edit(
 const NO_RETRY_IN_DOUBT =
   "assert(error.outcome === 'none', 'attempts: a commit that may have happened is not repeated');";
 
+/** The leader does whatever PD orders, as long as a majority is left. */
+const TRUST_PD = edit(
+  'raft/store/change-safety.ts',
+  'if (answering.has(leaves) && !facts.isRequested) {',
+  'if (false) {',
+);
+
 export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'a commit forgets its doubt after a split, and rolls back its secondaries',
@@ -155,6 +162,34 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         'import { isTooMuchToClear }',
         'import { clearInSteps, isTooMuchToClear }',
       ),
+    ],
+  },
+  {
+    name: 'membership: PD takes stores that are cut off during a split for lost disks',
+    breaks: ['safe-changes'],
+    edits: [
+      TRUST_PD,
+      edit(
+        'pd/cluster-picture.ts',
+        'const facts = recentFacts(registry, storeId, nowMs);',
+        'const facts = registry.known.get(storeId)?.facts;',
+      ),
+    ],
+  },
+  {
+    name: 'membership: a removal counts a running store with an empty disk as a voter',
+    breaks: ['safe-changes'],
+    edits: [
+      edit('raft/store/change-guard.ts', '(progress.get(id)?.match ?? 0) >= probe', 'true'),
+      edit('raft/store/change-guard.ts', '!this.#host.activity.isSilent(peer, id)', 'true'),
+    ],
+  },
+  {
+    name: 'membership: a move for a merge puts two replicas on one host',
+    breaks: ['safe-changes'],
+    edits: [
+      TRUST_PD,
+      edit('pd/schedule/small-neighbours.ts', 'keepsHosts(plan, region, id, store)', 'true'),
     ],
   },
 ];
