@@ -42,7 +42,7 @@ export type Settle = (
 export class LockResolver {
   readonly #settle: Settle;
   /** Under way, by transaction and row. */
-  readonly #resolving: Map<string, Promise<boolean>>;
+  readonly #resolving: Map<string, { readonly done: Promise<boolean>; readonly endMs: number }>;
 
   constructor(settle: Settle) {
     this.#settle = settle;
@@ -52,14 +52,15 @@ export class LockResolver {
   /** False: nobody knows yet whether it is committed. @throws (rejects) as the calls of a client */
   resolve(lock: MetLock, endMs: number): Promise<boolean> {
     const name = `${lock.transaction.start} ${Buffer.from(lock.key).toString('hex')}`;
-    let resolving = this.#resolving.get(name);
-    if (resolving === undefined) {
-      resolving = this.#run(lock, endMs).finally(() => this.#resolving.delete(name));
-      this.#resolving.set(name, resolving);
-      return resolving;
+    const running = this.#resolving.get(name);
+    if (running === undefined) {
+      const done = this.#run(lock, endMs).finally(() => this.#resolving.delete(name));
+      this.#resolving.set(name, { done, endMs });
+      return done;
     }
-    // The deadline of the caller that began the resolution is not this caller's.
-    return resolving.catch((error: unknown) => {
+    // Sharing must not make this caller outlive its deadline, or fail before it.
+    if (running.endMs > endMs) return this.#run(lock, endMs);
+    return running.done.catch((error: unknown) => {
       if (error instanceof TimeoutError) return false;
       throw error;
     });

@@ -87,17 +87,16 @@ export class RangeFeed {
     const { start, end, family } = this.#range;
     const clocks = this.#calls.nodes.clocksAt(sinceMs);
     const nowhere = { version: 0, key: undefined };
-    const ask = async (part: RegionPart): Promise<Part> => {
+    const ask = (part: RegionPart): Promise<ChangesResult> => {
       const question = { family, start: part.start, end: part.end, after: undefined, sinceMs };
       const rest = { upTo: 0, waitMs: 0, bytesMax: 0 };
       const call = { ...question, ...rest };
-      const { to } = await this.#calls.ask(this.#questioner, part.regionId, call, clocks);
-      return { start: part.start, end: part.end, after: to };
+      return this.#calls.ask(this.#questioner, part.regionId, call, clocks);
     };
     while (this.#parts.length === 0) {
       try {
         const regions = this.#cut([{ start, end, after: nowhere }]);
-        this.#parts = await Promise.all(regions.map(ask));
+        this.#parts = firstParts(regions, await Promise.all(regions.map(ask)));
       } catch (error) {
         await this.#calls.recover(error);
       }
@@ -256,6 +255,19 @@ export class RangeFeed {
         this.#onNews();
       });
   }
+}
+
+/**
+ * Each region begins at its own version. A transaction that is committed in one region and still locked in another would lie on both sides
+ * of that beginning, so all regions begin before such transactions.
+ */
+function firstParts(regions: readonly Part[], answers: readonly ChangesResult[]): Part[] {
+  const locked = answers.filter(({ to, closed }) => answers.length > 1 && closed !== to.version);
+  const latest = locked.reduce((least, { closed }) => Math.min(least, closed), Infinity);
+  return regions.map(({ start, end }, i) => {
+    const version = Math.min(latest, (answers[i] as ChangesResult).to.version);
+    return { start, end, after: { version, key: undefined } };
+  });
 }
 
 /** Negative when `a` comes first. A place without a key is behind all of its version. */

@@ -43,7 +43,10 @@ export interface ChangesResult {
   readonly rows: readonly ChangedRow[];
   /** Everything up to there was told. */
   readonly to: ChangePlace;
-  /** Nothing more is written to the range at versions up to this one. When it is behind `to`, there is more. */
+  /**
+   * Nothing more is written to the range at versions up to this one. When it is behind `to`, there is more. In the answer that names a
+   * beginning, a value other than `to.version` is a version before all transactions that the region has had locks of since then.
+   */
   readonly closed: number;
 }
 

@@ -33,7 +33,8 @@ describe('a commit whose reply is lost', () => {
     await read(world, db, keys);
     let commits = 0;
     const heal = intercept(async (call, handle) => {
-      if (call.kind !== 'write' && !isCommitOf(call, 'a')) return handle();
+      const isWrite = call.kind === 'write' && text(call.operations[0]?.key) === 'a';
+      if (!isWrite && !isCommitOf(call, 'a')) return handle();
       if (commits > 0) return refusal(next);
       const answer = await handle();
       if (answer.outcome !== 'done') return answer;
@@ -149,4 +150,46 @@ it('names the read that another open transaction has locked', async () => {
   txn.put('a', 'new');
   const error = await world.settled(failureOf(txn.commit()));
   expect(error?.details).toMatchObject({ reason: 'read', key: 'i' });
+});
+
+it('does not commit a secondary again when a copy of its prewrite arrives late', async () => {
+  const world = await new SplitWorld(7).start();
+  const db = await world.connect();
+  await read(world, db, ['a', 'z']);
+  let late: (() => Promise<unknown>) | undefined;
+  intercept((call, handle) => {
+    if (late !== undefined || call.kind !== 'lock' || text(call.operations[0]?.key) !== 'z')
+      return handle();
+    late = handle;
+    return inDoubt();
+  });
+  await world.settled(
+    db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v', ttlMs: 1_000 }))),
+  );
+  await world.world.run(2_000);
+  await world.settled(late!());
+  expect(world.oldestLock()).toBeGreaterThan(0);
+  expect(await read(world, db, ['a', 'z'])).toEqual([undefined, undefined]);
+});
+
+it('ends a read at its own deadline while a later read resolves the same lock', async () => {
+  const world = await new SplitWorld(8).start();
+  const [writer, db] = [await world.connect(), await world.connect({ timeoutMs: 2_000 })];
+  await read(world, writer, ['a', 'z']);
+  let isDown = false;
+  intercept((call, handle) => {
+    if (isCommitOf(call, 'a')) return new Promise(() => undefined);
+    return isDown && call.kind === 'settle'
+      ? refusal('NOKV_BUSY', { isRetryable: true })
+      : handle();
+  });
+  void failureOf(writer.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v' }))));
+  await world.world.run(100);
+  let error: NokvError | undefined;
+  void failureOf(db.get('z')).then((failure) => (error = failure));
+  await world.world.run(1_800);
+  isDown = true;
+  void failureOf(db.get('z'));
+  await world.world.run(400);
+  expect(error?.code).toBe('NOKV_TIMEOUT');
 });

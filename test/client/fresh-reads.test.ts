@@ -50,6 +50,16 @@ describe('after an acknowledged commit whose secondary is still locked', () => {
     expect([rows.length, text(rows.at(-1)?.key)]).toEqual([ROWS.length + 1, key]);
   });
 
+  it('a new watcher gets the whole transaction', async () => {
+    const { world, db } = await committed(8, 'u999');
+    const watcher = db.watch()[Symbol.asyncIterator]();
+    const changes = [await world.settled(watcher.next()), await world.settled(watcher.next())];
+    expect(changes.map(({ value }) => value)).toMatchObject([
+      { key: new TextEncoder().encode('a'), isWhole: false },
+      { key: new TextEncoder().encode('u999'), isWhole: true },
+    ]);
+  });
+
   it('a snapshot that was taken beside the lock is refused for that row alone', async () => {
     const { world } = await committed(2, 'u999');
     const read = await stepReader(world);

@@ -63,6 +63,11 @@ export class LockView {
     return this.#proposals.row(locksOf(family), key)?.value;
   }
 
+  /** The version of the last write of a key that is in flight, or 0. */
+  pendingVersion({ family, key }: RowKey): number {
+    return this.#proposals.row(family, key)?.version ?? 0;
+  }
+
   /** Of a transaction, if it is decided in what is in flight. */
   outcome(start: number, draft: TransactionChanges): OutcomeRow | undefined {
     const inDraft = draft.outcomes.get(start);

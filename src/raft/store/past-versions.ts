@@ -7,6 +7,8 @@
 interface Mark {
   readonly ms: number;
   readonly version: number;
+  /** The lowest startTs of the locks that the region had until the next mark; Infinity if it had none. */
+  readonly oldestLock: number;
 }
 
 const MARKS_MAX = 256;
@@ -18,8 +20,8 @@ export class PastVersions {
   /** Oldest first. */
   #marks: Mark[];
 
-  constructor(ms: number, version: number) {
-    this.#marks = [{ ms: floorOf(ms), version }];
+  constructor(ms: number, version: number, oldestLock = 0) {
+    this.#marks = [{ ms: floorOf(ms), version, oldestLock: oldestLock || Infinity }];
   }
 
   /** For a region that is split off. */
@@ -29,12 +31,24 @@ export class PastVersions {
     return copy;
   }
 
-  /** From now on this version is the newest one. */
-  note(ms: number, version: number): void {
+  /** From now on this version is the newest one. `oldestLock`: the lowest startTs of the region's locks, or 0. */
+  note(ms: number, version: number, oldestLock: number): void {
     if (version <= (this.#marks.at(-1) as Mark).version) return;
-    this.#marks.push({ ms: floorOf(ms), version });
+    this.#marks.push({ ms: floorOf(ms), version, oldestLock: oldestLock || Infinity });
     if (this.#marks.length <= MARKS_MAX) return;
-    this.#marks = this.#marks.filter((_, i) => i % 2 === 0 || i > MARKS_MAX / 2);
+    this.#marks = this.#marks.flatMap((mark, i, marks) => {
+      if (i >= MARKS_MAX / 2) return [mark];
+      if (i % 2 === 1) return [];
+      return [
+        { ...mark, oldestLock: Math.min(mark.oldestLock, (marks[i + 1] as Mark).oldestLock) },
+      ];
+    });
+  }
+
+  /** The lowest startTs of all locks that the region has had since it was at `version`; Infinity if there were none. */
+  oldestLockSince(version: number): number {
+    const marks = this.#marks.filter((mark) => mark.version >= version);
+    return Math.min(...marks.map(({ oldestLock }) => oldestLock));
   }
 
   /** undefined: nobody knows it here. */

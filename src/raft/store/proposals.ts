@@ -39,6 +39,7 @@ export interface PendingRow {
   /** undefined: it is deleted. */
   readonly value: Uint8Array | undefined;
   readonly expiresAt: number;
+  readonly version: number;
 }
 
 export class Proposals {
@@ -203,8 +204,8 @@ export interface SettledProposal {
 }
 
 function addRows(rows: Map<string, PendingRow>, proposal: Proposal): void {
-  for (const { kind, family, key, value, expiresAt } of proposal.entry.operations) {
+  for (const { kind, family, key, value, expiresAt, version } of proposal.entry.operations) {
     const found = kind === KIND_PUT ? value : undefined;
-    rows.set(rowName(family, key as Uint8Array), { proposal, value: found, expiresAt });
+    rows.set(rowName(family, key as Uint8Array), { proposal, value: found, expiresAt, version });
   }
 }

@@ -93,7 +93,7 @@ export class RegionChanges {
     const { maxVersion } = host.peer.row;
     this.#past =
       from === undefined
-        ? new PastVersions(host.clock.monotonicMs(), maxVersion)
+        ? new PastVersions(host.clock.monotonicMs(), maxVersion, host.peer.locks.oldest)
         : from.#past.copy();
     this.#recent = undefined;
     this.#followers = new Set();
@@ -137,11 +137,13 @@ export class RegionChanges {
     // This replica began later: nobody can tell what was there by then, but for what is old enough.
     const oldest = Math.min(row.maxVersion, Math.max(row.safePoint, TIMESTAMP_MIN));
     const version = this.#past.at(call.sinceMs) ?? oldest;
+    // Another region may have committed a transaction that was locked here. `closed` then differs from the place, and lies before startTs.
+    const lockTs = this.#past.oldestLockSince(version);
     return foundReply({
       kind: 'changes',
       rows: [],
       to: { version, key: undefined },
-      closed: version,
+      closed: lockTs === Infinity ? version : lockTs - (lockTs - 1 === version ? 2 : 1),
     });
   }
 
@@ -149,7 +151,7 @@ export class RegionChanges {
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
     const row = this.#row;
     const { bytesEach } = this.#host.logShare;
-    this.#past.note(this.#nowMs, row.maxVersion);
+    this.#past.note(this.#nowMs, row.maxVersion, this.#host.peer.locks.oldest);
     if (isRangeNew) {
       this.#recent = undefined;
       this.refuseAll(refused('NOKV_EPOCH', 'Cannot answer: the region has another range by now'));

@@ -114,13 +114,20 @@ export class TransactionDecider {
       expiresAt: wallMsOf(start) + 1,
       version: start,
     });
-    return this.#carryOut(transaction, version, draft);
+    return this.#carryOut(transaction, version, draft, false);
   }
 
-  #carryOut({ start }: TransactionId, version: number, draft: EntryDraft): Settled {
+  /** Commits the locks of a transaction at `version`, or drops them if that is 0. `mayBeLate`: it may have been committed here before. */
+  #carryOut(
+    { start }: TransactionId,
+    version: number,
+    draft: EntryDraft,
+    mayBeLate = true,
+  ): Settled {
     for (const lock of this.#locks.of(start, draft.changes)) {
       const { family, key } = lock;
-      const stored = version === 0 ? undefined : this.#stored(lock, draft);
+      const isWritten = version > 0 && !(mayBeLate && this.#isLate(lock, version, draft));
+      const stored = isWritten ? this.#stored(lock, draft) : undefined;
       if (stored?.value !== undefined) {
         const { value, expiresAt } = stored;
         draft.add({ kind: KIND_PUT, family, key, value, expiresAt, version });
@@ -129,6 +136,25 @@ export class TransactionDecider {
       draft.changes.locks.set(rowName(family, key), undefined);
     }
     return settledAs({ start, version });
+  }
+
+  /**
+   * True for a lock that a delayed copy of a prewrite has set after the commit. A region without the primary key has no record by which
+   * it could refuse that prewrite. The key of a genuine lock has no version from commitTs on.
+   */
+  #isLate(lock: HeldLock, commitTs: number, draft: EntryDraft): boolean {
+    const { family, key } = lock;
+    const newest = Math.max(
+      this.#db.reader.newestVersion(family, key),
+      this.#locks.pendingVersion(lock),
+    );
+    if (newest >= commitTs) return true;
+    // The draft can hold a write of a locked key only if it also holds the lock.
+    const name = rowName(family, key);
+    if (!draft.lockRows.has(name)) return false;
+    return draft.operations.some(
+      (one) => one.version >= commitTs && rowName(one.family, one.key as Uint8Array) === name,
+    );
   }
 
   /** Decided already, applied or in flight. */
