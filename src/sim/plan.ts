@@ -131,7 +131,7 @@ const WORKLOAD_PERCENT: Readonly<Record<ApiWorkload, number>> = {
   idle: 70,
   watch: 50,
   redis: 45,
-  extremes: 0,
+  extremes: 40,
   outage: 50,
 };
 

@@ -49,6 +49,22 @@ export class RowReader {
     await this.#stage.attempt(() => this.read(kind, key));
   }
 
+  /** Scans a short range that ends with `key`, so that the row is on a later page of a scan within one region. @throws Violation */
+  async onLastPage(key: string): Promise<void> {
+    const { random, name } = this.#actor;
+    const history = this.#stage.rows;
+    const reverse = random.chance(1, 3);
+    const order = reverse ? ROWS.toReversed() : ROWS;
+    const at = order.indexOf(key);
+    const keys = order.slice(Math.max(0, at - 2 - random.below(5)), at + 1);
+    await this.#stage.attempt(async () => {
+      const from = history.now();
+      const rows = await this.#db.scan({ ...boundsOf(keys.toSorted()), reverse }).take(ROWS.length);
+      const seen = this.#observed(keys, rows, Infinity, false);
+      history.read(`${name} scan up to ${key}`, { from, to: history.now() }, seen);
+    });
+  }
+
   /** Reads `key`, and other rows if the kind of read has several. @throws Violation, or the error of the call */
   async read(kind: ReadKind, key: string, past: Past = {}, earliest?: Span): Promise<void> {
     const { rows } = this.#stage;

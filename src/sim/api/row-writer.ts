@@ -104,8 +104,9 @@ export class RowWriter {
   async #writeAndRead(count: number): Promise<void> {
     const rows = this.#drawRows(count);
     if ((await this.write(rows)) !== 'done') return;
-    const keys = [...rows.keys()].slice(-2);
-    await Promise.all(keys.map((key) => this.#reader.inSteps(key)));
+    const keys = [...rows.keys()];
+    const scans = keys.slice(1).map((key) => this.#reader.onLastPage(key));
+    await Promise.all([...scans, this.#reader.inSteps(keys.at(-1) ?? '')]);
   }
 
   async #writeIfKnown(): Promise<void> {
