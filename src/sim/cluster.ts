@@ -176,6 +176,19 @@ export class Cluster {
     this.revive(store, afterMs);
   }
 
+  /** All members of PD lose their disks, and begin again with `--init` after `afterMs`. Terms and log indexes start over. */
+  rebuildPd(afterMs: number): void {
+    const names = this.pdMembers.map(({ machine }) => machine.name);
+    const kept = this.#leftDisks.splice(0).filter(({ store }) => !names.includes(store));
+    this.#leftDisks.push(...kept);
+    for (const [term, leader] of this.#leaders) if (leader.isPd) this.#leaders.delete(term);
+    for (const member of this.pdMembers) {
+      member.machine.die({ kind: 'kill' });
+      member.machine.replaceDisk();
+      this.#startLater(member, afterMs);
+    }
+  }
+
   /** With an empty disk it is no member: it may say so and end, or stay out. */
   startLost(store: Store): void {
     if (!store.machine.isRunning) this.#start(store);
@@ -231,7 +244,8 @@ export class Cluster {
         env,
         member: store.id,
         members: this.#pdAddresses,
-        isNew: this.#isNew,
+        // A member's disk is empty only at the first start and after `rebuildPd`.
+        isNew: true,
         isSpreading: this.#isSpread,
         onMove: () => {
           this.#counts.operators++;

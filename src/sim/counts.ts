@@ -63,6 +63,10 @@ export class Counts {
   replyLosses = 0;
   /** PD died before a commit in a cluster without other faults. */
   pdOutages = 0;
+  /** One clock was days ahead for a while. */
+  clockLeaps = 0;
+  /** PD lost all its disks. */
+  pdRebuilds = 0;
   /** Disks that were read and compared. */
   replicas = 0;
   /** Keys whose history was too hard to decide. */
@@ -95,6 +99,8 @@ export class Counts {
       this.clientKills +
       this.blackouts +
       this.replyLosses +
+      this.clockLeaps +
+      this.pdRebuilds +
       this.pdOutages
     );
   }

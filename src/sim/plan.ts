@@ -26,15 +26,28 @@ export const FAULT_KINDS = [
   'replies',
   'knobs',
   'api',
+  'leap',
+  'rebuild',
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
 const COMMIT_FAULTS = ['blackout', 'replies'] as const;
 export type CommitFault = (typeof COMMIT_FAULTS)[number];
+/** The faults of time-storm.ts. */
+const TIME_FAULTS = ['leap', 'rebuild'] as const;
+export type TimeFault = (typeof TIME_FAULTS)[number];
 /** These kinds change how the clients fare, and are drawn on top of a plan for the cluster. */
-export const CLIENT_KINDS: readonly FaultKind[] = [...COMMIT_FAULTS, 'knobs', 'api'];
+export const CLIENT_KINDS: readonly FaultKind[] = [
+  ...COMMIT_FAULTS,
+  ...TIME_FAULTS,
+  'knobs',
+  'api',
+];
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
-export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | CommitFault | 'knobs' | 'api'>;
+export type StrikeKind = Exclude<
+  FaultKind,
+  'members' | 'migrate' | CommitFault | TimeFault | 'knobs' | 'api'
+>;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */
 export const API_WORKLOADS = ['counters', 'idle', 'watch', 'redis', 'extremes', 'outage'] as const;
@@ -50,6 +63,7 @@ export interface Plan extends ClusterPlan {
   /** Undefined if the clients use registers, the bank and recorded transactions. */
   readonly api: ApiPlan | undefined;
   readonly commitFaults: readonly CommitFault[];
+  readonly timeFaults: readonly TimeFault[];
   /** The timeout of a client's calls. */
   readonly timeoutMs: number;
   readonly knobs: Knobs;
@@ -123,6 +137,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     timeoutMs: hasKnobs ? pick(random, 300, 600, 1000, 2000, 10_000) : USUAL_TIMEOUT_MS,
     knobs: hasKnobs ? drawKnobs(random, isApi) : {},
     buggifyPercent: hasKnobs ? pick(random, 0, 1, 1, 5) : 0,
+    timeFaults: TIME_FAULTS.filter((kind) => has(kind, 50)),
   };
 }
 

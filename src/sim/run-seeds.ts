@@ -119,6 +119,8 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   replies: 'replyLosses',
   knobs: 'knobSeeds',
   api: 'apiSeeds',
+  leap: 'clockLeaps',
+  rebuild: 'pdRebuilds',
 };
 
 /** What there was too little of. */

@@ -8,6 +8,7 @@ import type { Death } from './machine.js';
 import type { Link } from './net/link.js';
 import { PdStorm } from './pd-storm.js';
 import type { StrikeKind, Plan } from './plan.js';
+import { TimeStorm } from './time-storm.js';
 import type { World } from './world.js';
 
 /** A process that was told to die at a call of the disk dies all the same after this. */
@@ -26,6 +27,7 @@ export class Storm {
   readonly #counts: Counts;
   readonly #random: Prng;
   readonly #pd: PdStorm;
+  readonly #time: TimeStorm;
   #isOver: boolean;
 
   constructor(world: World, cluster: Cluster, plan: Plan, counts: Counts) {
@@ -35,6 +37,7 @@ export class Storm {
     this.#counts = counts;
     this.#random = world.random('storm');
     this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
+    this.#time = new TimeStorm(world, cluster, plan, counts);
     this.#isOver = false;
   }
 
@@ -42,12 +45,14 @@ export class Storm {
     this.#cluster.onElection = (leader) => this.#maybeCoup(leader);
     this.#cluster.onChange = () => this.#maybeDisturb();
     if (this.#plan.faults.length > 0) this.#next();
+    this.#time.begin();
   }
 
   /** The way is free, disks have room, and everybody who can is woken up and started. */
   end(): void {
     this.#isOver = true;
     this.#world.note('the faults are over');
+    this.#time.end();
     this.#cluster.net.healAll();
     for (const { machine } of [...this.#cluster.stores, ...this.#cluster.pdMembers]) {
       machine.cancelDeath();
