@@ -138,7 +138,11 @@ export class Numbers {
     }
     this.#timestamps.resumeAbove(highestTimestamp(status));
     if (!coverAll(registry.routes)) return;
-    this.#recovery = this.#ids.skipUnseen() ? 'storing' : 'done';
+    // A range that has changed proves an earlier PD, even if all regions with ids from it were merged away.
+    const isRebuilt =
+      this.#ids.isUsed || registry.routes.some(({ route }) => route.rangeVersion > 1);
+    if (isRebuilt) this.#ids.skipUnseen(this.#timestamps.nowMs());
+    this.#recovery = isRebuilt ? 'storing' : 'done';
     this.refresh();
     env.log.write('info', 'control plane has the reports of all regions', {});
   }

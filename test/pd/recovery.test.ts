@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Call } from '../../src/rpc/calls.js';
 import { askFor } from '../../src/server/cluster/ask-node.js';
+import { mergeRegions } from '../../src/server/cluster/merge-regions.js';
 import { splitRegion } from '../../src/server/cluster/split-region.js';
 import { TimeWorld } from './time-world.js';
 
@@ -38,6 +39,20 @@ describe('a PD that starts with empty disks', () => {
     await world.start(HIGH);
     await world.pass(3_000);
     expect(await ask(world, ID)).toBeGreaterThan(unused);
+  });
+
+  it('never reuses the id of a region that was merged away, however often it is rebuilt', async () => {
+    const world = new TimeWorld(5, [LOW, LOW]);
+    await world.begin();
+    for (let rebuilds = 0; rebuilds < 2; rebuilds++) {
+      const regionId = (await ask(world, ID)) + 1;
+      await world.settled(splitRegion(world.addresses, world.asking, Buffer.from('t')));
+      await world.settled(mergeRegions(world.addresses, world.asking, regionId, 2));
+      world.kill(['pd']);
+      await world.rebuildPd();
+      await world.pass(3_000);
+      expect(await ask(world, ID)).toBeGreaterThan(regionId);
+    }
   });
 
   it('continues above a timestamp that was only read at, though all clocks are behind it', async () => {
