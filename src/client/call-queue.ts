@@ -137,7 +137,9 @@ export class CallQueue implements CallOwner {
     this.#calls.add(pending);
     if (deadlineMs < latestMs) this.#hurried.add(pending);
     this.#bytes += bytes;
-    if (this.#hasRoom(bytes) && this.#waiting.length === 0) this.#start(pending);
+    // A commit holds locks while it waits for its timestamp, so that request never queues behind other calls.
+    if (call.kind === 'timestamp') this.#ask(pending);
+    else if (this.#hasRoom(bytes) && this.#waiting.length === 0) this.#start(pending);
     else this.#waiting.push(pending);
     if (!this.#isLooking) void this.#look();
     return pending;

@@ -45,8 +45,8 @@ export class Timestamps {
   #askForAll(): void {
     const wanted = this.#wanted;
     this.#wanted = [];
-    const above = Math.max(...wanted.map((one) => one.above));
-    const endMs = Math.max(...wanted.map((one) => one.endMs));
+    const above = wanted.reduce((most, one) => Math.max(most, one.above), 0);
+    const endMs = wanted.reduce((last, one) => Math.max(last, one.endMs), -Infinity);
     const call = { kind: 'timestamp', count: wanted.length, above, oldest: this.#oldest } as const;
     const timers = wanted.filter((one) => one.endMs + HURRY_MS < endMs).map(this.#hurry);
     const asking = this.#ask(call, endMs).finally(() => {

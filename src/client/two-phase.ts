@@ -37,7 +37,10 @@ type Locked = Extract<Result, { readonly kind: 'lock' }>;
 
 /** The interval of heartbeats; a lock is overdue after 5 s. */
 const HEARTBEAT_MS = 2_000;
-/** Locks block readers, so they are released if PD gives no commitTs within this time. The next attempt waits for PD without locks. */
+/**
+ * Locks block readers, so they are released if PD gives no commitTs within this time. The next attempt waits for PD without locks, and
+ * then allows twice the time, so that a commit also succeeds when PD is only slow.
+ */
 const COMMIT_TS_MS = 1_000;
 /** The locks of a finished attempt are released for at least this long, also after the deadline of the call. */
 const CLEANUP_MS = 1_000;
@@ -59,11 +62,13 @@ export async function commitAcross(
 ): Promise<number> {
   const pause = new RetryPause(host.env, 'commit', endMs);
   const { primary, locking } = choosePrimary(parts);
+  let commitTsMs = COMMIT_TS_MS;
   for (let start = startTs; ; start = 0) {
     const id = { start: start || (await host.timestamp(0, endMs)), primary };
-    const attempt = await new Commit(host, id, { write, parts, locking }, endMs).run();
+    const attempt = await new Commit(host, id, { write, parts, locking, commitTsMs }, endMs).run();
     if ('unmet' in attempt) return attempt.unmet;
     const { retryAfter } = attempt;
+    if (retryAfter instanceof TimeoutError) commitTsMs *= 2;
     if (lockOf(retryAfter) === undefined) await pause.wait(retryAfter);
     else await host.locks.beforeRetry(retryAfter, pause, endMs);
   }
@@ -91,6 +96,8 @@ interface CommitPlan {
   readonly parts: readonly WritePart[];
   /** The parts that are prewritten, beginning with that of the primary key. The others hold only reads. */
   readonly locking: readonly WritePart[];
+  /** How long the attempt waits for its commitTs. */
+  readonly commitTsMs: number;
 }
 
 /** One attempt, with one startTs. */
@@ -144,7 +151,7 @@ class Commit {
       if (unmet >= 0) return { unmet: (locking[i] as WritePart).places[unmet] as number };
       highest = Math.max(highest, version);
     }
-    const patienceMs = this.#host.env.clock.monotonicMs() + COMMIT_TS_MS;
+    const patienceMs = this.#host.env.clock.monotonicMs() + this.#plan.commitTsMs;
     let commitTs: number;
     try {
       commitTs = await this.#host.timestamp(highest, Math.min(this.#endMs, patienceMs));
@@ -216,10 +223,11 @@ class Commit {
     return { retryAfter: new Error('another client rolled the transaction back as overdue') };
   }
 
-  /** Only a retry waits for the rollback, because it would meet the locks of this attempt. */
+  /** Only a retry waits for the rollback, because it would meet the locks of this attempt. It does not wait beyond the deadline. */
   async #abort(attempt: Attempt): Promise<Attempt> {
     const rollingBack = this.#rollBack();
-    if ('retryAfter' in attempt) await rollingBack;
+    const hasTime = this.#cleanupEndMs === this.#endMs;
+    if ('retryAfter' in attempt && hasTime) await rollingBack;
     return attempt;
   }
 

@@ -193,3 +193,15 @@ it('ends a read at its own deadline while a later read resolves the same lock', 
   await world.world.run(400);
   expect(error?.code).toBe('NOKV_TIMEOUT');
 });
+
+it('commits although every timestamp takes longer than the first attempt waits', async () => {
+  const world = await new SplitWorld(9).start();
+  const db = await world.connect();
+  await read(world, db, ['a', 'z']);
+  intercept(async (call, handle) => {
+    if (call.kind === 'timestamp') await world.nap(1_100);
+    return handle();
+  });
+  await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v' }))));
+  expect(await read(world, db, ['a', 'z'])).toEqual(['v', 'v']);
+});
