@@ -41,7 +41,7 @@ export class Output {
   }
 
   /**
-   * Adds a line of text, with its control characters escaped. Resolves to false when nobody reads any more.
+   * Adds a line of text, with its control characters escaped. Resolves to false once the reader has closed the pipe.
    * @throws the reason of the signal, when it stalled
    */
   line(text: string): Promise<boolean> {

@@ -201,7 +201,7 @@ export class ClusterCalls {
   }
 
   /**
-   * Sends a call to the leader of a region, and again after a lock was in its way. Without a route the store finds the region. A read that
+   * Sends a call to the leader of a region, and again after it has met a lock. Without a route the store finds the region. A read that
    * takes a snapshot names the epoch of the route, so that the range of the snapshot is known.
    */
   async #ask(

@@ -95,7 +95,7 @@ export class ReadRules {
     return undefined;
   }
 
-  /** As `blockerOfGet`, for the read set of a transaction that commits at a timestamp. Its own locks do not count. */
+  /** Returns the entry in flight that must be applied before a read set is validated. The transaction's own locks do not count. */
   blockerOfCheck({ unchanged, start, version }: ValidateCall, nowMs: number): Proposal | undefined {
     for (const { family, rows } of unchanged) {
       const blocker =

@@ -23,7 +23,7 @@ export function timeOffsetOf(statuses: Statuses): number {
   return Math.max(0, ...[...statuses.values()].map((status) => status?.clock?.offsetMs ?? 0));
 }
 
-/** Of an even number of values, the lower of the middle two; 0 of none. */
+/** Returns the median: the lower middle value of an even count, and 0 for an empty list. */
 function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? 0;
 }

@@ -159,7 +159,7 @@ export class Stage {
     }
   }
 
-  /** As `pause`, but a rush ends it after up to `staggerMs`, so that a fault meets commits in all of their steps. */
+  /** Waits like `pause`, but a rush ends the wait after up to `staggerMs`, so that a fault meets commits in all of their steps. */
   async pauseUnlessRushed(actor: Actor, meanMs: number, staggerMs: number): Promise<void> {
     if (this.world.nowUs < this.#rushEndUs) return;
     await new Promise<void>((resolve) => {
