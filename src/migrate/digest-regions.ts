@@ -82,20 +82,23 @@ export async function digestRegions(
 ): Promise<ClusterDigest> {
   const moments: RegionMoment[] = [];
   for (const id of regionIds) moments.push(await momentOf(clock, nodes, id));
-  const asOf = given ?? Math.max(clock.nowMs(), ...moments.map(({ at }) => at.timeMs));
+  // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not received the offset yet.
+  const offsetMs = Math.max(0, ...moments.map(({ leader }) => leader.clock?.offsetMs ?? 0));
+  const asOf = given ?? Math.max(clock.nowMs(), ...moments.map(({ at }) => at.timeMs - offsetMs));
+  const clusterMs = Math.min(asOf + offsetMs, Number.MAX_SAFE_INTEGER);
   const replicas: NodeDigest[] = [];
   let isOneMoment = true;
   let before = 0;
   for (const first of moments) {
     const members = membersOf(first);
-    let [moment, timeMs, bytes] = [first, asOf, 0];
+    let [moment, timeMs, bytes] = [first, clusterMs, 0];
     const pages = members.map(({ node }) => pagesOf(nodes, node, () => callAt(moment, timeMs)));
     const digests = await compareReplicas(pages, async (count) => {
       bytes = count;
       onProgress(before + bytes);
       if (clock.monotonicMs() - moment.takenMs < MOMENT_MS) return;
       moment = await momentOf(clock, nodes, first.region.regionId);
-      timeMs = Math.max(asOf, moment.at.timeMs);
+      timeMs = Math.max(clusterMs, moment.at.timeMs);
       isOneMoment = false;
     });
     before += bytes;

@@ -6,6 +6,7 @@ import { ALL_KEYS } from '../../src/gateway/backend.js';
 import { ClusterBackend } from '../../src/server/cluster-backend.js';
 import { askCluster } from '../../src/server/cluster/ask-node.js';
 import { clusterSurvey } from '../../src/server/cluster/cluster-survey.js';
+import { digestClusterOf } from '../../src/server/cluster/digest-replicas.js';
 import { realignTime } from '../../src/server/cluster/realign-time.js';
 import { TimeWorld } from './time-world.js';
 
@@ -123,6 +124,32 @@ describe.each([
     await world.settled(copy);
     await world.pass(3_500);
     expect(await world.settled(db.getMany(['b', 'x', 'y']))).toEqual([undefined, '11', undefined]);
+  });
+
+  it('is wall time for digests after a realignment', async () => {
+    const world = new TimeWorld(7, homes);
+    const db = await world.begin();
+    world.jumpClocks(world.nodes, 2 * DAY_MS);
+    await world.pass(2_500);
+    await world.settled(db.put('a', 'written meanwhile'));
+    world.jumpClocks(world.nodes, -2 * DAY_MS);
+    await world.pass(2_500);
+    await world.settled(realignTime(world.addresses, world.asking));
+    const expiresAt = world.nowMs + 60_000;
+    await world.settled(db.put('ticket', '1', { expiresAt }));
+    const { signal } = new AbortController();
+    const digest = async (given?: number) => {
+      const { asOf, families } = await world.settled(
+        digestClusterOf(world.addresses, world.asking, given, signal, () => undefined),
+      );
+      return { asOf, rows: families?.default.rows };
+    };
+    expect(await digest(expiresAt - 1)).toEqual({ asOf: expiresAt - 1, rows: 2 });
+    expect(await digest(expiresAt)).toEqual({ asOf: expiresAt, rows: 1 });
+    expect((await digest(Number.MAX_SAFE_INTEGER)).rows).toBe(1);
+    const present = await digest();
+    expect(present.rows).toBe(2);
+    expect(Math.abs(present.asOf - world.nowMs)).toBeLessThan(2_000);
   });
 
   it('is wall time again for a Redis gateway and a stale reader that were connected during the leap', async () => {

@@ -3,7 +3,7 @@
  * expiries and timestamps are always in cluster time, so nothing on disk changes and no expired row returns. Pure. docs/time.md
  *
  * A read moment with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
- * only send it back.
+ * only send it back. The caller of a digest converts its time itself (migrate/digest-regions.ts).
  */
 import type { Call, Request, Result, RowOperation } from '../../rpc/calls.js';
 import type { Reply } from './answers.js';
