@@ -24,6 +24,7 @@ export const BACKUP_COLUMNS: readonly Column[] = [
   { name: 'FILES', align: 'right' },
   { name: 'SIZE', align: 'right' },
   { name: 'WORKDIR' },
+  { name: 'DATABASE', align: 'right' },
 ];
 
 /** A backup as --json prints it. */
@@ -33,6 +34,11 @@ export interface ReportedBackup {
   workdir: string;
   files: number;
   bytes: number;
+}
+
+/** A backup as "nokv backup list --json" prints it. */
+export interface ListedBackupReport extends ReportedBackup {
+  database: number | null;
 }
 
 interface Info {
@@ -47,6 +53,14 @@ export function reportedBackup({ id, createdMs, workdir, files, bytes }: Info): 
   return { id, created: new Date(createdMs).toISOString(), workdir, files, bytes };
 }
 
-export function backupRow({ id, created, workdir, files, bytes }: ReportedBackup): string[] {
-  return [String(id), created, formatCount(files), formatBytes(bytes), workdir];
+export function backupRow(backup: ListedBackupReport): string[] {
+  const { id, created, workdir, files, bytes, database } = backup;
+  return [
+    String(id),
+    created,
+    formatCount(files),
+    formatBytes(bytes),
+    workdir,
+    String(database ?? '-'),
+  ];
 }

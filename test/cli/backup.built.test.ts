@@ -78,7 +78,11 @@ it('makes, lists, restores and prunes backups of one moment each', async () => {
     removed: [1],
   });
   const { data } = answer('backup', 'list', '--from', backups) as { data: { backups: unknown[] } };
-  expect(data.backups).toMatchObject([{ id: 2 }, { id: 3 }]);
+  expect(data.backups).toMatchObject([
+    { id: 2, database: 1 },
+    { id: 3, database: 1 },
+  ]);
+  expect(nokv(['backup', 'list', '--from', backups]).stdout).toMatch(/WORKDIR +DATABASE\n.* 1\n/);
   expect(answer('backup', 'verify', '--from', backups)).toMatchObject({
     status: 0,
     data: { is_sound: true, damage: [] },

@@ -2,7 +2,7 @@ import {
   BACKUP_COLUMNS,
   backupRow,
   fromFlag,
-  type ReportedBackup,
+  type ListedBackupReport,
   reportedBackup,
 } from '../../cli/backup-text.js';
 import { BaseCommand } from '../../cli/base-command.js';
@@ -10,7 +10,7 @@ import { tableLines } from '../../cli/table.js';
 import { listBackups } from '../../server/backups.js';
 
 interface Report {
-  backups: (ReportedBackup | { id: number; error: string })[];
+  backups: (ListedBackupReport | { id: number; error: string })[];
 }
 
 export default class BackupList extends BaseCommand<typeof BackupList> {
@@ -26,7 +26,9 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
 
   override async run(): Promise<Report> {
     const listed = listBackups(this.flags.from);
-    const backups = listed.map((one) => ('error' in one ? one : reportedBackup(one)));
+    const backups = listed.map((one) =>
+      'error' in one ? one : { ...reportedBackup(one), database: one.database ?? null },
+    );
     if (backups.length === 0) this.log('no backup yet');
     const rows = backups.map((one) =>
       'error' in one ? [String(one.id), one.error] : backupRow(one),

@@ -8,6 +8,7 @@ interface Report {
   kept: readonly number[];
   removed: readonly number[];
   removed_bytes: number;
+  damaged: readonly number[];
 }
 
 export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
@@ -37,15 +38,21 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
 
   override async run(): Promise<Report> {
     const { from, keep, 'across-databases': acrossDatabases } = this.flags;
-    const { kept, removed, removedBytes } = await pruneBackups(from, keep, { acrossDatabases });
+    const result = await pruneBackups(from, keep, { acrossDatabases });
+    const { kept, removed, removedBytes, damaged = [] } = result;
     this.log(
       `removed ${formatCountOf(removed.length, 'backup')}, ${formatBytes(removedBytes)}; ${kept.length} left`,
     );
-    if (kept.length > keep) {
+    if (damaged.length > 0) {
+      this.note(
+        `damaged backups do not count towards --keep: ${damaged.join(', ')}; see "nokv backup verify"`,
+      );
+    }
+    if (kept.length - damaged.length > keep) {
       this.note(
         `more than ${keep} are left: some are of other databases, or cannot be read; see "nokv backup list"`,
       );
     }
-    return { kept, removed, removed_bytes: removedBytes };
+    return { kept, removed, removed_bytes: removedBytes, damaged };
   }
 }

@@ -68,10 +68,18 @@ export function mayBeOfOneDatabase(records: readonly BackupRecord[]): boolean {
   });
 }
 
-/** The ids of the backups that stay when each series keeps its newest `keep`. */
-export function idsToKeep(all: readonly Series[], keep: number): Set<number> {
+/**
+ * The ids of the backups that stay when each series keeps its newest `keep` backups that are not `damaged`. A damaged backup stays
+ * while it is among the newest `keep` of its series, because the next backup may repair it.
+ */
+export function idsToKeep(
+  all: readonly Series[],
+  keep: number,
+  damaged: ReadonlySet<number>,
+): Set<number> {
   const kept = all.flatMap((series, i) => {
-    const newest = series.slice(-keep);
+    const sound = new Set(series.filter(({ id }) => !damaged.has(id)).slice(-keep));
+    const newest = series.filter((record, at) => at >= series.length - keep || sound.has(record));
     // Once a new database has overtaken the numbers of an old one, only its first backup still proves that the two differ.
     // Without that backup, the next prune would take them for one database.
     const oldestKept = newest[0] as BackupRecord;

@@ -5,7 +5,7 @@ import { checkNames } from '../requests.js';
 import { settledPath } from '../settled-path.js';
 import { BackupDirectory, type ListedBackup } from './backup-directory.js';
 import { pieces } from './file-copy.js';
-import type { BackupHead, StoredFile } from './format.js';
+import { type BackupHead, type BackupRecord, type StoredFile, storedName } from './format.js';
 import { idsToKeep, seriesOf } from './lineage.js';
 
 /** What a backup is. */
@@ -20,8 +20,16 @@ export interface BackupInfo {
   readonly bytes: number;
 }
 
+interface ListedInfo extends BackupInfo {
+  /**
+   * Backups of one database have the same number. The databases are numbered from 1 in the order of their oldest backups, so a prune
+   * may change the numbers. Absent if only a part of the record can be read.
+   */
+  readonly database?: number;
+}
+
 /** A backup whose record can be read, or what is wrong with it. */
-export type BackupEntry = BackupInfo | { readonly id: number; readonly error: string };
+export type BackupEntry = ListedInfo | { readonly id: number; readonly error: string };
 
 export function infoOf({ id, createdMs, workdir, files }: BackupHead): BackupInfo {
   const bytes = [...files.values()].reduce((sum, one) => sum + one.bytes, 0);
@@ -30,11 +38,16 @@ export function infoOf({ id, createdMs, workdir, files }: BackupHead): BackupInf
 
 /** Oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError, CorruptionError */
 export function listWith(env: Env, directory: string): BackupEntry[] {
-  return BackupDirectory.open(env.fs, settledPath(env.fs, directory)).list().map(entryOf);
+  const backups = BackupDirectory.open(env.fs, settledPath(env.fs, directory));
+  const listed = backups.list();
+  const all = seriesOf(backups.readAll().records);
+  const numbers = new Map(all.flatMap((series, i) => series.map(({ id }) => [id, i + 1] as const)));
+  return listed.map((one) => entryOf(one, numbers.get(one.id)));
 }
 
-function entryOf({ id, head, error }: ListedBackup): BackupEntry {
-  return head === undefined ? { id, error: error?.message ?? '' } : infoOf(head);
+function entryOf({ id, head, error }: ListedBackup, database: number | undefined): BackupEntry {
+  if (head === undefined) return { id, error: error?.message ?? '' };
+  return database === undefined ? infoOf(head) : { ...infoOf(head), database };
 }
 
 export interface VerifyOptions {
@@ -150,6 +163,8 @@ export interface PruneResult {
   readonly removed: readonly number[];
   /** Of files that no backup needs any more. */
   readonly removedBytes: number;
+  /** The kept backups with a file that is missing or has the wrong size. Absent if there are none. */
+  readonly damaged?: readonly number[];
 }
 
 export interface PruneOptions {
@@ -160,7 +175,8 @@ export interface PruneOptions {
 const PRUNE_NAMES = new Set(['acrossDatabases']);
 
 /**
- * Removes all backups but the newest `keep` of each database. A corrupt record goes once it is older than the newest `keep` backups.
+ * Removes all backups but the newest `keep` of each database. A backup with a missing file, or a file of the wrong size, does not
+ * count towards `keep`. A corrupt record goes once it is older than the newest `keep` backups.
  * A record that is unreadable for another reason, such as a newer format, stays. @throws as listWith; LockedError
  */
 export async function pruneWith(
@@ -183,7 +199,8 @@ export async function pruneWith(
   const backups = await BackupDirectory.claim(env, settledPath(env.fs, directory), false);
   try {
     const { records, errors } = backups.readAll();
-    const kept = idsToKeep(acrossDatabases ? [records] : seriesOf(records), keep);
+    const incomplete = incompleteIds(backups, records);
+    const kept = idsToKeep(acrossDatabases ? [records] : seriesOf(records), keep, incomplete);
     const oldest = records.at(-keep)?.id ?? 0;
     const removed = backups.ids().filter((id) => {
       const error = errors.get(id);
@@ -192,10 +209,20 @@ export async function pruneWith(
     for (const id of removed) backups.forget(id);
     const removedBytes = backups.removeUnused();
     backups.finish();
-    return { kept: backups.ids(), removed, removedBytes };
+    const result = { kept: backups.ids(), removed, removedBytes };
+    const keptDamaged = result.kept.filter((id) => incomplete.has(id));
+    return keptDamaged.length === 0 ? result : { ...result, damaged: keptDamaged };
   } finally {
     backups.close();
   }
+}
+
+/** The ids of the backups with a file that is missing or has the wrong size. Reads no file contents. */
+function incompleteIds(backups: BackupDirectory, records: readonly BackupRecord[]): Set<number> {
+  const present = new Set(backups.stored().map(storedName));
+  const lacksFile = ({ files }: BackupRecord): boolean =>
+    [...files.keys()].some((name) => !present.has(name));
+  return new Set(records.filter(lacksFile).map(({ id }) => id));
 }
 
 export function noBackup(directory: string, id: number): NokvError {

@@ -104,7 +104,7 @@ function mustBeOfOne(backups: BackupDirectory): void {
     'NOKV_INVALID',
     'Cannot restore the newest backup: there are those of several databases',
     {
-      hint: 'Say which one, by its id; "nokv backup list" shows where each is from',
+      hint: 'Say which one, by its id; "nokv backup list" shows the database of each backup',
       details: { directory: backups.path },
     },
   );

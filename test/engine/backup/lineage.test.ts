@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
-import { pruneWith } from '../../../src/engine/backup/list-backups.js';
+import { listWith, pruneWith } from '../../../src/engine/backup/list-backups.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { snapshotEdit } from '../../../src/engine/manifest/version.js';
 import { startJob } from '../../../src/engine/jobs.js';
@@ -41,6 +41,19 @@ class Host {
     }
     backups.finish();
     backups.close();
+  }
+
+  /** Removes a file of a backup, or cuts it to length 0. */
+  damage(id: number, how: 'missing' | 'empty'): void {
+    const { fs } = this.env;
+    const backups = BackupDirectory.open(fs, BACKUPS);
+    const [name = ''] = backups.read(id).files.keys();
+    fs.remove(backups.pathOf(name));
+    if (how === 'empty') fs.open(backups.pathOf(name), 'create').close();
+  }
+
+  databases(): unknown[] {
+    return listWith(this.env, BACKUPS).map((one) => ('error' in one ? one.error : one.database));
   }
 
   async prune(keep: number, acrossDatabases = false): Promise<readonly number[]> {
@@ -94,6 +107,39 @@ describe('prune', () => {
     expect(await host.prune(1)).toEqual([1, 3]);
     expect(await restoredRows(host.env.fs)).toEqual(['row=5:/copy']);
   });
+});
+
+describe('prune of damaged backups', () => {
+  it.each(['missing', 'empty'] as const)('keeps a sound backup if a file is %s', async (how) => {
+    const host = new Host();
+    await host.backUp('/db', 1, 1, 1);
+    host.damage(3, how);
+    expect(await pruneWith(host.env, BACKUPS, 1)).toMatchObject({ kept: [2, 3], damaged: [3] });
+    expect(await host.prune(1, true)).toEqual([2, 3]);
+    expect(await restoredRows(host.env.fs, 2)).toEqual(['row=3:/db']);
+  });
+
+  it('removes them once enough newer backups of their database exist', async () => {
+    const host = new Host();
+    await host.backUp('/db', 1, 1, 1, 1);
+    await host.backUp('/other', 1, 1);
+    host.damage(4, 'missing');
+    expect(await host.prune(2)).toEqual([2, 3, 4, 5, 6]);
+    await host.backUp('/db', 1);
+    expect(await host.prune(2)).toEqual([3, 4, 5, 6, 7]);
+    await host.backUp('/db', 1);
+    expect(await host.prune(2)).toEqual([5, 6, 7, 8]);
+  });
+});
+
+it('list tells apart the databases at one path, also without identities', async () => {
+  const host = new Host();
+  await host.backUp('/db', 5, 5);
+  host.loseVolume('/db');
+  await host.backUp('/db', 1, 1);
+  expect(host.databases()).toEqual([1, 1, 2, 2]);
+  await host.forgetIdentities();
+  expect(host.databases()).toEqual([1, 1, 2, 2]);
 });
 
 describe('prune of records without an identity', () => {
