@@ -247,6 +247,11 @@ export function expiryOf(
   }
   const at = ttlMs === undefined ? expiresAt : nowMs + ttlMs;
   if (at === undefined) return NO_EXPIRY;
+  if (Number.isInteger(at) && at > Number.MAX_SAFE_INTEGER) {
+    throw new RangeError(
+      'Cannot put: expiresAt, or the current time plus ttlMs, must be at most 2^53 - 1 milliseconds',
+    );
+  }
   if (!Number.isSafeInteger(at) || at < 1 || (ttlMs !== undefined && ttlMs < 1)) {
     throw new RangeError(
       'Cannot put: ttlMs and expiresAt must be positive integers in milliseconds',

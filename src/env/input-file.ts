@@ -4,24 +4,42 @@
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import type { Fs } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { IoError, NokvError } from '../base/errors.js';
 import { errnoOf, toIoError } from './system-error.js';
 
 const MIB = 1024 * 1024;
 const CHUNK_BYTES = 64 * 1024;
 const RETRY_MS = 5;
+const WRONG_PATH_ERRNOS = new Set(['ENOENT', 'ENOTDIR', 'EISDIR']);
 
 /** The contents of the pipes that were read, by device and inode. Several parts of one command may need the same file. */
 const drained = new Map<string, Uint8Array>();
 
 /**
  * Returns the whole content of a file or pipe. Blocks until the writer of a pipe closes it.
+ * `source` says in a hint where the path came from.
  * @throws NokvError NOKV_INVALID if the content exceeds `bytesMax`; IoError
  */
 export function readInputFile(
   fs: Pick<Fs, 'stat' | 'readFile'>,
   path: string,
   bytesMax = 16 * MIB,
+  source = 'the path',
+): Uint8Array {
+  try {
+    return readFileOrPipe(fs, path, bytesMax);
+  } catch (error) {
+    if (!(error instanceof IoError) || !WRONG_PATH_ERRNOS.has(error.errno)) throw error;
+    const { op, errno, cause } = error;
+    const hint = `Check that ${source} names an existing file`;
+    throw new IoError({ op, path, errno }, { hint, cause });
+  }
+}
+
+function readFileOrPipe(
+  fs: Pick<Fs, 'stat' | 'readFile'>,
+  path: string,
+  bytesMax: number,
 ): Uint8Array {
   const found = fs.stat(path);
   if (found !== undefined && found.bytes > bytesMax) throw tooLarge(path, bytesMax);

@@ -10,7 +10,8 @@ const FILE_BYTES_MAX = 1024 * 1024;
  * @throws NokvError NOKV_INVALID if the file is empty or too large; IoError
  */
 export function readSecretFile(path: string): string {
-  const bytes = readInputFile(createNodeEnv().fs, path, FILE_BYTES_MAX);
+  const source = '--secret-file (or NOKV_SECRET_FILE)';
+  const bytes = readInputFile(createNodeEnv().fs, path, FILE_BYTES_MAX, source);
   // decodeText is too strict here: it refuses random bytes, and random text that begins like a compressed file.
   const secret = new TextDecoder(encodingOf(bytes)).decode(bytes).trim();
   if (secret !== '') return secret;

@@ -21,6 +21,9 @@ function withHole(item: unknown): unknown[] {
 describe('Db', () => {
   it.each([
     ['put', ['k', 'v', { ttl: 5 }], 'unknown name "ttl"; did you mean "ttlMs"?'],
+    ['put', ['k', 'v', { ttlMs: 2 ** 53 - 1 }], 'plus ttlMs, must be at most 2^53 - 1'],
+    ['put', ['k', 'v', { expiresAt: 2 ** 53 }], 'must be at most 2^53 - 1'],
+    ['put', ['k', 'v', { ttlMs: 0 }], 'must be positive integers'],
     ['put', ['k', 'v', { durability: 'Disk' }], 'durability must be os or disk, not Disk'],
     ['put', ['k', 'v', { ifValue: 5 }], 'it is neither a string nor a Uint8Array'],
     ['put', ['k', 'v', { ifValue: null }], 'it is neither a string nor a Uint8Array'],

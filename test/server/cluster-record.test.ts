@@ -15,6 +15,7 @@ import {
   readSettings,
   setIsolation,
 } from '../../src/server/cluster/cluster-settings.js';
+import { realignTime } from '../../src/server/cluster/realign-time.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/server/node.js';
 import { type PdMember, startPdMember } from '../../src/server/pd/member.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
@@ -389,6 +390,18 @@ describe('the cluster version', () => {
     const first = cluster.stores.get(1)!;
     expect([2, 3].map((id) => first.store.book.isConnected(id))).toEqual([true, false]);
     expect(first.server.connections.stores).toBe(1);
+  });
+
+  it('names an upgrade as the fix when a node is too old for a call', async () => {
+    past.createsLegacy = true;
+    const world = new SimulatedWorld(12);
+    const cluster = await new Cluster(world, 1, 1, 0).start();
+    await cluster.agreed();
+    past.oldStores.add(0);
+    await expect(cluster.command(realignTime)).rejects.toMatchObject({
+      message: expect.stringContaining('its version is too old') as string,
+      hint: expect.stringContaining('Upgrade that node') as string,
+    });
   });
 
   it('is not raised beyond this build, or by a request for another cluster', async () => {

@@ -140,6 +140,13 @@ function closerOf(store: Store, log: RaftLog, db: ClusterDb): () => Promise<void
     ]);
 }
 
+const EMPTY_STORE_HINT =
+  'Start the stores of a new cluster once with --init; ' +
+  'if this store is added to a cluster or lost its disk, start it with --join; see docs/cluster.md';
+const EMPTY_MEMBER_HINT =
+  'Start the PD members once with --init if PD is new or all of its disks are lost; ' +
+  'if this member is added to PD or only this member lost its disk, start it with --join';
+
 function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
   const { fs } = env;
   if (hasMode(fs, workdir)) return;
@@ -155,9 +162,7 @@ function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
   if (!isNew(options)) {
     throw new NokvError('NOKV_NOT_FOUND', 'Cannot start: the workdir is empty', {
       details: { workdir, storeId: options.storeId },
-      hint:
-        'Start a new store once with --init, or with --join for a cluster that is there; ' +
-        'if this one had data, its disk is lost: it must not come back under its old id',
+      hint: options.isPdMember === true ? EMPTY_MEMBER_HINT : EMPTY_STORE_HINT,
     });
   }
   makeDurableDirectory(fs, workdir);

@@ -96,7 +96,10 @@ describe('a group of stores', () => {
     await group.put('a', '1');
     group.kill(3);
     group.disks.delete(3);
-    await expect(group.start(3)).rejects.toThrow(/the workdir is empty/);
+    await expect(group.start(3)).rejects.toMatchObject({
+      message: expect.stringContaining('the workdir is empty') as string,
+      hint: expect.stringContaining('lost its disk, start it with --join') as string,
+    });
     await group.start(3, true);
     await group.pass(5000);
     const { result } = await group.ask(group.stores.get(3) as never, { kind: 'status' });

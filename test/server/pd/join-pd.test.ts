@@ -18,7 +18,10 @@ it('a member that lost its disk takes part again, once it is told to', async () 
   pd.machine(lost).die({ kind: 'kill' });
   pd.members.delete(lost);
   pd.machine(lost).replaceDisk();
-  await expect(pd.settled(pd.start(lost))).rejects.toThrow(/workdir is empty/);
+  await expect(pd.settled(pd.start(lost))).rejects.toMatchObject({
+    message: expect.stringContaining('workdir is empty') as string,
+    hint: expect.stringMatching(/member lost its disk, start it with --join/) as string,
+  });
   pd.machine(lost).die({ kind: 'kill' });
   await pd.settled(pd.start(lost, false, undefined, true));
   await pd.until(() => votersOf(pd).join() === '3,3,3');
