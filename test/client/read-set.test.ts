@@ -6,6 +6,7 @@ import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import { holdsKey } from '../../src/raft/region/holds.js';
 import { checkWrite } from '../../src/raft/store/write-decider.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/calls.js';
+import { SplitWorld } from './split-world.js';
 
 const covering = (reads: readonly Unchanged[], family: number, key: string): Unchanged[] =>
   reads.filter(({ family: other, rows }) => {
@@ -53,4 +54,18 @@ it('merges long keys until their bytes fit, also with the keys that are written'
   const all = reads.dependencies(written, 5);
   mustFit(all);
   for (let i = 0; i < 870; i += 7) expect(covering(all, FAMILY_DEFAULT, keyOf(i))).not.toEqual([]);
+});
+
+it('lets a serializable transaction commit across regions after more reads than a request holds', async () => {
+  const world = await new SplitWorld(1, ['m']).start();
+  const [db, other] = [await world.connect(), await world.connect()];
+  const keys = Array.from({ length: UNCHANGED_MAX + 1 }, (_, i) => `${i % 2 ? 'a' : 'z'}${i}`);
+  const [first, second] = [0, 1].map(() => db.begin({ isolation: 'serializable' }));
+  await world.settled(first!.getMany(keys));
+  first!.put('b', 'v');
+  await world.settled(first!.commit());
+  await world.settled(second!.getMany(keys));
+  await world.settled(other.put('z1000', 'new'));
+  second!.put('b', 'again');
+  await expect(world.settled(second!.commit())).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
 });

@@ -4,13 +4,21 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import type { GetCall, ReadMoment, RowRange, ScanCall, ValidateCall } from '../../rpc/calls.js';
+import type {
+  GetCall,
+  ReadMoment,
+  RowKey,
+  RowRange,
+  ScanCall,
+  ValidateCall,
+} from '../../rpc/calls.js';
 import type { RegionRow } from '../region/region-row.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { keyLocked } from './lock-view.js';
 import type { Proposal, Proposals } from './proposals.js';
 import { type HeldLock, isWithin, type RegionLocks } from './region-locks.js';
 import type { RegionOrder } from './region-order.js';
+import { RowIndex } from './row-index.js';
 import { rowName } from './row-name.js';
 import type { StoreTimestamps } from './store-timestamps.js';
 import { tooLate } from './transaction-decider.js';
@@ -86,7 +94,7 @@ export class ReadRules {
   /** Likewise, for the part of the range that was read: up to the last row, or all of it. */
   blockerOfScan(call: ScanCall, last: Uint8Array | undefined, nowMs: number): Proposal | undefined {
     if (this.#isQuiet(call.at)) return undefined;
-    return this.#blockerIn(rangeRead(call, last), versionOf(call.at), 0, nowMs);
+    return this.#rangeBlockers(versionOf(call.at), 0, nowMs)(rangeRead(call, last));
   }
 
   /** Any one of the locks in a range. */
@@ -97,11 +105,12 @@ export class ReadRules {
 
   /** Returns the entry in flight that must be applied before a read set is validated. The transaction's own locks do not count. */
   blockerOfCheck({ unchanged, start, version }: ValidateCall, nowMs: number): Proposal | undefined {
+    const blockerIn = this.#rangeBlockers(version, start, nowMs);
     for (const { family, rows } of unchanged) {
       const blocker =
         'key' in rows
           ? this.#blockerOf({ family, key: rows.key }, version, start, nowMs)
-          : this.#blockerIn({ family, ...rows }, version, start, nowMs);
+          : blockerIn({ family, ...rows });
       if (blocker !== undefined) return blocker;
     }
     return undefined;
@@ -130,26 +139,29 @@ export class ReadRules {
     );
   }
 
-  #blockerIn(
-    { family, start, end }: RowRange,
+  /** Returns a function that finds the blocker of a range. A read set may have 200,000 ranges, so they share two indexes. */
+  #rangeBlockers(
     version: number,
     own: number,
     nowMs: number,
-  ): Proposal | undefined {
-    if (!this.#locks.isEmpty) {
-      for (const [name, lock] of this.#locks.all()) {
-        const counts = lock.start !== own && lock.start <= version;
-        if (counts && isWithin(lock, family, start, end)) return this.#endOf(name, lock, nowMs);
-      }
-    }
-    if (version === NEWEST) return undefined;
-    return this.#proposals.last((one) => {
-      const key = one.key as Uint8Array;
-      const isIn =
-        (start === undefined || compareArrays(key, start) >= 0) &&
-        (end === undefined || compareArrays(key, end) < 0);
-      return one.family === family && one.version <= version && isIn;
-    });
+  ): (range: RowRange) => Proposal | undefined {
+    const locks = new RowIndex(() =>
+      Array.from(this.#locks.all(), ([, lock]) => lock).filter(
+        ({ start }) => start !== own && start <= version,
+      ),
+    );
+    // The keys of a region's changes are always bytes.
+    const changes = new RowIndex(
+      () =>
+        this.#proposals.operations().filter((one) => one.version <= version) as (BatchOperation &
+          RowKey)[],
+    );
+    return (range) => {
+      const lock = locks.find(range);
+      if (lock !== undefined) return this.#endOf(rowName(lock.family, lock.key), lock, nowMs);
+      const change = version === NEWEST ? undefined : changes.find(range);
+      return change && this.#proposals.last((one) => one === change);
+    };
   }
 
   /** The entry that is about to take the lock away. @throws NokvError NOKV_KEY_LOCKED when there is none */
