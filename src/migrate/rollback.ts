@@ -27,6 +27,7 @@ import {
   LOG_KEY,
   regionKey,
   STORE_KEY,
+  TIME_OFFSET_KEY,
 } from '../raft/region/store-rows.js';
 import { TIMESTAMP_MIN } from '../raft/region/timestamp.js';
 import { systemDelete, systemPut } from '../raft/store/applier.js';
@@ -161,5 +162,5 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
   const kept = rows.some(({ keepsHistory }) => keepsHistory)
     ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))]
     : [];
-  return [...[LOG_KEY, RECORD_KEY, ...keys, STORE_KEY].map(systemDelete), ...kept];
+  return [...[LOG_KEY, RECORD_KEY, TIME_OFFSET_KEY, ...keys, STORE_KEY].map(systemDelete), ...kept];
 }

@@ -1,6 +1,8 @@
 /** `migrate rollback` of a store whose cluster has several regions. */
 import { expect, it } from 'vitest';
-import { readMode } from '../../../src/engine/mode-file.js';
+import { openClusterDb } from '../../../src/engine/cluster-db.js';
+import { readMode, STANDALONE } from '../../../src/engine/mode-file.js';
+import { storedTimeOffset } from '../../../src/raft/store/clock-exchange.js';
 import { openStore } from '../../../src/raft/store/open-store.js';
 import type { SimEnv } from '../../../src/env/sim-env.js';
 import { silentTransport } from '../../../src/rpc/silent-transport.js';
@@ -10,7 +12,7 @@ import { during, envOn, WORKDIR } from './standalone-db.js';
 const BORDERS = [undefined, Buffer.from('h'), Buffer.from('p'), undefined];
 
 /** Store 1 is the only replica of the regions that it has. `homes` names the store of each of the three regions. */
-async function storeWith(homes: readonly number[]): Promise<SimEnv> {
+async function storeWith(homes: readonly number[], timeOffsetMs = 0): Promise<SimEnv> {
   const env = envOn(1);
   const regions = homes.map((storeId, i) => {
     return { regionId: 3 - i, start: BORDERS[i], end: BORDERS[i + 1], members: [storeId] };
@@ -21,7 +23,9 @@ async function storeWith(homes: readonly number[]): Promise<SimEnv> {
     times: { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 },
   };
   const opened = await during(env, openStore(env, WORKDIR, options, silentTransport()));
+  opened.regions.clocks.raiseOffset(timeOffsetMs);
   await env.clock.run(1000);
+  expect(storedTimeOffset(opened.db)).toBe(timeOffsetMs);
   expect([...opened.store.peers]).toHaveLength(homes.filter((id) => id === 1).length);
   await during(env, opened.close());
   return env;
@@ -50,4 +54,14 @@ it('rolls back a store that has all regions', async () => {
   const env = await storeWith([1, 1, 1]);
   expect(await rollBack(env)).toBe(true);
   expect(readMode(env.fs, WORKDIR).mode).toBe('standalone');
+});
+
+it('drops the time offset, which would make the time of a later migration leap', async () => {
+  const env = await storeWith([1, 1, 1], 86_400_000);
+  await rollBack(env);
+  const db = await during(
+    env,
+    openClusterDb(envOn(3, env.fs, env.clock), WORKDIR, {}, [STANDALONE]),
+  );
+  expect(storedTimeOffset(db)).toBe(0);
 });
