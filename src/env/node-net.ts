@@ -95,6 +95,7 @@ const DIAL_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: true };
 async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Promise<Socket> {
   const { connect } = await import('node:tls');
   const { X509Certificate } = await import('node:crypto');
+  if (key !== undefined) (await import('./shared-secret.js')).noteClientKey();
   const own =
     key === undefined || cert === undefined
       ? {}

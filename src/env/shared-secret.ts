@@ -13,6 +13,16 @@ export function usedSecrets(): readonly (string | Uint8Array)[] {
   return [...used.values()];
 }
 
+let hasClientKey = false;
+
+/** Records that this process has used the private key of a TLS client certificate. */
+export function noteClientKey(): void {
+  hasClientKey = true;
+}
+
+/** True after noteClientKey. A heap snapshot may then contain that key. */
+export const hasUsedClientKey = (): boolean => hasClientKey;
+
 /** Compares digests, so that the duration reveals nothing about the secret. */
 export function matchesSecret(given: Uint8Array, secret: string | Uint8Array): boolean {
   return timingSafeEqual(digestOf(given), digestOf(secret));

@@ -5,7 +5,7 @@
  * Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the port through a browser.
  */
 import { findProcessSecrets, hostName } from '../env/process-facts.js';
-import { matchesSecret, usedSecrets } from '../env/shared-secret.js';
+import { hasUsedClientKey, matchesSecret, usedSecrets } from '../env/shared-secret.js';
 
 /** The credentials of a process other than the cluster secret, which this module finds by itself. */
 export interface HeldCredentials {
@@ -32,7 +32,7 @@ export function profileAccess(held: HeldCredentials | undefined): ProfileAccess 
     findProcessSecrets().find(({ name }) => names.includes(name))?.value;
   const secret = used ?? given('--secret', 'NOKV_SECRET');
   if (secret !== undefined) return { password: secret };
-  if (held?.hasClusterKey === true) return 'closed';
+  if (held?.hasClusterKey ?? hasUsedClientKey()) return 'closed';
   if (held !== undefined && held.password.length > 0) return { password: held.password };
   const password = given('--requirepass', 'NOKV_REDIS_PASSWORD');
   if (password !== undefined) return { password };

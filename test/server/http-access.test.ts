@@ -3,6 +3,7 @@ import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { fetchExpvar } from '../../src/cli/expvar.js';
+import { connect } from '../../src/client/index.js';
 import { usedSecrets } from '../../src/env/shared-secret.js';
 import { isOwnHost, profileAccess } from '../../src/server/http-access.js';
 import { type MetricsServerOptions, startMetricsServer } from '../../src/server/metrics-server.js';
@@ -76,5 +77,15 @@ describe('a profile', () => {
     expect(profileAccess({ ...all, hasClusterKey: false })).toEqual({ password: 'redis' });
     expect(profileAccess({ ...all, hasClusterKey: false, password: '' })).toBe('closed');
     expect(profileAccess(undefined)).toBe('open');
+  });
+
+  // This test comes last, because the process remembers the key.
+  it('is disabled after the program has given a TLS key to connect()', async () => {
+    const server = await startMetricsServer({ stats: () => ({}) });
+    onTestFinished(() => server.close());
+    const pem = Buffer.from('not PEM');
+    const options = { tls: { ca: pem, cert: pem, key: pem }, timeoutMs: 100 };
+    await expect(connect(`${server.host}:${server.port}`, options)).rejects.toThrow(/TLS/);
+    expect((await fetch(server.url + PROFILE)).status).toBe(403);
   });
 });

@@ -71,7 +71,9 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     if (options.isJoining) {
       await joinPd(member, options.member, addresses, { env, ...credentialsOf(options, tls) });
     }
-    const source = { ...sourceOf(member, link), ...siteOf(link, options) };
+    // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
+    const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
+    const source = { ...sourceOf(member, link), ...siteOf(link, options), credentials };
     const http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
     return {
       address: member.server.address,
