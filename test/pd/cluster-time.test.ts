@@ -191,3 +191,20 @@ it('stores that start before PD count the time that they were down', async () =>
   await world.pass(1_500);
   expect(await world.settled(db.get('a/lease'))).toBeUndefined();
 });
+
+it('a region with one replica takes the time from PD when its store restarts with a wrong clock', async () => {
+  const world = new TimeWorld(7, [[1], [2]]);
+  const db = await world.begin();
+  await world.settled(db.put('z', 'valid', { ttlMs: DAY_MS }));
+  world.kill([2]);
+  world.jumpClocks([2], 2 * DAY_MS);
+  await world.start([2]);
+  await world.pass(5_000);
+  expect(await world.settled(db.get('z'))).toBe('valid');
+  await expectWallTime(world, db);
+
+  // Without PD the region still serves, by its own clock.
+  world.kill(['pd', 1]);
+  await world.start([1]);
+  await world.settled(db.put('a', 'alone'));
+});

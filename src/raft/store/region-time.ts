@@ -15,6 +15,11 @@ export function regionTime(
   peer: { readonly row: RegionRow },
 ): TimeSource {
   const voters = clocks.confirmedBy(() => voterStores(peer.row));
-  const pdMs = (): number => (isOrderedAlone(peer.row) ? 0 : (timestamps?.nowMs ?? 0));
-  return { ...voters, nowMs: () => pdMs() || voters.nowMs() };
+  const nowMs = (): number => {
+    if (timestamps === undefined || isOrderedAlone(peer.row)) return voters.nowMs();
+    // A single voter has no other clock to confirm its own, so it gives PD the chance to answer first.
+    if (timestamps.isStarting && voterStores(peer.row).length === 1) return 0;
+    return timestamps.nowMs || voters.nowMs();
+  };
+  return { ...voters, nowMs };
 }

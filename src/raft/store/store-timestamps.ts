@@ -25,6 +25,8 @@ const REPORT_MS = 1_000;
 const REPORT_MS_MAX = 4_000;
 /** The interval while this store gets no timestamps: a PD that has just started waits for reports. */
 const REPORT_MS_MIN = 200;
+/** A running PD has answered a store this long after the store's start. */
+const FIRST_ANSWER_MS = 2_000;
 /** What clients still read at is remembered for at least so long. */
 const OLDEST_MS = 30_000;
 
@@ -77,6 +79,8 @@ export class StoreTimestamps {
   /** Wall milliseconds of the latest timestamp, and when it came by the monotonic clock. */
   #heardMs: number;
   #heardAtMs: number;
+  /** When this store sent its first report, by the monotonic clock. */
+  #firstReportMs: number;
   #isAway: boolean;
   #isTrying: boolean;
   /** When the last report was sent, by the monotonic clock, and how many regions it had. */
@@ -96,6 +100,7 @@ export class StoreTimestamps {
     this.#clock = clock;
     this.#heardMs = 0;
     this.#heardAtMs = 0;
+    this.#firstReportMs = Infinity;
     this.#isAway = false;
     this.#isTrying = false;
     this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0 };
@@ -111,6 +116,11 @@ export class StoreTimestamps {
   get nowMs(): number {
     if (this.#heardMs === 0) return 0;
     return this.#heardMs + this.#clock.monotonicMs() - this.#heardAtMs;
+  }
+
+  /** True while this store has just started, and the first timestamp of PD may still be on its way. */
+  get isStarting(): boolean {
+    return this.#heardMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS;
   }
 
   /** True if the timestamp is not noticeably later than the time of PD or of the region, as this store knows them. */
@@ -158,14 +168,14 @@ export class StoreTimestamps {
 
   /** @throws (rejects) when nobody answers */
   async ask(count: number, above: number): Promise<number> {
+    const askedMs = this.#clock.monotonicMs();
     const first = await this.#pd.timestamps(count, above);
     this.#isAway = false;
     this.latest = Math.max(this.latest, first);
-    const heardMs = wallMsOf(first);
-    if (heardMs > this.nowMs) {
-      this.#heardMs = heardMs;
-      this.#heardAtMs = this.#clock.monotonicMs();
-    }
+    // PD's time lies between the timestamp and one round trip later. The upper bound lets a lead decay here as it does in PD.
+    const [earliestMs, nowMs] = [wallMsOf(first), this.#clock.monotonicMs()];
+    this.#heardMs = Math.min(Math.max(this.nowMs, earliestMs), earliestMs + nowMs - askedMs);
+    this.#heardAtMs = nowMs;
     return first;
   }
 
@@ -214,6 +224,7 @@ export class StoreTimestamps {
     if (this.#isReporting || nowMs < this.#reported.ms + pauseMs) return;
     const told = status();
     this.#reported = { ms: nowMs, regions: told.regions.length };
+    this.#firstReportMs = Math.min(this.#firstReportMs, nowMs);
     this.#isReporting = true;
     this.#turnOldest();
     const oldest = Math.min(...this.#oldest);
