@@ -32,6 +32,7 @@ import {
 import { TIMESTAMP_MIN } from '../raft/region/timestamp.js';
 import { systemDelete, systemPut } from '../raft/store/applier.js';
 import { clearDirectory } from '../raft/store/clear-directory.js';
+import { storedTimeOffset } from '../raft/store/clock-exchange.js';
 import { writeProgress } from './progress-file.js';
 
 const FIRST_KEY = new Uint8Array(0);
@@ -41,6 +42,8 @@ export interface RollbackOptions {
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts the replica, lets it apply all that it has acknowledged, calls `then`, and stops it. */
   settle(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
+  /** Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. */
+  onTimeOffset(offsetMs: number): void;
 }
 
 /**
@@ -74,7 +77,10 @@ export async function rollBack(
   await continueAbove(newEnv(), workdir, [PREPARING]);
   const db = await openClusterDb(env, workdir, { createIfMissing: false }, [PREPARING]);
   try {
-    await dropOldVersions(db, env.clock.nowMs());
+    const offsetMs = storedTimeOffset(db);
+    if (offsetMs > 0) options.onTimeOffset(offsetMs);
+    // Expiry is judged in cluster time, or the rows that have expired would be visible again in the embedded database.
+    await dropOldVersions(db, env.clock.nowMs() + offsetMs);
     const removed = clusterRows(db);
     if (removed.length > 0) {
       await db.db.commit([...options.bookkeeping(db), ...removed], 'disk');
@@ -110,7 +116,9 @@ function mustBeAlone(db: ClusterDb): void {
     const others = [...new Set(stores.values())].sort((a, b) => a - b).join(', ');
     throw new NokvError('NOKV_REFUSED', 'Cannot roll back: other stores have replicas, too', {
       details: { workdir: db.db.workdir, region: regionId, stores: others },
-      hint: `Members are stores ${others}: remove the others first with "nokv migrate remove-peer"`,
+      hint:
+        `Members are stores ${others} in region ${regionId}: remove the others first with ` +
+        `"nokv migrate remove-peer --region ${regionId}", and repeat that for each region`,
     });
   }
 }
@@ -136,11 +144,12 @@ function mustHaveAllKeys(db: ClusterDb): void {
 
 /** Of a replica that was removed, or never got its copy: what the others wrote since would be missing without a word. */
 function notItsOwn(workdir: string, region: number): NokvError {
-  return new NokvError('NOKV_REFUSED', 'Cannot roll back: the store is no member any more', {
+  const message = `Cannot roll back: in region ${region}, the store is no member any more`;
+  return new NokvError('NOKV_REFUSED', message, {
     details: { workdir, region },
     hint:
-      'Others may have newer rows: roll back the directory of the last member, or add this store with "nokv regions add-peer" and remove ' +
-      'the others; "nokv export" reads the rows that are here',
+      'Others may have newer rows: roll back the directory of the last member, or add this store with ' +
+      `"nokv regions add-peer --region ${region}" and remove the others; "nokv export" reads the rows that are here`,
   });
 }
 

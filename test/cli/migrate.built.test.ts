@@ -70,7 +70,7 @@ describe('nokv migrate', () => {
     done('cluster', 'stop', '--home', home);
     const early = nokv(['migrate', 'rollback', '-w', workdir]);
     expect(early.status).toBe(10);
-    expect(early.stderr).toContain('Members are stores 1, 2');
+    expect(early.stderr).toContain('Members are stores 1, 2 in region 1');
     done('cluster', 'start', '--home', home);
     // One that was removed misses what was written since.
     done('migrate', 'remove-peer', '--addr', first, '--store', '1');
@@ -78,7 +78,7 @@ describe('nokv migrate', () => {
     done('cluster', 'stop', '--home', home);
     const removed = nokv(['migrate', 'rollback', '-w', workdir]);
     expect(removed.status).toBe(10);
-    expect(removed.stderr).toContain('no member any more');
+    expect(removed.stderr).toContain('in region 1, the store is no member any more');
     done('cluster', 'start', '--home', home);
     done('migrate', 'expand', '--addr', second, '--target', '1');
     done('migrate', 'remove-peer', '--addr', first, '--store', '2', '-w', workdir);

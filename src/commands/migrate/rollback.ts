@@ -1,5 +1,6 @@
 import { BaseCommand } from '../../cli/base-command.js';
 import { workdirFlag } from '../../cli/flags.js';
+import { formatDuration } from '../../cli/format.js';
 
 export default class MigrateRollback extends BaseCommand<typeof MigrateRollback> {
   static override summary = 'Make a migrated directory an ordinary database again.';
@@ -15,7 +16,11 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
   override async run(): Promise<{ workdir: string; mode: string; changed: boolean }> {
     const { endMigration } = await import('../../server/migration/begin.js');
     const { workdir } = this.flags;
-    const changed = await endMigration(workdir);
+    const changed = await endMigration(workdir, (offsetMs) => {
+      this.note(
+        `warning: the cluster time was realigned, so rows with a TTL expire ${formatDuration(offsetMs)} later than intended; see docs/time.md`,
+      );
+    });
     this.log(`${workdir} is ${changed ? '' : 'already '}an ordinary database`);
     return { workdir, mode: 'standalone', changed };
   }

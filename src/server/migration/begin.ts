@@ -77,6 +77,9 @@ export function mustBeEligible(workdir: string, recovers: boolean): void {
 }
 
 /** As rollBack. */
-export function endMigration(workdir: string): Promise<boolean> {
-  return rollBackWorkdir(quietEnv, workdir);
+export function endMigration(
+  workdir: string,
+  onTimeOffset: (offsetMs: number) => void,
+): Promise<boolean> {
+  return rollBackWorkdir(quietEnv, workdir, onTimeOffset);
 }

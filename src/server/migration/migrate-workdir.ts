@@ -33,10 +33,15 @@ export function initWorkdir(
 }
 
 /** As rollBack. */
-export function rollBackWorkdir(newEnv: () => Env, workdir: string): Promise<boolean> {
+export function rollBackWorkdir(
+  newEnv: () => Env,
+  workdir: string,
+  onTimeOffset: (offsetMs: number) => void = () => undefined,
+): Promise<boolean> {
   const path = settledPath(newEnv().fs, workdir);
   return rollBack(newEnv, path, {
     bookkeeping: fromNotes,
+    onTimeOffset,
     settle: async ({ clusterId = '', storeId = 0 }, then) => {
       const env = newEnv();
       const opened = await openAlone(env, path, { clusterId, storeId });

@@ -6,6 +6,8 @@ import { readMode } from '../../../src/engine/mode-file.js';
 import { LOSE_UNSYNCED } from '../../../src/env/mem-crash.js';
 import type { MemFs } from '../../../src/env/mem-fs.js';
 import type { SimEnv } from '../../../src/env/sim-env.js';
+import { encodeTimeOffset, TIME_OFFSET_KEY } from '../../../src/raft/region/store-rows.js';
+import { systemPut } from '../../../src/raft/store/applier.js';
 import { initWorkdir, rollBackWorkdir } from '../../../src/server/migration/migrate-workdir.js';
 import {
   contentIn,
@@ -140,4 +142,29 @@ describe('a migration that is killed', () => {
       await db.close();
     }
   });
+});
+
+it('the rollback of a realigned cluster warns, and brings no expired row back', async () => {
+  const offsetMs = 2 * 86_400_000;
+  const env = envOn(1);
+  await (await openDb(env, WORKDIR, ENGINE)).close();
+  await migrate(env);
+  const before = await during(env, serve(again(env)));
+  const offsetRow = systemPut(TIME_OFFSET_KEY, encodeTimeOffset(offsetMs));
+  await during(env, before.db.db.commit([offsetRow], 'disk'));
+  await during(env, before.close());
+
+  const opened = await during(env, serve(again(env)));
+  await put(env, opened, 'long', '1', 60_000);
+  await put(env, opened, 'short', '1', 100);
+  await env.clock.run(500);
+  await during(env, opened.close());
+  const warnings: number[] = [];
+  const warn = (ms: number): void => void warnings.push(ms);
+  await during(
+    env,
+    rollBackWorkdir(() => again(env), WORKDIR, warn),
+  );
+  expect(warnings).toEqual([offsetMs]);
+  expect(await contentIn(again(env))).toEqual([expect.stringContaining('default long=1@')]);
 });

@@ -111,8 +111,9 @@ export async function put(
   { store }: OpenedStore,
   key: string,
   value: string,
+  ttlMs = 0,
 ): Promise<void> {
-  const call = putCall(key, value);
+  const call = putCall(key, value, ttlMs);
   for (;;) {
     const command = {
       client: 5,
