@@ -120,7 +120,7 @@ export interface OpenOptions {
   readonly hotKeyNodes?: number;
   /** Writes of one key in the window; more are refused with BusyError. 0: no limit. Default 0. */
   readonly hotKeyWriteLimit?: number;
-  /** How many milliseconds changes are kept for watchers, from the first watch on. Stored in the workdir. Default: as stored, or an hour. */
+  /** Milliseconds that changes are kept for watchers, from the first watch on. Stored in the workdir. Default: as stored, or an hour. */
   readonly changeHistoryMs?: number;
   /** At most so many bytes of logs are kept for that. Stored in the workdir. Default: as stored, or 1 GiB. */
   readonly changeHistoryBytes?: number;
