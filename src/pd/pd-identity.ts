@@ -61,7 +61,12 @@ export class PdIdentity implements RecordHolder {
   ): Promise<void> {
     const { identity } = store.record;
     if (this.record.identity === 0 || identity === 0) checkReplicas(status, routes());
-    if (this.record.identity === 0 && identity !== 0) {
+    // A store without replicas proves nothing about the cluster of the routes that PD already has.
+    if (
+      this.record.identity === 0 &&
+      identity !== 0 &&
+      (routes().length === 0 || namesKnownPeer(status, routes()))
+    ) {
       const committed = this.#committed() || (await this.#commit(term, identity));
       await this.#cluster.merge(
         committed === identity ? store.record : { ...BLANK_RECORD, identity: committed },
@@ -105,10 +110,10 @@ export class PdIdentity implements RecordHolder {
  * Tells clusters apart while one side has no identity. Peer ids are random, so a store is foreign if PD knows regions for the keys of
  * its replicas, but none of the members that they name. @throws NokvError NOKV_REFUSED
  */
-function checkReplicas({ storeId, regions }: NodeStatus, routes: readonly KnownRoute[]): void {
-  const known = new Set(routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
+function checkReplicas(status: NodeStatus, routes: readonly KnownRoute[]): void {
+  if (namesKnownPeer(status, routes)) return;
+  const { storeId, regions } = status;
   const live = regions.filter(({ members }) => members.length > 0);
-  if (live.some(({ members }) => members.some(({ peerId }) => known.has(peerId)))) return;
   const isRouted = (region: RegionStatus): boolean =>
     routes.some(
       ({ route }) => isBelow(route.start, region.end) && isBelow(region.start, route.end),
@@ -116,6 +121,11 @@ function checkReplicas({ storeId, regions }: NodeStatus, routes: readonly KnownR
   if (!live.some(isRouted)) return;
   const message = `Cannot accept store ${storeId}: its replicas belong to another cluster`;
   throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the addresses in --pd' });
+}
+
+function namesKnownPeer({ regions }: NodeStatus, routes: readonly KnownRoute[]): boolean {
+  const known = new Set(routes.flatMap(({ route }) => route.members.map(({ peerId }) => peerId)));
+  return regions.some(({ members }) => members.some(({ peerId }) => known.has(peerId)));
 }
 
 /** True if a range that begins at `start` has keys below `end`. Undefined means no bound. */

@@ -24,6 +24,8 @@ export const TIMESTAMPS_MAX = 1_000_000;
 const AHEAD = timestampOf(EPOCH_MS + 500);
 /** Whose versions are wrong must not take everybody with him. */
 const LEAP_MS_MAX = 86_400_000;
+/** A region that has written without PD may be this far ahead of the cluster time. */
+const REGION_LEAD_MS_MAX = 60_000;
 /** There are 4096 timestamps in a millisecond. Who asks for more, and for many, waits for time to come after. */
 const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
@@ -95,7 +97,9 @@ export class Timestamps {
   }
 
   #isTooLate(version: number): boolean {
-    if (version <= Math.max(this.#last, this.#passed)) return false;
+    // In a cluster whose time has leaped, a region's next version is more than a day ahead of the clocks too.
+    const presentMs = Math.max(this.#time.nowMs(), wallMsOf(Math.max(this.#last, this.#passed)));
+    if (wallMsOf(version) <= presentMs + REGION_LEAD_MS_MAX) return false;
     return wallMsOf(version) > (this.#clock.nowMs() || this.#time.nowMs()) + LEAP_MS_MAX;
   }
 

@@ -63,6 +63,12 @@ describe('Timestamps', () => {
     expect(timestamps.take(one)).toBe(above + 11);
   });
 
+  it('follow the versions of regions in a cluster whose time has leaped by days', () => {
+    const timestamps = begin(new SimClock(), timestampOf(SIM_START_MS + 48 * HOUR_MS));
+    const above = timestamps.take(one) + 1;
+    expect(timestamps.take({ count: 1, above })).toBeGreaterThan(above);
+  });
+
   it('are not pushed more than a day ahead', () => {
     const timestamps = begin();
     const above = timestampOf(SIM_START_MS + 25 * HOUR_MS);

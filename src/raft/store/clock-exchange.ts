@@ -80,7 +80,9 @@ export class ClockExchange {
 
   hear(fromStore: number, { wallMs, offsetMs }: ClockNote): void {
     this.#clocks.hear(fromStore, wallMs);
-    this.#clocks.raiseOffset(offsetMs);
+    // Only a cluster of this version has an offset. A store that has no identity yet may be connected to another cluster.
+    if (this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
+      this.#clocks.raiseOffset(offsetMs);
   }
 
   tick(): void {

@@ -1,0 +1,25 @@
+import { expect, it, vi } from 'vitest';
+import { createSimEnv } from '../../src/env/sim-env.js';
+import { PdIdentity } from '../../src/pd/pd-identity.js';
+import { BLANK_RECORD } from '../../src/rpc/cluster-record.js';
+
+it('a PD with routes takes its identity only from a store that has one of their peers', async () => {
+  const cluster = { record: BLANK_RECORD, merge: vi.fn() };
+  const region = { isThere: false, write: vi.fn() };
+  const pd = new PdIdentity(createSimEnv(1), cluster as never, region as never);
+  const members = [{ peerId: 7, storeId: 1 }];
+  const report = (identity: number, regions: readonly object[]): Promise<void> => {
+    const store = { storeId: 1, version: 4, record: { ...BLANK_RECORD, identity } };
+    return pd.admit(
+      1,
+      store as never,
+      { storeId: 1, regions } as never,
+      () => [{ route: { members } }] as never,
+    );
+  };
+  await report(666, []);
+  expect(region.write).not.toHaveBeenCalled();
+  await report(42, [{ members }]);
+  expect(cluster.merge.mock.calls).toMatchObject([[{ identity: 42 }]]);
+  pd.close();
+});
