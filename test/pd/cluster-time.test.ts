@@ -208,3 +208,29 @@ it('a region with one replica takes the time from PD when its store restarts wit
   await world.start([1]);
   await world.settled(db.put('a', 'alone'));
 });
+
+it('transactions commit beside plain writes in a leaped cluster whose PD was down', async () => {
+  const world = new TimeWorld(8, [ALL, ALL]);
+  const db = await world.begin();
+  world.jumpClocks(world.nodes, 2 * DAY_MS);
+  await world.pass(2_500);
+  await world.settled(db.put('a', 'written meanwhile'));
+  world.jumpClocks(world.nodes, -2 * DAY_MS);
+  await world.pass(2_500);
+  world.kill(['pd']);
+  await world.pass(90_000);
+  await world.settled(db.put('a', 'written without PD'));
+  await world.start(['pd']);
+  await world.pass(3_000);
+  for (let round = 0; round < 3; round++) {
+    await world.settled(db.put('p', 'plain'));
+    const both = db.transaction(
+      async (txn) => {
+        for (const key of ['b', 'y']) txn.put(key, `${(await txn.get(key)) ?? ''}x`);
+      },
+      { retries: 0 },
+    );
+    await world.settled(both);
+  }
+  expect(await world.settled(db.getMany(['b', 'y']))).toEqual(['xxx', 'xxx']);
+});
