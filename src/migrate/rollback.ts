@@ -19,7 +19,7 @@ import {
   writeMode,
 } from '../engine/mode-file.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
-import { RECORD_KEY } from '../raft/region/record-row.js';
+import { RECORD_KEY } from '../raft/store/record-row.js';
 import { decodeRegionRow, type RegionRow } from '../raft/region/region-row.js';
 import {
   decodeStoreRow,

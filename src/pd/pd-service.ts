@@ -8,7 +8,8 @@ import { found, refused, refusedFor, type Reply } from '../raft/store/answers.js
 import type { ClusterState } from '../raft/store/cluster-state.js';
 import { answerRecordCall } from '../raft/store/record-calls.js';
 import type { Store } from '../raft/store/store.js';
-import type { Answer, NodeStatus, Request, Result, StoreService } from '../rpc/calls.js';
+import type { Answer, NodeStatus, Request, Result } from '../rpc/calls.js';
+import type { StoreService } from '../rpc/services.js';
 import type { Remote } from '../rpc/cluster-record.js';
 import type { PeerNote } from '../rpc/peer-notes.js';
 import { Leadership, type PdOptions } from './leadership.js';

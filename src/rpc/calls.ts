@@ -14,8 +14,6 @@ import type { DigestTotals } from './digest-totals.js';
 import type { EstimateCall, EstimateResult } from './estimate.js';
 import type { StoresCall, StoresReport } from './stores-report.js';
 
-export type { StoreService, Transport } from './services.js';
-
 /** Keys and values of one write, bytes. */
 export const WRITE_BYTES_MAX = 16 * MIB;
 /** Operations and conditions of one write. */

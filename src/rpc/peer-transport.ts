@@ -4,7 +4,8 @@
  */
 import type { Clock, Env, ListenAddress } from '../base/env.js';
 import { MIB } from '../base/limits.js';
-import type { StoreAddress, Transport } from './calls.js';
+import type { StoreAddress } from './calls.js';
+import type { Transport } from './services.js';
 import type { PeerNote } from './peer-notes.js';
 import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
 import type { RecordHolder } from './cluster-record.js';

@@ -6,7 +6,8 @@ import type { Connection, Env, SharedSecret } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { writeAnswer } from './answer-codec.js';
-import type { Answer, Call, Failure, Request, StoreService } from './calls.js';
+import type { Answer, Call, Failure, Request } from './calls.js';
+import type { StoreService } from './services.js';
 import type { PeerNote } from './peer-notes.js';
 import { Channel, type ChannelHost } from './channel.js';
 import {

@@ -14,7 +14,7 @@ import type {
 } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import type { StoreService } from './calls.js';
+import type { StoreService } from './services.js';
 import { ServedConnection, type ServerState } from './served-connection.js';
 import { RequestTimes } from './request-times.js';
 import { TurnOutbox } from './turn-outbox.js';

@@ -1,5 +1,5 @@
 /** A way to nobody: for a store that is opened and tells nothing yet. */
-import type { Transport } from './calls.js';
+import type { Transport } from './services.js';
 
 export const silentTransport = (): Transport => ({
   clusterId: '',

@@ -11,7 +11,8 @@ import type { OpenedStore } from '../raft/store/open-store.js';
 import { answerRecordCall, observeNode } from '../raft/store/record-calls.js';
 import type { Regions } from '../raft/store/regions.js';
 import type { Store } from '../raft/store/store.js';
-import type { Answer, Request, StoreService, Transport } from '../rpc/calls.js';
+import type { Answer, Request } from '../rpc/calls.js';
+import type { StoreService, Transport } from '../rpc/services.js';
 import {
   BLANK_RECORD,
   type ClusterRecord,

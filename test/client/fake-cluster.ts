@@ -19,9 +19,9 @@ import {
   type Request,
   type Result,
   type ScanCall,
-  type StoreService,
   type WriteCall,
 } from '../../src/rpc/calls.js';
+import type { StoreService } from '../../src/rpc/services.js';
 import type { RpcServer } from '../../src/rpc/server.js';
 import { PORT, RpcWorld } from '../rpc/rpc-world.js';
 

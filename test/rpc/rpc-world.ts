@@ -1,7 +1,8 @@
 /** Machines of a simulated world that call each other, and a service that answers as a test says. */
 import type { Env, ListenAddress } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
-import type { Answer, Request, StoreService } from '../../src/rpc/calls.js';
+import type { Answer, Request } from '../../src/rpc/calls.js';
+import type { StoreService } from '../../src/rpc/services.js';
 import type { PeerNote } from '../../src/rpc/peer-notes.js';
 import type { CallerIdentity } from '../../src/rpc/caller.js';
 import { type Asker, ClientConnection } from '../../src/rpc/client-connection.js';

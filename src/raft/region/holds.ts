@@ -1,8 +1,11 @@
 /** Whether keys and ranges lie within the range of a region. Pure; clients and stores share it. */
 import { compareArrays } from '../../base/bytes.js';
-import type { GetCall, RowRange, ScanCall } from '../../rpc/calls.js';
 
-export type Range = Pick<RowRange, 'start' | 'end'>;
+/** `end` is exclusive. Undefined means no bound. */
+export interface Range {
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
 
 export function holdsKey({ start, end }: Range, key: Uint8Array): boolean {
   if (start !== undefined && isLess(key, start)) return false;
@@ -15,8 +18,11 @@ export function holds(row: Range, { start, end }: Range): boolean {
   return !isBefore && !isBehind;
 }
 
-export function holdsRead(row: Range, call: GetCall | ScanCall): boolean {
-  return call.kind === 'scan' ? holds(row, call) : call.keys.every((key) => holdsKey(row, key));
+export function holdsRead(
+  row: Range,
+  read: Range | { readonly keys: readonly Uint8Array[] },
+): boolean {
+  return 'keys' in read ? read.keys.every((key) => holdsKey(row, key)) : holds(row, read);
 }
 
 const isLess = (a: Uint8Array, b: Uint8Array): boolean => compareArrays(a, b) < 0;

@@ -6,7 +6,6 @@ import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { CorruptionError } from '../../base/errors.js';
 import type { LogPosition } from '../../log/record-log.js';
-import { CLUSTER_VERSION_MIN } from '../../rpc/cluster-record.js';
 import { checkRowFormat } from './region-row.js';
 
 const utf8 = new TextEncoder();
@@ -37,10 +36,10 @@ export interface StoreRow {
 
 export function encodeStoreRow(
   { clusterId, storeId, regions }: StoreRow,
-  clusterVersion = CLUSTER_VERSION_MIN,
+  isUpgraded = false,
 ): Uint8Array {
   const writer = new ByteWriter();
-  writer.u8(clusterVersion > CLUSTER_VERSION_MIN ? UPGRADED_FORMAT : FORMAT);
+  writer.u8(isUpgraded ? UPGRADED_FORMAT : FORMAT);
   writer.sized(utf8.encode(clusterId));
   writer.varint(storeId);
   writer.varint(regions.length);

@@ -3,7 +3,8 @@
  * that says itself where it is counts more than both.
  */
 import { isAddress } from '../../rpc/address.js';
-import type { StoreAddress, Transport } from '../../rpc/calls.js';
+import type { StoreAddress } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 
 /** Of whoever says that it is a store. */
 const STORES_MAX = 1000;

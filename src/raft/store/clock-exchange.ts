@@ -5,7 +5,8 @@
 import type { Env } from '../../base/env.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
-import type { NodeClock, Transport } from '../../rpc/calls.js';
+import type { NodeClock } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/cluster-record.js';
 import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
 import type { ClockNote } from '../../rpc/peer-notes.js';

@@ -14,7 +14,7 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/cluster-record.js';
-import { decodeRecordRow, RECORD_KEY, type RecordRow } from '../region/record-row.js';
+import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
 import type { StoreRow } from '../region/store-rows.js';
 import { recordPut, storePut } from './first-rows.js';
 

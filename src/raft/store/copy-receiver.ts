@@ -5,7 +5,7 @@
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { writeWhole } from '../../log/write-whole.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import type { PieceNote } from '../../rpc/peer-notes.js';
 import type { Message } from '../core/index.js';
 import { clearDirectory } from './clear-directory.js';

@@ -8,7 +8,7 @@ import { KIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
 import { OUTGOING_DIRECTORY } from '../../engine/file-names.js';
 import type { RegionExport } from '../../engine/region-export.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import type { PieceNote, PieceState, PullNote } from '../../rpc/peer-notes.js';
 import { Snapshot } from '../core/index.js';
 import { encodeTicket } from './copy-ticket.js';

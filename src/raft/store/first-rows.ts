@@ -1,11 +1,11 @@
 /** Rows of a store and of its regions as they begin. Pure. */
 import type { BatchOperation } from '../../engine/batch.js';
-import { BLANK_RECORD } from '../../rpc/cluster-record.js';
+import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/cluster-record.js';
 import { ConfState } from '../core/index.js';
 import type { FirstRegion } from '../region/first-region.js';
 import type { IdSet } from '../region/first-start.js';
 import { drawPeerId } from '../region/peer-id.js';
-import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../region/record-row.js';
+import { encodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
 import { encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/region-row.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from './applier.js';
@@ -33,7 +33,7 @@ export function firstRows(
 }
 
 export const storePut = (store: StoreRow, clusterVersion: number): BatchOperation =>
-  systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion));
+  systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion > CLUSTER_VERSION_MIN));
 
 export const recordPut = (row: RecordRow): BatchOperation =>
   systemPut(RECORD_KEY, encodeRecordRow(row));

@@ -7,7 +7,7 @@
  */
 import type { Env, Timer } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import { LEGACY_RECORD } from '../../rpc/cluster-record.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 import type { IdentityNote } from '../../rpc/peer-notes.js';

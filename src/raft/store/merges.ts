@@ -8,7 +8,7 @@
  * entry has been applied, and that still has the tied region, knows which it was.
  */
 import type { Clock } from '../../base/env.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import type { MergeNote, MergeNoteState } from '../../rpc/peer-notes.js';
 import { fateIn, mergeRefusal } from '../region/merge.js';
 import type { Tie } from '../region/region-row.js';

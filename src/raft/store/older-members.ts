@@ -4,7 +4,8 @@
  * A member that this store has never reached counts as up to date, so that a node that is down blocks nothing. Such members
  * are a minority: the leader has reached those that elected it.
  */
-import type { Call, Transport } from '../../rpc/calls.js';
+import type { Call } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import { VERSION_MAX, VERSION_OF_EMPTY_KEY } from '../../rpc/format.js';
 import { refused, type Reply } from './answers.js';
 import type { Peer } from './peer.js';

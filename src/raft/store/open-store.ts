@@ -18,7 +18,7 @@ import {
   writeMode,
 } from '../../engine/mode-file.js';
 import type { OpenOptions } from '../../engine/options.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import type { PeerNote } from '../../rpc/peer-notes.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../log/raft-log.js';
 import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/first-region.js';

@@ -12,8 +12,8 @@ import type {
   MergeCall,
   SplitCall,
   NodeStatus,
-  Transport,
 } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import { NokvError } from '../../base/errors.js';
 import { mergeRefusal } from '../region/merge.js';
 import type { Tie } from '../region/region-row.js';

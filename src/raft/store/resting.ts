@@ -7,7 +7,7 @@
  * one.
  */
 import type { Clock } from '../../base/env.js';
-import type { Transport } from '../../rpc/calls.js';
+import type { Transport } from '../../rpc/services.js';
 import type { RestNote } from '../../rpc/peer-notes.js';
 import type { Peer, RaftTimes } from './peer.js';
 

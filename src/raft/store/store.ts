@@ -10,7 +10,8 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../../engine/cluster-db.js';
-import type { Answer, Request, StoreService, Transport } from '../../rpc/calls.js';
+import type { Answer, Request } from '../../rpc/calls.js';
+import type { StoreService, Transport } from '../../rpc/services.js';
 import type { PeerNote, RaftEnvelope } from '../../rpc/peer-notes.js';
 import { hostOf } from '../../rpc/address.js';
 import {

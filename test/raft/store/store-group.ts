@@ -13,7 +13,8 @@ import {
   type OpenStoreOptions,
 } from '../../../src/raft/store/open-store.js';
 import type { FirstRegion } from '../../../src/raft/region/first-region.js';
-import type { Answer, Call, CommandId, Pd, Transport } from '../../../src/rpc/calls.js';
+import type { Answer, Call, CommandId, Pd } from '../../../src/rpc/calls.js';
+import type { Transport } from '../../../src/rpc/services.js';
 import type { PeerNote } from '../../../src/rpc/peer-notes.js';
 
 export const IDS = [1, 2, 3] as const;

@@ -11,7 +11,7 @@ import {
   readRecord,
   writeRecord,
 } from '../../rpc/cluster-record.js';
-import { checkRowFormat } from './region-row.js';
+import { checkRowFormat } from '../region/region-row.js';
 
 export const RECORD_KEY = new TextEncoder().encode('cluster/record');
 
