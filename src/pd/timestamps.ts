@@ -24,15 +24,17 @@ export const TIMESTAMPS_MAX = 1_000_000;
 const AHEAD = timestampOf(EPOCH_MS + 500);
 /** Whose versions are wrong must not take everybody with him. */
 const LEAP_MS_MAX = 86_400_000;
-/** A region that has written without PD may be this far ahead of the cluster time. */
-const REGION_LEAD_MS_MAX = 60_000;
 /** There are 4096 timestamps in a millisecond. Who asks for more, and for many, waits for time to come after. */
 const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
 
 export class Timestamps {
-  readonly #clock: TimeSource;
   readonly #time: RegionClock;
+  /**
+   * Like `#time`, but the versions that callers name do not advance it, so they cannot push the timestamps ahead a day at a time.
+   * After a leap it is ahead of the clocks, as the versions of all regions are.
+   */
+  readonly #trusted: RegionClock;
   #last: number;
   /** There are rows with versions up to this one. */
   #passed: number;
@@ -40,8 +42,9 @@ export class Timestamps {
 
   /** `clock`: the confirmed time. `until`: as the last leadership left it; 0: there was none. */
   constructor(clock: TimeSource, until: number) {
-    this.#clock = clock;
-    this.#time = new RegionClock(clock, until === 0 ? 0 : wallMsOf(until));
+    const fromMs = until === 0 ? 0 : wallMsOf(until);
+    this.#time = new RegionClock(clock, fromMs);
+    this.#trusted = new RegionClock(clock, fromMs);
     this.#last = Math.max(0, until - 1);
     this.#passed = 0;
     this.#until = until;
@@ -49,7 +52,9 @@ export class Timestamps {
 
   /** The time that timestamps follow, wall milliseconds. */
   nowMs(): number {
-    return this.#time.nowMs();
+    // Both clocks must see every time of the source, which may go back later.
+    const trustedMs = this.#trusted.nowMs();
+    return Math.max(trustedMs, this.#time.nowMs());
   }
 
   /** False until `clock` has given a time. */
@@ -66,7 +71,7 @@ export class Timestamps {
     const { count, above } = wanted;
     this.#check(wanted);
     this.pass(above);
-    const now = timestampOf(this.#time.nowMs());
+    const now = timestampOf(this.nowMs());
     const latest = hasWaited ? Math.min(now, this.#until - count) : now;
     const first = Math.max(this.#last + 1, this.#passed + 1, latest);
     const last = first + count - 1;
@@ -91,25 +96,28 @@ export class Timestamps {
     }
     if (!this.#isTooLate(above)) return;
     throw new NokvError('NOKV_INVALID', 'Cannot give a timestamp above one of a later day', {
-      details: { above, aboveMs: wallMsOf(above), nowMs: this.#time.nowMs() },
+      details: { above, aboveMs: wallMsOf(above), nowMs: this.nowMs() },
       hint: 'Set the clocks of all machines right: rows must not be a day ahead of the control plane',
     });
   }
 
   #isTooLate(version: number): boolean {
-    // In a cluster whose time has leaped, a region's next version is more than a day ahead of the clocks too.
-    const presentMs = Math.max(this.#time.nowMs(), wallMsOf(Math.max(this.#last, this.#passed)));
-    if (wallMsOf(version) <= presentMs + REGION_LEAD_MS_MAX) return false;
-    return wallMsOf(version) > (this.#clock.nowMs() || this.#time.nowMs()) + LEAP_MS_MAX;
+    if (version <= Math.max(this.#last, this.#passed)) return false;
+    return wallMsOf(version) > this.#trusted.nowMs() + LEAP_MS_MAX;
   }
 
   /** A row has this version: timestamps are later from now on, unless that is no time of these days. */
   pass(version: number): void {
-    if (!this.#isTooLate(version)) this.resumeAbove(version);
+    if (!this.#isTooLate(version)) this.#raiseTo(version);
   }
 
   /** An earlier PD may have given out this timestamp. Later ones are above it, however far ahead of the clocks that is. */
   resumeAbove(version: number): void {
+    if (version > 0) this.#trusted.hear(wallMsOf(version));
+    this.#raiseTo(version);
+  }
+
+  #raiseTo(version: number): void {
     if (version <= this.#passed) return;
     this.#passed = version;
     this.#time.hear(wallMsOf(version));
@@ -117,12 +125,12 @@ export class Timestamps {
 
   /** Time has eaten up half of the room, or callers have. */
   get isLow(): boolean {
-    return this.#until - Math.max(this.#last, timestampOf(this.#time.nowMs())) < AHEAD / 2;
+    return this.#until - Math.max(this.#last, timestampOf(this.nowMs())) < AHEAD / 2;
   }
 
   /** What `until` is to be, so that there is room for so many and for what comes next. */
   boundFor(count: number): number {
-    return Math.max(this.#last, this.#passed, timestampOf(this.#time.nowMs())) + count + AHEAD;
+    return Math.max(this.#last, this.#passed, timestampOf(this.nowMs())) + count + AHEAD;
   }
 
   /** It is durable. */

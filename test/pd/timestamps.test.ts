@@ -63,12 +63,6 @@ describe('Timestamps', () => {
     expect(timestamps.take(one)).toBe(above + 11);
   });
 
-  it('follow the versions of regions in a cluster whose time has leaped by days', () => {
-    const timestamps = begin(new SimClock(), timestampOf(SIM_START_MS + 48 * HOUR_MS));
-    const above = timestamps.take(one) + 1;
-    expect(timestamps.take({ count: 1, above })).toBeGreaterThan(above);
-  });
-
   it('are not pushed more than a day ahead', () => {
     const timestamps = begin();
     const above = timestampOf(SIM_START_MS + 25 * HOUR_MS);
@@ -77,6 +71,22 @@ describe('Timestamps', () => {
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS));
     // Time itself was so far ahead once.
     expect(begin(new SimClock(), above + 10).take({ count: 1, above })).toBe(above + 10);
+  });
+
+  it('are not pushed ahead a day at a time', () => {
+    const timestamps = begin();
+    const after = (hours: number): number => timestampOf(SIM_START_MS + hours * HOUR_MS);
+    timestamps.pass(after(20));
+    expect(() => timestamps.take({ count: 1, above: after(40) })).toThrow(/later day/);
+  });
+
+  it('follow versions that are slightly ahead after a leap of days', () => {
+    const leaped = timestampOf(SIM_START_MS + 48 * HOUR_MS);
+    const timestamps = begin(new SimClock(), leaped);
+    const above = timestampOf(SIM_START_MS + 49 * HOUR_MS);
+    timestamps.pass(above);
+    timestamps.raised(timestamps.boundFor(1));
+    expect(timestamps.take({ count: 1, above })).toBe(above + 1);
   });
 
   it('are not given faster than time goes, when somebody wants very many', () => {
