@@ -67,7 +67,12 @@ export class RedisConnection {
 function outcomeOf(error: unknown): Outcome {
   const { message } = error as Error;
   if (/^(CLUSTERDOWN|TRYAGAIN|BUSY) /.test(message)) return 'none';
-  if (/^(UNKNOWN |Connection is closed|Command aborted due to connection close|Stream isn't writeable)/.test(message)) return 'unknown';
+  if (
+    /^(UNKNOWN |Connection is closed|Command aborted due to connection close|Stream isn't writeable)/.test(
+      message,
+    )
+  )
+    return 'unknown';
   throw new Violation(`Redis: unexpected error: ${message}`, { cause: error });
 }
 
