@@ -109,8 +109,14 @@ export function pictureOf(
         lost: members.flatMap(({ peerId, storeId }) => {
           // An old report may predate the replica. A report that is newer than the leader's may follow a merge of the region.
           const facts = recentFacts(registry, storeId, nowMs);
+          if (facts === undefined || facts.peerIds.has(peerId)) return [];
+          // PD may always look just after this store has reported. Its previous report is then the one before the leader's.
+          const before = facts.reportedMs < heardMs ? facts : facts.previous;
           const isLost =
-            facts !== undefined && facts.reportedMs < heardMs && !facts.peerIds.has(peerId);
+            before !== undefined &&
+            before.reportedMs < heardMs &&
+            facts.reportedMs - before.reportedMs <= SILENT_MS &&
+            !before.peerIds.has(peerId);
           return isLost ? [storeId] : [];
         }),
         learners: idsOf('learner'),

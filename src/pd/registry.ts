@@ -29,11 +29,16 @@ export interface KnownStore {
   readonly facts: StoreFacts | undefined;
 }
 
-export interface StoreFacts extends Pick<NodeStatus, 'host' | 'freeBytes'> {
+export interface ReportedPeers {
   /** Of all replicas, those that have not begun included. */
   readonly peerIds: ReadonlySet<number>;
-  /** When the store reported these facts; monotonic. Unlike `heardMs`, a pardon does not move it. */
+  /** When the store reported them; monotonic. Unlike `heardMs`, a pardon does not move it. */
   readonly reportedMs: number;
+}
+
+export interface StoreFacts extends Pick<NodeStatus, 'host' | 'freeBytes'>, ReportedPeers {
+  /** The report before this one. */
+  readonly previous: ReportedPeers | undefined;
 }
 
 export class Registry {
@@ -84,7 +89,11 @@ export class Registry {
     const { storeId, stores, regions } = status;
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
     if (isAddress(address) && !isEverywhere(address)) {
-      this.#stores.set(storeId, { address, heardMs: nowMs, facts: factsOf(status, nowMs) });
+      this.#stores.set(storeId, {
+        address,
+        heardMs: nowMs,
+        facts: factsOf(status, nowMs, this.#stores.get(status.storeId)?.facts),
+      });
     }
     for (const region of regions) if (isLed(region, storeId)) this.#routes.hear(region, nowMs);
   }
@@ -146,9 +155,12 @@ export interface Change {
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;
 
-const factsOf = ({ host, freeBytes, regions }: NodeStatus, reportedMs: number): StoreFacts => {
-  return { host, freeBytes, reportedMs, peerIds: new Set(regions.map(({ peerId }) => peerId)) };
-};
+function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | undefined): StoreFacts {
+  const { host, freeBytes, regions } = status;
+  const peerIds = new Set(regions.map(({ peerId }) => peerId));
+  const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
+  return { host, freeBytes, reportedMs, peerIds, previous };
+}
 
 const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;
 
