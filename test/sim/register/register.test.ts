@@ -35,6 +35,9 @@ describe('a simulated cluster', TIMEOUT, () => {
       'pdFaults',
       'clientKills',
     ];
+    // It also lacks the client API, and the faults that are aimed at the product's commits, PD and cluster time.
+    const api = ['increments', 'flushes', 'changes', 'apiSeeds', 'knobSeeds'];
+    const apiFaults = ['blackouts', 'replyLosses', 'pdOutages', 'pdRebuilds', 'clockLeaps'];
     const none = new Set([
       'undecided',
       'transfers',
@@ -42,6 +45,8 @@ describe('a simulated cluster', TIMEOUT, () => {
       ...members,
       ...migration,
       ...regions,
+      ...api,
+      ...apiFaults,
     ]);
     for (const [name, count] of Object.entries(counts)) {
       if (!none.has(name)) expect(count, name).toBeGreaterThan(0);
