@@ -27,7 +27,9 @@ import {
   type FoundValue,
   type NodeStatus,
   type ReadMoment,
+  type Result,
   type RowOperation,
+  type ScanCall,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
 } from '../rpc/calls.js';
@@ -137,7 +139,11 @@ export class ClusterClient {
     const keys = given.map((key) => this.#keyBytes(family, key));
     if (keys.length === 0) return [];
     const at = this.#momentOf(options);
-    if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
+    try {
+      if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
+    } catch (error) {
+      if (!mayReadNewest(options, error)) throw error;
+    }
     const isPaged = keysWithin(keys, 0).length < keys.length;
     const reading = isPaged
       ? this.#readFirst(name, family, keys)
@@ -213,12 +219,15 @@ export class ClusterClient {
     if (this.#calls.isClosed) throw new ClosedError('scan', 'client');
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
     const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };
-    return new ClusterScan(
-      (call) => this.#calls.run('scan', call, 0),
-      plan,
-      this.#momentOf(options),
-      this.#env.simulation,
-    );
+    let pages = 0;
+    const run = (call: ScanCall): Promise<Result> => {
+      const isFirst = pages++ === 0;
+      return this.#calls.run('scan', call, 0).catch((error: unknown) => {
+        if (!isFirst || !mayReadNewest(options, error)) throw error;
+        return this.#calls.run('scan', { ...call, at: undefined }, 0);
+      });
+    };
+    return new ClusterScan(run, plan, this.#momentOf(options), this.#env.simulation);
   }
 
   /** How many rows a range has, exactly, as of one moment. It reads all their keys. */
@@ -406,6 +415,14 @@ function beginOptionsOf(
     throw new RangeError('Cannot begin: timeoutMs must be an integer from 0, below 2^31');
   }
   return { readOnly, isolation, timeoutMs, detectConflicts };
+}
+
+/**
+ * The client computes the time of a `staleMs` read from the latest cluster time that it has heard. A region whose time is behind refuses
+ * that as a future time, although the caller has named none. The read then returns the newest rows, like a client's first such read.
+ */
+function mayReadNewest({ staleMs }: AsOf, error: unknown): boolean {
+  return staleMs !== undefined && error instanceof NokvError && error.code === 'NOKV_INVALID';
 }
 
 function tooLarge(reason: string): NokvError {

@@ -138,7 +138,8 @@ export class ClusterScan implements AsyncIterable<Row> {
     const page = await (this.#next ?? this.#ask());
     this.#next = undefined;
     if (this.#isClosed) return;
-    this.#moment ??= page.at;
+    // A wall time has no version yet, so the first page may name another snapshot.
+    if (this.#moment === undefined || this.#moment.version === 0) this.#moment = page.at;
     this.#rows = page.rows;
     this.#at = 0;
     this.#left -= page.rows.length;

@@ -6,7 +6,7 @@ import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadMoment } from '../../src/rpc/calls.js';
 import { mergeRegions } from '../../src/server/cluster/merge-regions.js';
 import { splitRegion } from '../../src/server/cluster/split-region.js';
-import { keepSecondaryLock, text } from './intercept.js';
+import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
 /** More than the first page of a scan. */
@@ -131,5 +131,20 @@ describe('a scan', () => {
       const rows = await world.settled(Promise.all(ROWS.map(() => scan.next())));
       expect(rows.map((row) => text(row?.key)).sort()).toEqual(ROWS);
     }
+  });
+});
+
+it('a read with staleMs returns the newest rows when a region takes its time for a future one', async () => {
+  const world = await new SplitWorld(9).start();
+  const db = await world.connect();
+  await world.settled(putAll(db, ROWS));
+  await world.settled(db.get('a'));
+  intercept((call, handle) =>
+    'at' in call && call.at?.version === 0 ? refusal('NOKV_INVALID') : handle(),
+  );
+  expect(text(await world.settled(db.get('u000', { staleMs: 3_000 })))).toBe('v');
+  expect(await world.settled(db.count({ prefix: 'u', staleMs: 3_000 }))).toBe(ROWS.length);
+  await expect(world.settled(db.get('u000', { asOf: 1 }))).rejects.toMatchObject({
+    code: 'NOKV_INVALID',
   });
 });

@@ -171,8 +171,7 @@ describe.each([
     await world.pass(10_000);
     expect(Math.abs(await redisLeadMs())).toBeLessThan(1_000);
     const stale = () => world.settled(db.get('a', { staleMs: 5_000 }));
-    await expect(stale()).rejects.toThrow(/that time is to come/);
-    expect([await stale(), await stale()]).toEqual(['1', '1']);
+    expect([await stale(), await stale(), await stale()]).toEqual(['1', '1', '1']);
   });
 });
 
