@@ -424,6 +424,8 @@ export class ClusterTransaction implements Attempted<object> {
   #abortScans(): void {
     for (const scan of [...this.#scans]) {
       scan.abort(() => {
+        // A page that was fetched ahead may have met a conflict, which must reach the caller so that the transaction runs again.
+        if (this.#state === 'failed' && this.#outcome === undefined) throw this.#failure;
         this.#mustBeOpen('scan');
       });
     }

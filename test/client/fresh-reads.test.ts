@@ -123,6 +123,24 @@ describe('a scan', () => {
     expect(await finished.next()).toBeUndefined();
   });
 
+  it('lets its transaction run again when a page that was fetched ahead is refused', async () => {
+    const world = await new SplitWorld(10, []).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    let refusals = 1;
+    intercept((call, handle) => {
+      const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
+      return isLater && refusals-- > 0 ? refusal('NOKV_CHANGED') : handle();
+    });
+    const counting = db.transaction(async (txn) => {
+      const scan = txn.scan();
+      await scan.next();
+      await world.nap(100);
+      return 1 + (await scan.take(1000)).length;
+    });
+    expect([await world.settled(counting), refusals]).toEqual([ROWS.length, -1]);
+  });
+
   it('gives each row once to reads that overlap', async () => {
     const world = await new SplitWorld(7, []).start();
     const db = await world.connect();
