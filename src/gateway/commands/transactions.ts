@@ -25,16 +25,16 @@ function discard({ transaction }: Client): Reply {
 function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const { transaction, server } = client;
   if (transaction.isOpen) return new RedisError('ERR WATCH inside MULTI is not allowed');
-  const waiting: Promise<void>[] = [];
-  for (let i = 1; i < args.length; i++) {
-    const key = rowKeyOf(client.db, args[i] as Buffer);
-    const name = watchName(key);
-    const keep = (stamp: Stamp): void => transaction.watch(name, stamp);
-    const stamp = server.backend.stamp(key);
-    if (stamp instanceof Promise) waiting.push(stamp.then(keep));
-    else keep(stamp);
-  }
-  return waiting.length === 0 ? OK : Promise.all(waiting).then(() => OK);
+  const keys = args.slice(1).map((arg) => rowKeyOf(client.db, arg));
+  const names = keys.map((key) => watchName(key));
+  const stamps = keys.map((key) => server.backend.stamp(key));
+  // A WATCH that fails must watch nothing: a stamp that arrived after its reply would abort a later transaction.
+  const keep = (all: readonly Stamp[]): Reply => {
+    for (const [i, stamp] of all.entries()) transaction.watch(names[i] as string, stamp);
+    return OK;
+  };
+  if (!stamps.some((stamp) => stamp instanceof Promise)) return keep(stamps as Stamp[]);
+  return Promise.all(stamps.map((stamp) => Promise.resolve(stamp))).then(keep);
 }
 
 export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [

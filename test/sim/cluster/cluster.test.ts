@@ -41,6 +41,10 @@ describe('a simulated cluster of stores', TIMEOUT, () => {
     expect(again.hash).toBe(first.hash);
   });
 
+  it('does not abort a MULTI for a WATCH that had failed', async () => {
+    expect((await runSeed(600, NOKV_PROGRAM, ALL)).violation).toBeUndefined();
+  });
+
   it('says when too little happened', async () => {
     const { quiet } = await runSeeds({ seed: 1, seeds: 1, faults: ['lose'], stormMs: 1000 });
     expect(quiet.join()).toMatch(/faults in 1 seeds|operations in 1 seeds/);
