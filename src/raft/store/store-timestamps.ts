@@ -118,7 +118,7 @@ export class StoreTimestamps {
     return this.#heardMs + this.#clock.monotonicMs() - this.#heardAtMs;
   }
 
-  /** True while this store has just started, and the first timestamp of PD may still be on its way. */
+  /** True while this store has just started, and the first timestamp from PD may still arrive. */
   get isStarting(): boolean {
     return this.#heardMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS;
   }
