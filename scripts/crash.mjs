@@ -1,6 +1,6 @@
 /**
  * Kills a writing process with SIGKILL, again and again, and checks after each kill that every acknowledged
- * write is there, that no batch is torn and that nothing else appears. docs/testing.md, "Kills".
+ * write is there, that no batch is torn and that nothing else appears. docs/internals/testing.md, "Kills".
  *
  *   node scripts/crash.mjs [--cycles 200] [--seed S] [--durability os|disk] [--wal-mib N] [--workdir DIR]
  *                          [--json]

@@ -1,7 +1,7 @@
 /**
  * Two gateways on a cluster of three nodes whose leaders are killed. A client of one gateway publishes numbers, and pushes one
  * element at a time. Clients of the other must get every number once and in order, and must be woken for every element.
- * Prints how long that takes. Needs a build. docs/redis-pubsub.md.
+ * Prints how long that takes. Needs a build. docs/guides/redis-pubsub.md.
  *
  *   node scripts/redis-relay.mjs [--seconds 30] [--regions 1] [--kill-every 5]
  *

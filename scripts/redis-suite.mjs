@@ -1,6 +1,6 @@
 /**
  * Runs Redis' own test suite against `nokv redis`, in its external mode, on a fresh workdir, and says whether
- * everything passes that must. docs/redis-tests.md.
+ * everything passes that must. docs/internals/redis-tests.md.
  *
  *   npm run test:redis-suite -- --suite DIR [--cluster [--regions N] [--kill-every SECONDS]] [--unit NAME ...] [--without NAME ...]
  *                               [--appendfsync always|everysec|no] [--all | --quick] [--keep] [--verbose]

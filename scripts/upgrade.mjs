@@ -3,7 +3,7 @@
  *
  *   npm run test:upgrade
  *
- * The first run builds that commit from the git history into .cache/builds. docs/testing.md lists what the test shows.
+ * The first run builds that commit from the git history into .cache/builds. docs/internals/testing.md lists what the test shows.
  *
  *   --old DIR       a built checkout of the old release, to use instead
  *   --seed N        selects the operations and the order of the nodes, default 1

@@ -20,9 +20,9 @@ import type { MetricsServer, MetricsServerOptions } from './server/metrics-serve
 
 /**
  * Opens the database in `workdir`, creating it when it is not there. With `keyEncoding` and `valueEncoding` its keys and values are
- * what these make of them, else bytes: docs/encodings.md
+ * what these make of them, else bytes: docs/guides/encodings.md
  * @throws LockedError when another process holds it, CorruptionError, FormatError, ModeError, IoError,
- * NokvError with code NOKV_INVALID for a bad option; docs/errors.md
+ * NokvError with code NOKV_INVALID for a bad option; docs/reference/errors.md
  */
 export function open<KE extends Asked = undefined, VE extends Asked = undefined>(
   workdir: string,
@@ -39,7 +39,7 @@ export function open(workdir: string, options: OpenOptions = {}): Promise<unknow
 
 /**
  * In another thread of the process that has a database open: reads it beside that one, from the same memory and files.
- * `handle` is that of `db.handle`. Close the reader before the thread ends. docs/api.md
+ * `handle` is that of `db.handle`. Close the reader before the thread ends. docs/reference/api.md
  * @throws ClosedError, BusyError, TimeoutError when the thread of the database does not answer
  */
 export function attach<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -57,7 +57,7 @@ export function attach(handle: DbHandle, options: AttachOptions = {}): unknown {
 
 /**
  * Builds tables outside of any database, for `Db.ingest`: rows in the order of their keys, files in `directory`, which is
- * created when it is not there. Nothing is written before the first row. docs/external-tables.md
+ * created when it is not there. Nothing is written before the first row. docs/guides/external-tables.md
  * @throws NokvError NOKV_INVALID for a bad option
  */
 export function openTableWriter(directory: string, options: TableWriterOptions = {}): TableWriter {
@@ -66,7 +66,7 @@ export function openTableWriter(directory: string, options: TableWriterOptions =
 
 /**
  * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile, /debug/pprof/heap. It listens on
- * 127.0.0.1 by default. Only profiles can require a password (docs/stats.md). Node's HTTP code is loaded here, not with the library.
+ * 127.0.0.1 by default. Only profiles can require a password (docs/reference/stats.md). Node's HTTP code is loaded here, not with the library.
  * @throws IoError when the address cannot be taken
  */
 export async function startMetricsServer(
@@ -82,7 +82,7 @@ export { listBackups, pruneBackups, restoreBackup, verifyBackups } from './serve
 export { loadOptions } from './server/open-workdir.js';
 /** `open` with an environment of the caller's making: another log, file system, clock or executor. */
 export { openDb as openWithEnv } from './api/open.js';
-/** The environment that `open` uses, with another log for instance. docs/env.md */
+/** The environment that `open` uses, with another log for instance. docs/internals/env.md */
 export { createNodeEnv } from './env/node-env.js';
 export type { NodeEnvOptions } from './env/node-env.js';
 export type {

@@ -109,7 +109,7 @@ export class Run {
   }
 }
 
-/** The errors that docs/client.md allows for any call, and NOKV_CHANGED, with which a scan reports that its snapshot is gone. */
+/** The errors that docs/reference/client.md allows for any call, and NOKV_CHANGED, with which a scan reports that its snapshot is gone. */
 export const EXPECTED_CODES: ReadonlySet<string> = new Set([
   'NOKV_TIMEOUT',
   'NOKV_CONFLICT',

@@ -16,7 +16,7 @@ import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types
 /** An open database with keys `K` and values `V`. `Db` alone is one of bytes. */
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
-  /** Writes the rows of a range to tables, for `ingest`. docs/external-tables.md */
+  /** Writes the rows of a range to tables, for `ingest`. docs/guides/external-tables.md */
   exportTables(
     range: KeyRange<K>,
     directory: string,

@@ -14,14 +14,14 @@ export type CountRange<K = Uint8Array> = KeyRange<K> & Pick<ScanOptions, 'snapsh
 type WatchRange<K> = KeyRange<K> & Pick<WatchOptions, 'after' | 'signal'>;
 
 export interface RangeCalls<K, V> {
-  /** Changes of a range, as they come, or behind a token. docs/watch.md @throws ClosedError, ReadOnlyError, TypeError, RangeError */
+  /** Changes of a range, as they come, or behind a token. docs/guides/watch.md @throws ClosedError, ReadOnlyError, TypeError, RangeError */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WatchRange<As<K, KE>> & CallEncodings<KE, VE>,
   ): Watch<Change<As<K, KE>, As<V, VE>>>;
   watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
-   * Deletes every key of a range at one moment, as one range delete: whatever their number. Without a range, all keys. docs/api.md
+   * Deletes every key of a range at one moment, as one range delete: whatever their number. Without a range, all keys. docs/reference/api.md
    * @throws TypeError, RangeError (rejects) for a range that is none, or that no key can be in: nothing was deleted
    */
   clear<KE extends Asked = undefined>(
@@ -30,7 +30,7 @@ export interface RangeCalls<K, V> {
   ): Promise<void>;
   clear(range?: KeyRange<K>, options?: ClearOptions): Promise<void>;
 
-  /** About how many rows a range has, and bytes of their keys and values, at once: no row is read. docs/api.md */
+  /** About how many rows a range has, and bytes of their keys and values, at once: no row is read. docs/reference/api.md */
   estimate<KE extends Asked = undefined>(
     range: KeyRange<As<K, KE>> & CallEncodings<KE, Asked>,
   ): RangeEstimate;

@@ -121,7 +121,7 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   snapshot(): Snapshot;
 
   /**
-   * Begins a transaction; end it by commit or rollback. docs/transactions.md
+   * Begins a transaction; end it by commit or rollback. docs/guides/transactions.md
    * @throws ClosedError, ReadOnlyError, TypeError, RangeError, NokvError NOKV_INVALID
    */
   begin(options?: BeginOptions): Transaction<K, V>;
@@ -150,7 +150,7 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
 
   /**
    * A part of the database with a name, whose keys touch no others. Encodings that are not given are those of what it is in.
-   * It is made of nothing: there is nothing to create or to close. docs/encodings.md
+   * It is made of nothing: there is nothing to create or to close. docs/guides/encodings.md
    * @throws TypeError, RangeError for a bad name or encoding
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -173,7 +173,7 @@ type EngineCalls = Omit<
   keyof Reads<unknown, unknown, unknown> | 'put' | 'del' | 'deleteRange' | 'clear'
 >;
 
-/** One step of several reads and writes. docs/transactions.md */
+/** One step of several reads and writes. docs/guides/transactions.md */
 export interface Transaction<K = Uint8Array, V = Uint8Array>
   extends EngineCalls, Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
   /** The same transaction on the rows of a collection, or of the database opened with encodings. */

@@ -38,7 +38,7 @@ export interface Scan<K = Uint8Array, V = Uint8Array>
   next(): Row<K, V> | undefined;
   /** Up to `count` rows at once, fewer at the end only. */
   take(count: number): Row<K, V>[];
-  /** Goes on at the first row at or behind a key, in the direction of the scan and within its range. docs/api.md */
+  /** Goes on at the first row at or behind a key, in the direction of the scan and within its range. docs/reference/api.md */
   seek(key: Given<K>): void;
   [Symbol.iterator](): ScanIterator<Row<K, V>>;
   [Symbol.dispose](): void;

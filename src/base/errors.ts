@@ -1,6 +1,6 @@
 /**
  * Operating errors: expected failures that a caller or an operator can act on. Decide by `code`,
- * never by message. One class per family; docs/errors.md has a heading per code (a test checks it).
+ * never by message. One class per family; docs/reference/errors.md has a heading per code (a test checks it).
  *
  * Broken assumptions are not here: those are assertions (assert.ts). A caller's wrong argument is a
  * TypeError or RangeError. Absence is `undefined`.

@@ -1,5 +1,5 @@
 /**
- * Exit statuses: one table for text and --json output, documented in docs/cli.md. 127 (unknown
+ * Exit statuses: one table for text and --json output, documented in docs/reference/cli.md. 127 (unknown
  * command), 130 and 143 (SIGINT, SIGTERM) come on top.
  */
 import type { NokvErrorCode } from '../base/errors.js';

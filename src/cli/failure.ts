@@ -9,7 +9,7 @@ import { NokvError, hasCode, type Details, type NokvErrorCode } from '../base/er
 import { EXIT_CORRUPTION, EXIT_FAILED, EXIT_SIGINT, exitStatusOf } from './exit-status.js';
 import { redactDetails, redactText } from './redaction.js';
 
-/** NOKV_INTERNAL and NOKV_INTERRUPTED exist on the command line only; docs/errors.md has them. */
+/** NOKV_INTERNAL and NOKV_INTERRUPTED exist on the command line only; docs/reference/errors.md has them. */
 export type FailureCode = NokvErrorCode | 'NOKV_INTERNAL' | 'NOKV_INTERRUPTED';
 
 export interface Failure {

@@ -8,7 +8,7 @@ import { NokvError } from '../base/errors.js';
 
 /**
  * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of the listed
- * names, is not set. docs/cli.md has the same table.
+ * names, is not set. docs/reference/cli.md has the same table.
  */
 export const SHARED_VARIABLES: Readonly<Record<string, readonly string[]>> = {
   NOKV_ADDR: ['NOKV_LISTEN_ADDR', 'NOKV_NODE_ADDR', 'NOKV_NEW_STORE_ADDR'],

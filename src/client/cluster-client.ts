@@ -243,7 +243,7 @@ export class ClusterClient {
   }
 
   /**
-   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps beyond. docs/client.md
+   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps beyond. docs/reference/client.md
    * @throws (rejects) TypeError, RangeError for a bad range; as put, with `outcome` unknown when a part is deleted
    */
   clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {

@@ -24,7 +24,7 @@ type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
 
 /**
  * Connects to a cluster by the address of any of its nodes, or of several: "10.0.0.7:20170". The others are found.
- * With `keyEncoding` or `valueEncoding` the client has typed rows and collections: docs/encodings.md
+ * With `keyEncoding` or `valueEncoding` the client has typed rows and collections: docs/guides/encodings.md
  * @throws IoError when none of them answers, TimeoutError when that takes too long,
  * NokvError NOKV_REFUSED when they do not let this client in; NOKV_INVALID, TypeError
  */

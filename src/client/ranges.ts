@@ -24,7 +24,7 @@ import type { ClusterScan } from './cluster-scan.js';
 type Calls = Pick<ClusterCalls, 'run'>;
 
 const CLEAR_NAMES: ReadonlySet<string> = new Set(['durability']);
-/** The keys that one batch deletes. docs/client.md promises both numbers. */
+/** The keys that one batch deletes. docs/reference/client.md promises both numbers. */
 const STEP = {
   kind: 'scan',
   rowsMax: 10_000,

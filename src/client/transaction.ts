@@ -1,6 +1,6 @@
 /**
  * A transaction on a cluster: reads of one moment, writes that are kept until the commit, and one write at the end that the leader takes
- * only if nobody was in its way. Nothing is locked, and nothing is on the stores until then. docs/client.md
+ * only if nobody was in its way. Nothing is locked, and nothing is on the stores until then. docs/reference/client.md
  */
 import { detach } from '../base/bytes.js';
 import type { Env, Timer } from '../base/env.js';
@@ -37,7 +37,7 @@ export type ClusterIsolation = 'snapshot' | 'serializable';
 export interface ClusterBeginOptions {
   /** Refuses writes, and never conflicts. Default false. */
   readonly readOnly?: boolean;
-  /** Default: the setting of the cluster, which is `serializable` in new clusters (docs/upgrading.md). */
+  /** Default: the setting of the cluster, which is `serializable` in new clusters (docs/operations/upgrading.md). */
   readonly isolation?: ClusterIsolation;
   /** Ends it when it is open for longer, milliseconds; 0, the default: never. */
   readonly timeoutMs?: number;

@@ -120,7 +120,7 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     return (transaction) => fn(new TypedTransaction(this.client, transaction, this.format));
   }
 
-  /** A named part of the rows. docs/encodings.md @throws TypeError, RangeError for a bad name or encoding */
+  /** A named part of the rows. docs/guides/encodings.md @throws TypeError, RangeError for a bad name or encoding */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,

@@ -16,7 +16,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override description =
     'Each finding has its evidence and says what to do. The doctor writes nothing and takes no lock, so it also works beside a ' +
     'running process. Status 0 when there are only notes, 4 for warnings and errors, 6 for damage, 10 for a newer format. ' +
-    'docs/doctor.md lists the findings.';
+    'docs/operations/doctor.md lists the findings.';
   static override examples = [
     '<%= config.bin %> doctor --workdir ./data',
     '<%= config.bin %> doctor --expvar 127.0.0.1:6060',

@@ -13,7 +13,7 @@ export default class Find extends InspectingCommand<typeof Find> {
   static override description =
     'Every version in logs, tables and value log, newest first: where it lies, how it came there, and what hides it. Of a node of a ' +
     'cluster also the region, a lock, and the entries of the raft log. Reads only: works on a stopped, crashed or damaged workdir, and ' +
-    'beside a running process. Status 3 when nothing is there, 6 when something cannot be read. docs/find.md';
+    'beside a running process. Status 3 when nothing is there, 6 when something cannot be read. docs/operations/find.md';
   static override examples = [
     '<%= config.bin %> find user:42 --workdir ./data',
     '<%= config.bin %> find 00ff --key-format hex --workdir ./data --json',

@@ -16,7 +16,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
   static override description =
     'It knows the stores and regions, and gives out the timestamps that order writes of several regions. ' +
     'A workdir becomes a member once, with --init; without it an empty one is refused, because it may be a lost disk. ' +
-    'Serves until SIGINT or SIGTERM. docs/control-plane.md';
+    'Serves until SIGINT or SIGTERM. docs/operations/control-plane.md';
   static override examples = [
     '<%= config.bin %> pd --config raft_config.json --id 1 --init',
     '<%= config.bin %> pd --workdir ./pd --addr 127.0.0.1:20270 --init',

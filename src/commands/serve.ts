@@ -14,7 +14,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
   static override summary = 'Run a node of a replicated cluster.';
   static override description =
     'Each node has a whole copy in its workdir, and goes on when others die. A workdir becomes a member once, with --init or --join; ' +
-    'without them an empty one is refused, because it may be a lost disk. Serves until SIGINT or SIGTERM. docs/cluster.md';
+    'without them an empty one is refused, because it may be a lost disk. Serves until SIGINT or SIGTERM. docs/operations/cluster.md';
   static override examples = [
     '<%= config.bin %> serve --config raft_config.json --store-id 1 --init',
     '<%= config.bin %> serve --workdir ./d --store-id 4 --addr 127.0.0.1:20173 --join',

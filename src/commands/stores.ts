@@ -6,7 +6,7 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override summary = 'List the stores of a cluster: what each has, and how it is.';
   static override description =
     'As the control plane sees them: up, silent for some seconds, dead when others take its replicas, draining or drained. --cluster ' +
-    'takes the address of any store, or of the control plane. docs/balancing.md';
+    'takes the address of any store, or of the control plane. docs/operations/balancing.md';
   static override examples = [
     '<%= config.bin %> stores --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores --json',

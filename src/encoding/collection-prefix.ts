@@ -1,6 +1,6 @@
 /**
  * Collections are named parts of a database: all keys of one begin with a prefix made of its name. Stored keys have this layout:
- * docs/formats/collections.md.
+ * docs/internals/formats/collections.md.
  *
  *   MARK | name | INNER | name | ... | OWN | key
  *

@@ -1,6 +1,6 @@
 /**
  * Numbers and bigints inside ordered keys (ordered.ts): bytes that sort by value, exactly, whatever the size. Of two that are
- * equal the number comes first. docs/formats/ordered-key.md has the layout.
+ * equal the number comes first. docs/internals/formats/ordered-key.md has the layout.
  *
  *   head | exponent, when it is not in the head | binary digits behind the first one, six to a byte
  *

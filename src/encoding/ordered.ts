@@ -1,6 +1,6 @@
 /**
  * Ordered keys: null, booleans, numbers, bigints, dates, texts, bytes, and tuples of all of these, as bytes that sort as the
- * values do. Stored keys have this layout: docs/formats/ordered-key.md. Bytes 0 and 1, which take two bytes in a stored key,
+ * values do. Stored keys have this layout: docs/internals/formats/ordered-key.md. Bytes 0 and 1, which take two bytes in a stored key,
  * occur nowhere, nor does 255 at the beginning.
  *
  *   null, false, true   head

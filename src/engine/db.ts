@@ -348,7 +348,7 @@ export class Db {
   }
 
   /**
-   * Begins a transaction; end it by commit or rollback. docs/transactions.md
+   * Begins a transaction; end it by commit or rollback. docs/guides/transactions.md
    * @throws ClosedError, ReadOnlyError, TypeError, RangeError, NokvError NOKV_INVALID
    */
   begin(options: BeginOptions = {}): Transaction {
@@ -394,7 +394,7 @@ export class Db {
 
   /**
    * Takes in tables made outside (openTableWriter, exportTables) that do not overlap: all or none, durably, at one
-   * moment. Their rows are newer than every write before the call, older than any after it. docs/external-tables.md
+   * moment. Their rows are newer than every write before the call, older than any after it. docs/guides/external-tables.md
    * @throws NokvError NOKV_INVALID, NOKV_NOT_FOUND; CorruptionError, FormatError naming the file; IoError, ReadOnlyError
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {

@@ -1,7 +1,7 @@
 /**
  * One entry as it lies in the write-ahead log and, byte for byte, in the memtable's data arena: the
  * value is copied once, from the caller into the arena, and the log is written from there.
- * Pages: docs/formats/batch.md, docs/formats/wal.md.
+ * Pages: docs/internals/formats/batch.md, docs/internals/formats/wal.md.
  *
  *   offset size field       (little-endian)
  *        0    4 next        zero on disk; in memory the arena offset of the next older entry of the key

@@ -1,7 +1,7 @@
 /**
  * Decides which writes need a newer workdir format. A workdir keeps its format, so that its owner can go back to an older build, until
  * the owner upgrades it or a write needs more. The gate then raises the format durably before the write reaches any file, so an older
- * build refuses the workdir instead of reporting corruption. Page: docs/formats/manifest.md.
+ * build refuses the workdir instead of reporting corruption. Page: docs/internals/formats/manifest.md.
  */
 import { ENCODED_KEY_BYTES_MIN } from '../base/limits.js';
 import type { BatchOperation } from './batch.js';

@@ -1,7 +1,7 @@
 /**
  * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one small
  * entry, so no size or count of its memtable or table shows what a compaction would free. Only indexes are read.
- * Policy: docs/compaction.md.
+ * Policy: docs/internals/compaction.md.
  */
 import { MIB } from '../base/limits.js';
 import type { KeyRange, Retention } from './compaction/drop-rules.js';

@@ -1,7 +1,7 @@
 /**
  * The encoded key: one order-preserving, prefix-free byte string for (column family, user key),
  * used by the memtables, tables, manifest and value log. Bytewise order of encoded keys is the order
- * of (family, user key). Page: docs/formats/key.md.
+ * of (family, user key). Page: docs/internals/formats/key.md.
  *
  *   family byte | user key, 0x00 -> 01 01 and 0x01 -> 01 02 | 0x00
  *

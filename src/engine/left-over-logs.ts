@@ -2,7 +2,7 @@
  * What the logs tell that the manifest does not name. They are left-overs of flushes, and yet each says how long the
  * manifest was, durably, when it was created. One whose first record is there says more while the machine stays up:
  * the edit that names it was appended before that record. A manifest that has lost its end, and would take all newer
- * files for orphans, does not fit them. Page: docs/formats/manifest.md, "Continuity".
+ * files for orphans, does not fit them. Page: docs/internals/formats/manifest.md, "Continuity".
  */
 import type { Env, Fs } from '../base/env.js';
 import { CorruptionError, hasCode, IoError } from '../base/errors.js';

@@ -1,6 +1,6 @@
 /**
  * Every option of `open()`: default, unit, range. One table drives validation, the "did you mean" of
- * unknown names and docs/options.md. The caller's object is never changed.
+ * unknown names and docs/reference/options.md. The caller's object is never changed.
  */
 import { closestName } from '../base/closest-name.js';
 import { NokvError } from '../base/errors.js';

@@ -1,7 +1,7 @@
 /**
  * Opening a workdir, step by step: mode gate, lock, manifest, tables, value log, write-ahead log. Ends
  * with a Core, everything that the database is made of. Idempotent: a crash at any point of it leaves
- * a workdir that opens to the same state (docs/architecture.md, "Recovery").
+ * a workdir that opens to the same state (docs/internals/architecture.md, "Recovery").
  *
  * What a crash leaves is mended and reported; what it can not leave is refused with file and offset.
  */

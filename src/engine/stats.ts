@@ -1,5 +1,5 @@
 /**
- * The stats object: docs/stats.md, which also says where the names come from. Figures that only a running process has are
+ * The stats object: docs/reference/stats.md, which also says where the names come from. Figures that only a running process has are
  * null where a stopped directory is inspected.
  */
 import { type Background, SLOWDOWN_BYTES_PER_MS } from './background.js';

@@ -1,6 +1,6 @@
 /**
  * What the manifest knows of a table: plain data, shared by the table builder, the version set and
- * the compaction picker. Written as JSON in manifest edits (docs/formats/manifest.md).
+ * the compaction picker. Written as JSON in manifest edits (docs/internals/formats/manifest.md).
  */
 
 import type { GarbageForecast } from './garbage-forecast.js';

@@ -400,7 +400,7 @@ function refusal(
     {
       hint:
         `It cannot be seen from here whether that process still runs. If it does, stop it. If you are sure that it ` +
-        `does not, delete the file ${path} and open again (docs/errors.md, NOKV_LOCKED)`,
+        `does not, delete the file ${path} and open again (docs/reference/errors.md, NOKV_LOCKED)`,
     },
   );
 }

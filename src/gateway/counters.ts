@@ -42,7 +42,7 @@ export class GatewayCounters {
   }
 }
 
-/** The `redis` object of the stats: docs/stats.md. */
+/** The `redis` object of the stats: docs/reference/stats.md. */
 export function gatewayStats(
   counters: GatewayCounters,
   table: CommandTable,

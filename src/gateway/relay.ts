@@ -1,4 +1,4 @@
-/** How the gateways of one cluster hear of each other. A store with a single gateway has none. Page: docs/redis-pubsub.md. */
+/** How the gateways of one cluster hear of each other. A store with a single gateway has none. Page: docs/guides/redis-pubsub.md. */
 
 /** Nobody alters its bytes. */
 export interface Message {

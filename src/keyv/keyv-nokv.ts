@@ -1,6 +1,6 @@
 /**
  * A storage adapter of keyv, versions 4 to 6. Rows expire by themselves. Adapters of one program with the same directory share one
- * database: keyv wants one adapter for each namespace. docs/level.md
+ * database: keyv wants one adapter for each namespace. docs/guides/level.md
  */
 import { Db as ByteDb } from '../api/db.js';
 import type { Db } from '../api/open.js';

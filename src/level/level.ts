@@ -1,7 +1,7 @@
 /**
  * An abstract-level database over the engine: what programs on classic-level call, with the same answers. One `Level` has one `Db`
  * from `open` to `close`. Methods with an underscore are what abstract-level asks of an implementation: their arguments are
- * checked and encoded. docs/level.md
+ * checked and encoded. docs/guides/level.md
  */
 import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
 import type { Db } from '../api/open.js';

@@ -62,7 +62,7 @@ export function refuseLevelDb(fs: Fs, location: string): void {
   if (stat?.isFile !== true || stat.bytes > 64) return;
   if (!/^MANIFEST-\d+\n$/.test(new TextDecoder().decode(fs.readFile(current)))) return;
   throw new LevelError(
-    `Cannot open ${location}: it is a database of LevelDB. Copy its rows, as docs/coming-from/classic-level.md of nokv shows`,
+    `Cannot open ${location}: it is a database of LevelDB. Copy its rows, as docs/guides/coming-from/classic-level.md of nokv shows`,
     'LEVEL_NOT_SUPPORTED',
   );
 }

@@ -1,6 +1,6 @@
 /**
  * What the end of a record log means: torn by a crash (cut, and said so) or damaged (refused). Pure
- * policy over bytes in memory. Page: docs/formats/record-log.md, "Recovery rule".
+ * policy over bytes in memory. Page: docs/internals/formats/record-log.md, "Recovery rule".
  *
  * A record's syncedThrough never passes the record itself, so the records before a damaged place
  * can not say whether it was durable; only those behind it can. They are found again by the chain

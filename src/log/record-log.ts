@@ -1,5 +1,5 @@
 /**
- * Record log: the framing shared by write-ahead log, manifest and raft log. Page: docs/formats/record-log.md.
+ * Record log: the framing shared by write-ahead log, manifest and raft log. Page: docs/internals/formats/record-log.md.
  * Here are the file header and the scanner over bytes in memory; record-log-writer.ts appends,
  * record-log-tail.ts decides what a damaged end means.
  *

@@ -1,5 +1,5 @@
 /**
- * What the control plane knows, as rows of its region: docs/formats/cluster-rows.md. They lie in the default family, under names that
+ * What the control plane knows, as rows of its region: docs/internals/formats/cluster-rows.md. They lie in the default family, under names that
  * people can read.
  */
 import { ByteReader } from '../base/byte-reader.js';

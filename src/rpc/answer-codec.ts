@@ -1,4 +1,4 @@
-/** Answers as fields of a message (docs/formats/rpc.md). What is decoded has views of the frame. */
+/** Answers as fields of a message (docs/internals/formats/rpc.md). What is decoded has views of the frame. */
 import type { Details, NokvErrorCode } from '../base/errors.js';
 import type { Answer, Failure, FoundRow, FoundValue, Result } from './calls.js';
 import { readChanges, writeChanges } from './changes-codec.js';

@@ -1,4 +1,4 @@
-/** Questions for changes, and their answers, as fields of a message (docs/formats/rpc.md). */
+/** Questions for changes, and their answers, as fields of a message (docs/internals/formats/rpc.md). */
 import type { ChangedRow, ChangePlace, ChangesCall, ChangesResult } from './changes.js';
 import type { FieldReader } from './field-reader.js';
 import type { FrameWriter } from './frame-writer.js';

@@ -1,5 +1,5 @@
 /**
- * One end of a connection that speaks messages (docs/formats/rpc.md): what arrives goes to a host as kind and fields, what
+ * One end of a connection that speaks messages (docs/internals/formats/rpc.md): what arrives goes to a host as kind and fields, what
  * the host has to say goes out with the turn. Bytes that make no sense end the connection, and nothing else.
  */
 import type { Clock, Connection, ConnectionHandler, Timer } from '../base/env.js';

@@ -1,7 +1,7 @@
 /**
  * The cluster record: the identity, the cluster version and the default isolation of a cluster. Every store and every PD member
  * keeps a durable copy. Nodes exchange their copies on each connection and merge them, so the record needs no leader and
- * survives the loss of PD. See docs/upgrading.md and docs/formats/cluster-rows.md.
+ * survives the loss of PD. See docs/operations/upgrading.md and docs/internals/formats/cluster-rows.md.
  */
 import type { ByteReader } from '../base/byte-reader.js';
 import { NokvError } from '../base/errors.js';

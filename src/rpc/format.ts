@@ -1,4 +1,4 @@
-/** Numbers that reach the wire, and its limits. docs/formats/rpc.md */
+/** Numbers that reach the wire, and its limits. docs/internals/formats/rpc.md */
 import { NokvError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
 

@@ -1,5 +1,5 @@
 /**
- * Puts messages into frames (docs/formats/rpc.md). Small fields are copied into one buffer, which is used again; long values
+ * Puts messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one buffer, which is used again; long values
  * go out from where they lie, and must not change until then.
  *
  *   writer.begin(KIND_PING); writer.varint(7); writer.end();   any number of messages

@@ -1,4 +1,4 @@
-/** How a connection is opened: who calls whom, and proofs of a secret that both know (docs/formats/rpc.md). */
+/** How a connection is opened: who calls whom, and proofs of a secret that both know (docs/internals/formats/rpc.md). */
 import { equalBytes } from '../base/bytes.js';
 import type { Random, SharedSecret } from '../base/env.js';
 import { NokvError, type NokvErrorCode } from '../base/errors.js';

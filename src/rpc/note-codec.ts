@@ -1,4 +1,4 @@
-/** What stores tell each other, as fields of a message (docs/formats/rpc.md). Data of entries are views of the frame. */
+/** What stores tell each other, as fields of a message (docs/internals/formats/rpc.md). Data of entries are views of the frame. */
 import {
   ConfState,
   Entry,

@@ -1,4 +1,4 @@
-/** The exchange of cluster records on one open connection, at either of its ends (docs/formats/rpc.md). */
+/** The exchange of cluster records on one open connection, at either of its ends (docs/internals/formats/rpc.md). */
 import {
   BLANK_RECORD,
   type ClusterRecord,

@@ -1,4 +1,4 @@
-/** Requests as fields of a message (docs/formats/rpc.md). What is decoded has views of the frame. */
+/** Requests as fields of a message (docs/internals/formats/rpc.md). What is decoded has views of the frame. */
 import type {
   Call,
   CommandId,

@@ -1,6 +1,6 @@
 /**
  * The port of a node: takes the connections of clients and of other stores, and hands what they ask to a StoreService. Who
- * is connected, and what is under way, has limits (docs/formats/rpc.md); beyond them the answer is "busy", and nothing was
+ * is connected, and what is under way, has limits (docs/internals/formats/rpc.md); beyond them the answer is "busy", and nothing was
  * done.
  */
 import type {

@@ -1,4 +1,4 @@
-/** How a node is doing, and moments, as fields of calls and answers (docs/formats/rpc.md). */
+/** How a node is doing, and moments, as fields of calls and answers (docs/internals/formats/rpc.md). */
 import type { Member, NodeStatus, ReadMoment, RegionStatus, Traffic } from './calls.js';
 import type { FieldReader } from './field-reader.js';
 import { VERSION_OF_CLOCKS } from './format.js';

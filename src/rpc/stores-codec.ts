@@ -1,4 +1,4 @@
-/** What the control plane does with the stores, as fields of an answer (docs/formats/rpc.md). */
+/** What the control plane does with the stores, as fields of an answer (docs/internals/formats/rpc.md). */
 import type {
   OperatorState,
   ReportedOperator,

@@ -5,7 +5,7 @@
  *   commands of a turn -> a batch: reads of one moment, bodies, one write    one batch of a region at a time; the next one fills meanwhile
  *   commands over all keys, WATCH -> alone, behind the batches before; those that follow wait only until their moment is known
  *
- * Page: docs/redis-storage.md.
+ * Page: docs/internals/redis-storage.md.
  */
 import type { Env } from '../base/env.js';
 import type { ReachedCluster } from '../client/reach-cluster.js';

@@ -5,7 +5,7 @@
  * has seen nothing pending is answered at once, without a promise.
  *
  * The database may be read by others in the process at any time. Nobody else may write to it while it is served: the
- * count of keys would be wrong until it is opened again. Page: docs/redis-storage.md.
+ * count of keys would be wrong until it is opened again. Page: docs/internals/redis-storage.md.
  */
 import { assert } from '../base/assert.js';
 import type { Clock, Env } from '../base/env.js';

@@ -12,7 +12,7 @@ import { TIMESTAMP_MIN, wallMsOf } from '../raft/region/timestamp.js';
 import type { keyInCluster, KeyInCluster } from './cluster/key-in-cluster.js';
 import { createNodeEnv } from '../env/node-env.js';
 
-/** docs/find.md lists the fields. */
+/** docs/operations/find.md lists the fields. */
 export interface FoundKey {
   readonly key: Uint8Array;
   readonly families: readonly (Omit<KeyHistory, 'versions'> & {

@@ -3,7 +3,7 @@
  *
  * Such a gateway opens its connections like any other client, and obeys no stored marker: it takes a head of an unknown type for a
  * string, and its reaper deletes the rows of that collection. A store therefore recognizes it by writes that only a gateway sends.
- * Reads, and writes that replace or delete a whole key, look like those of a plain client and stay allowed. See docs/upgrading.md.
+ * Reads, and writes that replace or delete a whole key, look like those of a plain client and stay allowed. See docs/operations/upgrading.md.
  */
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import { hasHeadMark } from '../gateway/keyspace/head.js';

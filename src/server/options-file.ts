@@ -37,7 +37,7 @@ export function readOptions(fs: Fs, path: string): OpenOptions {
   if (found === undefined) {
     throw new NokvError('NOKV_NOT_FOUND', `Cannot read options: there is no ${path}`, {
       details: { path },
-      hint: 'Name a file in TOML; docs/options.md lists the options',
+      hint: 'Name a file in TOML; docs/reference/options.md lists the options',
     });
   }
   if (found.isDirectory) throw invalid(path, undefined, 'it is a directory');
@@ -255,7 +255,7 @@ function invalid(
   line: number | undefined,
   what: string,
   details: Details = {},
-  hint = 'Correct the file; docs/options.md lists the options',
+  hint = 'Correct the file; docs/reference/options.md lists the options',
 ): NokvError {
   const where = line === undefined ? file : `${file}, line ${line}`;
   return new NokvError('NOKV_INVALID', `Cannot read options from ${where}: ${what}`, {

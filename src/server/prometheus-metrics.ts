@@ -1,5 +1,5 @@
 /**
- * What /metrics tells, by the guide of Prometheus: seconds and bytes, `_total` for what only rises, labels for parts. docs/stats.md has the
+ * What /metrics tells, by the guide of Prometheus: seconds and bytes, `_total` for what only rises, labels for parts. docs/reference/stats.md has the
  * list; the rules and the dashboard in `monitoring` use these names.
  */
 import { LATENCY_BOUNDS_MS } from '../gateway/latency-histogram.js';

@@ -1,5 +1,5 @@
 /**
- * The empty key of Redis database 0 in an export. No scan shows it: it lies among the notes of a store (docs/redis-storage.md).
+ * The empty key of Redis database 0 in an export. No scan shows it: it lies among the notes of a store (docs/internals/redis-storage.md).
  * It is not the plain empty key, and a database may have both.
  */
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';

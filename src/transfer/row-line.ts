@@ -1,6 +1,6 @@
 /**
  * A row as a line of JSON, both ways: what `nokv export` writes and `nokv import` reads. Page:
- * docs/formats/json-lines.md.
+ * docs/internals/formats/json-lines.md.
  *
  *   {"key":"user:42","value":"Ada"}
  *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are no UTF-8

@@ -49,7 +49,7 @@ describe('nokv find', () => {
     expect(find('session', '--column-family', 'write').status).toBe(3);
   });
 
-  it('has the fields in JSON that docs/find.md lists, and no other', () => {
+  it('has the fields in JSON that docs/operations/find.md lists, and no other', () => {
     const { data } = JSON.parse(find('session', '--json').stdout) as { data: object };
     const names = new Set<string>();
     const collect = (value: unknown): void => {
@@ -60,7 +60,7 @@ describe('nokv find', () => {
       }
     };
     collect(data);
-    const page = readFileSync(join(ROOT, 'docs/find.md'), 'utf8');
+    const page = readFileSync(join(ROOT, 'docs/operations/find.md'), 'utf8');
     const listed = new Set(Array.from(page.matchAll(/`(\w+)`/g), ([, name]) => name));
     expect([...names].filter((name) => !listed.has(name))).toEqual([]);
     expect(names).toContain('reader_sees');

@@ -53,7 +53,7 @@ describe('a variable that several flags share', () => {
 
   it('is the fallback only of variables that exist and are documented', () => {
     const manifest = readFileSync(join(ROOT, 'oclif.manifest.json'), 'utf8');
-    const page = readFileSync(join(ROOT, 'docs/cli.md'), 'utf8');
+    const page = readFileSync(join(ROOT, 'docs/reference/cli.md'), 'utf8');
     for (const name of Object.values(SHARED_VARIABLES).flat()) {
       expect(manifest).toContain(`"env": "${name}"`);
       expect(page).toContain(`\`${name}\``);

@@ -158,7 +158,7 @@ describe('ordered keys', () => {
     },
   );
 
-  it('have the bytes of docs/formats/ordered-key.md', () => {
+  it('have the bytes of docs/internals/formats/ordered-key.md', () => {
     expect(hex(null)).toBe('04');
     expect([false, true].map(hex)).toEqual(['05', '06']);
     expect([0, -0, 0n, 1, 1n, 7, -7, 0.5].map(hex)).toEqual([

@@ -1,10 +1,10 @@
-/** docs/options.md against OPTION_RULES. */
+/** docs/reference/options.md against OPTION_RULES. */
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import { formatBytes, formatCount } from '../../src/cli/format.js';
 import { OPTION_RULES } from '../../src/engine/options.js';
 
-const page = readFileSync(new URL('../../docs/options.md', import.meta.url), 'utf8');
+const page = readFileSync(new URL('../../docs/reference/options.md', import.meta.url), 'utf8');
 
 /** `64.0 MiB` as people write it: `64 MiB`. */
 const bytesText = (bytes: number): string => formatBytes(bytes).replace('.0 ', ' ');
@@ -27,7 +27,7 @@ function cellsOf(rule: (typeof OPTION_RULES)[keyof typeof OPTION_RULES]): string
   }
 }
 
-describe('docs/options.md', () => {
+describe('docs/reference/options.md', () => {
   it.each(Object.entries(OPTION_RULES))('has %s with its default and range', (name, rule) => {
     const row = page.split('\n').find((line) => line.startsWith(`| \`${name}\` |`));
     const cells = (row ?? '').split('|').map((cell) => cell.trim());

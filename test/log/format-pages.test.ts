@@ -11,7 +11,7 @@ import { FakeFs } from './fake-fs.js';
 const BOOT = 'boot-a';
 
 function page(name: string): string {
-  return readFileSync(new URL(`../../docs/formats/${name}.md`, import.meta.url), 'utf8');
+  return readFileSync(new URL(`../../docs/internals/formats/${name}.md`, import.meta.url), 'utf8');
 }
 
 function hex(bytes: Uint8Array): string {

@@ -1,5 +1,5 @@
 /**
- * The programs of docs/coming-from, before and after their port. better-sqlite3 needs a compiler, so its own side runs only where
+ * The programs of docs/guides/coming-from, before and after their port. better-sqlite3 needs a compiler, so its own side runs only where
  * BETTER_SQLITE3 names the directory of that package.
  */
 import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
@@ -25,7 +25,7 @@ describe.each([
   ['better-sqlite3', 'better-sqlite3', process.env['BETTER_SQLITE3']],
   ['keyv', 'keyv', installed('keyv')],
 ])('coming from %s', (title, name, path) => {
-  const page = readFileSync(join(project.installed, `docs/coming-from/${title}.md`), 'utf8');
+  const page = readFileSync(join(project.installed, `docs/guides/coming-from/${title}.md`), 'utf8');
   const block = (language: string): string =>
     page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '';
   const linesWith = (marks: RegExp): string[] =>

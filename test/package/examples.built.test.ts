@@ -35,7 +35,7 @@ function promisedBy(examples: readonly string[]): string[] {
 
 const isCommonJs = (code: string): boolean => code.includes('require(');
 
-describe.each(['README.md', 'docs/api.md', 'docs/encodings.md'])('%s', (page) => {
+describe.each(['README.md', 'docs/reference/api.md', 'docs/guides/encodings.md'])('%s', (page) => {
   const examples = examplesOf(page);
   afterAll(() => rmSync(join(project.path, 'data'), { recursive: true }));
 
@@ -50,8 +50,8 @@ describe.each(['README.md', 'docs/api.md', 'docs/encodings.md'])('%s', (page) =>
   });
 });
 
-it('docs/api.md has an example for CommonJS that runs', () => {
-  const [code = '', ...others] = examplesOf('docs/api.md').filter(isCommonJs);
+it('docs/reference/api.md has an example for CommonJS that runs', () => {
+  const [code = '', ...others] = examplesOf('docs/reference/api.md').filter(isCommonJs);
   expect(others).toEqual([]);
   const run = project.node(project.write('example.cjs', code));
   expect(run).toEqual({ status: 0, stdout: '', stderr: '' });

@@ -1,4 +1,4 @@
-/** The examples of docs/level.md, each run by itself in a project with the packages that they import. What a comment says is printed. */
+/** The examples of docs/guides/level.md, each run by itself in a project with the packages that they import. What a comment says is printed. */
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -9,7 +9,7 @@ const project = new Project();
 for (const name of ['classic-level', 'keyv']) {
   symlinkSync(join(ROOT, 'node_modules', name), join(project.path, 'node_modules', name));
 }
-const page = ['docs/level.md', 'docs/coming-from/classic-level.md']
+const page = ['docs/guides/level.md', 'docs/guides/coming-from/classic-level.md']
   .map((name) => readFileSync(join(project.installed, name), 'utf8'))
   .join('');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);

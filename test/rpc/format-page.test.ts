@@ -23,7 +23,7 @@ it('the page of the wire has a worked example that is true', () => {
   const request = dump(writer.take()[0] as Uint8Array);
   writeAnswer(writer, 1, answerOf(-1, 12.5));
   const answer = dump(writer.take()[0] as Uint8Array);
-  const page = readFileSync('docs/formats/rpc.md', 'utf8');
+  const page = readFileSync('docs/internals/formats/rpc.md', 'utf8');
   expect(page).toContain(request);
   expect(page).toContain(answer);
 });

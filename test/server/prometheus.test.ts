@@ -49,8 +49,8 @@ describe('prometheusText', () => {
     expect(text).toContain('nokv_request_failures_total{code="a\\"b\\\\c\\n"} 2\n');
   });
 
-  it('has each name in docs/stats.md, and the page no other', () => {
-    const page = readFileSync('docs/stats.md', 'utf8');
+  it('has each name in docs/reference/stats.md, and the page no other', () => {
+    const page = readFileSync('docs/reference/stats.md', 'utf8');
     const listed = [...page.matchAll(/^\| `((?:nokv|process)_\w+)` \|/gm)].map(([, name]) => name);
     expect(listed).toEqual(METRICS.map(({ name }) => name));
   });

@@ -1,4 +1,4 @@
-/** What `nokv doctor` reports, in the shape that --json prints. docs/doctor.md lists the findings. */
+/** What `nokv doctor` reports, in the shape that --json prints. docs/operations/doctor.md lists the findings. */
 import { NokvError } from '../../base/errors.js';
 import { formatCount } from '../format.js';
 

@@ -4,7 +4,7 @@ import { InspectingCommand } from '../../cli/inspecting-command.js';
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and default isolation of a cluster.';
   static override description =
-    'Also lists every store and member of the control plane with the newest cluster version that it supports. docs/upgrading.md';
+    'Also lists every store and member of the control plane with the newest cluster version that it supports. docs/operations/upgrading.md';
   static override examples = [
     '<%= config.bin %> cluster info --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster info --json',

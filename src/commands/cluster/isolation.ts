@@ -5,7 +5,7 @@ import { InspectingCommand } from '../../cli/inspecting-command.js';
 export default class ClusterIsolation extends InspectingCommand<typeof ClusterIsolation> {
   static override summary = 'Show or change the default isolation of transactions on a cluster.';
   static override description =
-    'Connected clients use a new default within seconds. A transaction that names its isolation is not affected. docs/client.md';
+    'Connected clients use a new default within seconds. A transaction that names its isolation is not affected. docs/reference/client.md';
   static override examples = [
     '<%= config.bin %> cluster isolation serializable --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster isolation --json',

@@ -17,7 +17,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   static override summary = 'Make a database the first replica of a cluster, in place.';
   static override description =
     'Stop the application first. No row is copied: it takes as long as opening the directory. Interrupted anywhere, run it again. ' +
-    'Afterwards the directory opens with `nokv serve`, and `nokv migrate rollback` gives it back. docs/migration.md';
+    'Afterwards the directory opens with `nokv serve`, and `nokv migrate rollback` gives it back. docs/operations/migration.md';
   static override examples = [
     '<%= config.bin %> migrate init --workdir ./data',
     '<%= config.bin %> migrate init --workdir ./data --store 1 --region 1 --peer 101 --json',

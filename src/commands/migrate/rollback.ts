@@ -18,7 +18,7 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
     const { workdir } = this.flags;
     const changed = await endMigration(workdir, (offsetMs) => {
       this.note(
-        `warning: the cluster time was realigned, so rows with a TTL expire ${formatDuration(offsetMs)} too late; see docs/time.md`,
+        `warning: the cluster time was realigned, so rows with a TTL expire ${formatDuration(offsetMs)} too late; see docs/operations/time.md`,
       );
     });
     this.log(`${workdir} is ${changed ? '' : 'already '}an ordinary database`);

@@ -16,7 +16,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   static override description =
     'Checks the directory, makes it the first replica in place, serves it, and gives every other node its copy while clients go on. ' +
     'Interrupted anywhere, run it again. Without --nodes the other nodes are processes on this machine, as with `cluster up`. ' +
-    'docs/migration.md';
+    'docs/operations/migration.md';
   static override examples = [
     '<%= config.bin %> migrate run --workdir ./data --detach',
     '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160',

@@ -7,7 +7,7 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override summary = 'Say what the control plane does with regions, and why.';
   static override description =
     'What is running and planned, what should be done and cannot be, and the last hundred that have ended. --cluster takes the address ' +
-    'of any store, or of the control plane. docs/balancing.md';
+    'of any store, or of the control plane. docs/operations/balancing.md';
   static override examples = [
     '<%= config.bin %> pd operators --cluster 127.0.0.1:20170',
     '<%= config.bin %> pd operators --json',

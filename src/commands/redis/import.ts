@@ -40,7 +40,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
   static override summary = 'Copy the keys of an RDB file or of a running Redis.';
   static override description = `Copies all types, databases and expiry times. The whole source is checked before the first key is written.
 A key that exists is replaced. Each key appears whole or not at all, and an import that was cut can be run again.
-The workdir is created when it is not there. docs/redis-import.md says more.`;
+The workdir is created when it is not there. docs/guides/redis-import.md says more.`;
   static override examples = [
     '<%= config.bin %> redis import dump.rdb --workdir ./work_redis',
     'NOKV_SOURCE_PASSWORD=secret <%= config.bin %> redis import redis://127.0.0.1:6379 --cluster 127.0.0.1:20170',

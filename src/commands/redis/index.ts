@@ -15,7 +15,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
   static override description =
     'Speaks RESP2 and RESP3 on TCP, TLS and a Unix socket; creates the workdir when it is not there. Serves until SIGINT ' +
     'or SIGTERM: then it answers what it has received, makes everything durable and ends with status 0. With --json it ' +
-    'prints a line when it is ready and a last one when it has stopped. docs/redis.md says what is supported.';
+    'prints a line when it is ready and a last one when it has stopped. docs/reference/redis.md says what is supported.';
   static override examples = [
     '<%= config.bin %> redis --workdir ./work_redis',
     '<%= config.bin %> redis --workdir ./work_redis --appendfsync always --metrics-addr 127.0.0.1:9100',
@@ -200,7 +200,9 @@ export default class Redis extends BaseCommand<typeof Redis> {
         ? `  durable   appendfsync ${flags.appendfsync}`
         : '  durable   on the disks of most nodes',
       ...(this.#isForThisMachine(node)
-        ? ['  lets in   clients of this machine only, until there is a password (docs/redis.md)']
+        ? [
+            '  lets in   clients of this machine only, until there is a password (docs/reference/redis.md)',
+          ]
         : []),
       ...(node.metricsUrl === undefined ? [] : [`  metrics   ${node.metricsUrl}/debug/vars`]),
       ...(where === undefined ? [] : [`  Try       redis-cli ${where}${password} set hello world`]),

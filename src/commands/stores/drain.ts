@@ -9,7 +9,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   static override summary = 'Empty a store before it goes, while clients go on.';
   static override description =
     'It gives away what it leads, then its replicas, and gets no new ones. That stays so, also when its node or the control plane is ' +
-    'started again, until --undo. docs/balancing.md';
+    'started again, until --undo. docs/operations/balancing.md';
   static override examples = [
     '<%= config.bin %> stores drain 3 --wait 10m --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores drain 3 --undo',

@@ -5,7 +5,7 @@ import { InspectingCommand } from '../../cli/inspecting-command.js';
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {
   static override summary = 'Forget a store that is empty, and whose node was stopped.';
   static override description =
-    'Refused while it has replicas: drain it first. One that died is emptied by itself, if others can take what it had. docs/balancing.md';
+    'Refused while it has replicas: drain it first. One that died is emptied by itself, if others can take what it had. docs/operations/balancing.md';
   static override examples = [
     '<%= config.bin %> stores remove 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores remove 3 --json',

@@ -1,5 +1,5 @@
 /**
- * The files of a backup directory, and what they say. Page: docs/formats/backup.md.
+ * The files of a backup directory, and what they say. Page: docs/internals/formats/backup.md.
  *
  *   NOKV-BACKUPS                               makes the directory one of backups
  *   000007.backup                              one backup: what it consists of; appears whole, after its files

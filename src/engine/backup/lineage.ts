@@ -1,6 +1,6 @@
 /**
  * Tells which backups of a directory belong to the same database, so that one database never pushes out the backups of another.
- * Page: docs/formats/backup.md.
+ * Page: docs/internals/formats/backup.md.
  *
  * A path does not identify a database, because a service may start on an empty volume. An identity alone does not either, because
  * a copied or restored workdir has the identity of its original. A series therefore has one path and one origin.

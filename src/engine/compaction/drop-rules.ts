@@ -1,6 +1,6 @@
 /**
  * Which entries a flush or compaction may leave out. Pure; the reasoning and the proof sketch are in
- * docs/compaction.md.
+ * docs/internals/compaction.md.
  *
  * A *reader* is a pair (s, V): it sees entries with seq <= s and version <= V, and per key the first of
  * them in internal order decides. Readers to be kept right: s is a pinned sequence number or any above all

@@ -1,4 +1,4 @@
-/** Which tables hold garbage that is worth a compaction of its own. Pure; docs/compaction.md has the policy. */
+/** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
 import { dueOf, HALF, QUARTER, SOME } from '../garbage-forecast.js';
 import type { MemtableFigures } from '../memtable/memtable.js';
 import type { TableMeta } from '../table-meta.js';

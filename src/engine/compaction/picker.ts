@@ -1,6 +1,6 @@
 /**
  * Chooses the next compaction. Pure: a tree, options and the claims of running jobs in, a plan out;
- * nothing is claimed or done. docs/compaction.md tells the policy and its figures.
+ * nothing is claimed or done. docs/internals/compaction.md tells the policy and its figures.
  *
  * Order that every plan keeps: of two tables that share keys, the one with older data lies deeper
  * (in L0: further from the front). Hence

@@ -1,5 +1,5 @@
 /**
- * How full each level is. Pure. Figures behind the shape: docs/compaction.md.
+ * How full each level is. Pure. Figures behind the shape: docs/internals/compaction.md.
  *
  * The last level's target is its own size. Going up, each level may hold an eighth of the one below, until
  * the target is within `baseLevelBytes`: that level is the *base level*, where L0 goes. Levels above it

@@ -1,5 +1,5 @@
 /**
- * The empty key of Redis in a digest. Its value lies among rows of ours (docs/redis-storage.md), and moves when a
+ * The empty key of Redis in a digest. Its value lies among rows of ours (docs/internals/redis-storage.md), and moves when a
  * database becomes part of a cluster. Wherever it lies, it counts as a row of the default family with an empty key. Its version is no part
  * of the digest, since it moves by being written again.
  */

@@ -1,6 +1,6 @@
 /**
  * The trackers of hot keys of an open database, reads and writes apart, as the options ask for them, and what the
- * stats say of them. docs/hot-keys.md
+ * stats say of them. docs/guides/hot-keys.md
  */
 import type { Clock } from '../../base/env.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../key.js';

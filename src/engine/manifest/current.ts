@@ -1,6 +1,6 @@
 /**
  * CURRENT: the one small file that names the live manifest. Replaced as a whole, never written in
- * place, so that there is no such thing as a torn CURRENT. Page: docs/formats/manifest.md.
+ * place, so that there is no such thing as a torn CURRENT. Page: docs/internals/formats/manifest.md.
  *
  *   "MANIFEST-000007 6d6f0f2b\n"     name, space, crc32 of the name as 8 lower-case digits, newline
  */

@@ -1,6 +1,6 @@
 /**
  * The live manifest: the log of version edits that CURRENT names, and the version it adds up to. One
- * owner, one thread; only sync() leaves the thread. Page: docs/formats/manifest.md.
+ * owner, one thread; only sync() leaves the thread. Page: docs/internals/formats/manifest.md.
  *
  * An edit counts when it is synced: before that, delete nothing that it replaces. Creation, opening and
  * rewriting block the thread and leave everything durable.

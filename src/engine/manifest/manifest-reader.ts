@@ -1,6 +1,6 @@
 /**
  * Reads manifests, writes nothing. loadManifest is for recovery and throws at the first damage;
- * readManifest is for inspectors and lists what is readable and what is not. Page: docs/formats/manifest.md.
+ * readManifest is for inspectors and lists what is readable and what is not. Page: docs/internals/formats/manifest.md.
  */
 import type { Fs } from '../../base/env.js';
 import { readU32 } from '../../base/codec.js';

@@ -1,6 +1,6 @@
 /**
  * Version edit: one change of what the workdir consists of, the payload of one manifest record.
- * UTF-8 JSON, bytes as base64. Page: docs/formats/manifest.md.
+ * UTF-8 JSON, bytes as base64. Page: docs/internals/formats/manifest.md.
  *
  * Encoding keeps the order of the fields below; decoding is strict: an unknown field, a missing one
  * or a value out of range is damage (or the work of a build with a newer format), never skipped.

@@ -1,6 +1,6 @@
 /**
  * Version: what the workdir consists of at one moment, as the manifest tells it. Immutable; an edit
- * makes the next one. Pure. Page: docs/formats/manifest.md.
+ * makes the next one. Pure. Page: docs/internals/formats/manifest.md.
  *
  * Invariants: a table stands in one level, once. L0 is newest first (maxSeq, then file number). L1 and
  * below are ordered by `lower`, ranges do not overlap. nextFileNumber is above every file number

@@ -1,6 +1,6 @@
 /**
  * Builds data blocks one after another inside one output buffer, so that an entry is copied once and
- * written from there. Layout of a block: docs/formats/sst.md.
+ * written from there. Layout of a block: docs/internals/formats/sst.md.
  *
  *   bytes: [ sealed blocks, not yet written | values of the current block ... ]
  *          0                                start                           at

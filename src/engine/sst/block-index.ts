@@ -1,6 +1,6 @@
 /**
  * The index of a table: on disk a list of block sizes and separators, in memory flat arrays made for search.
- * Layout on disk: docs/formats/sst.md.
+ * Layout on disk: docs/internals/formats/sst.md.
  *
  * In memory a separator is cut in three: the prefix common to all separators of the table (kept once),
  * the next six bytes as one number (`heads`, zero-padded; order of heads is order of keys), and the rest,

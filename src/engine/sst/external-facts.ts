@@ -9,7 +9,7 @@
  *
  * "Version equals sequence number" is how an ordinary entry is told from a managed one, so the base must not
  * make a managed entry's number equal to its version: the facts say which bases never do. Pure.
- * Pages: docs/formats/sst.md, docs/external-tables.md.
+ * Pages: docs/internals/formats/sst.md, docs/guides/external-tables.md.
  *
  * Invariant of the file: a key has either ordinary entries or managed ones. Only then does every base keep the order.
  */

@@ -1,6 +1,6 @@
 /**
  * Numbers of the table file that reach the disk, and the codec of its footer and block trailer.
- * Page: docs/formats/sst.md.
+ * Page: docs/internals/formats/sst.md.
  *
  *   [data block]* [filter] [index] [range tombstones] [properties] [footer]
  *

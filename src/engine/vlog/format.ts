@@ -1,5 +1,5 @@
 /**
- * Value-log segment on disk (docs/formats/vlog.md). A segment is one file, append-only while active,
+ * Value-log segment on disk (docs/internals/formats/vlog.md). A segment is one file, append-only while active,
  * immutable afterwards; records are found through value pointers, never by searching.
  *
  * File header, 64 bytes (little-endian)

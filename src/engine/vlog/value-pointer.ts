@@ -1,6 +1,6 @@
 /**
  * Value pointer: where a separated value lives. Stored as the value of an entry of kind VALUE_POINTER.
- * Life of a segment: docs/formats/vlog.md.
+ * Life of a segment: docs/internals/formats/vlog.md.
  *
  *   offset  size  field   (little-endian)
  *        0     4  fileId  value-log file number

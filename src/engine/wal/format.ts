@@ -1,5 +1,5 @@
 /**
- * Write-ahead log: what a segment holds. Page: docs/formats/wal.md. The framing is record-log.ts.
+ * Write-ahead log: what a segment holds. Page: docs/internals/formats/wal.md. The framing is record-log.ts.
  *
  *   segment = file header (continues: durable part of the manifest) , record*
  *   record  = record header , payload by type

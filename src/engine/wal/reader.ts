@@ -1,6 +1,6 @@
 /**
  * Reads segments of the write-ahead log: for recovery (straight into a memtable's arena) and for
- * inspectors. Writes nothing: cutting is the owner's step. Page: docs/formats/wal.md.
+ * inspectors. Writes nothing: cutting is the owner's step. Page: docs/internals/formats/wal.md.
  *
  * Recovery: loadWal -> replayWal (entries are visited in place, in log order) -> the verdict on the tail.
  * A CorruptionError may come after entries were visited: the arena is then to be thrown away.

@@ -1,5 +1,5 @@
 /**
- * Writes one segment of the write-ahead log. Page: docs/formats/wal.md. Errors, latching and threads
+ * Writes one segment of the write-ahead log. Page: docs/internals/formats/wal.md. Errors, latching and threads
  * are those of record-log-writer.ts.
  *
  * Life: create -> for durable writes: sync the file and its directory before the first acknowledgement

@@ -1,4 +1,4 @@
-/** DUMP and RESTORE, with the payloads of Redis. Page: docs/redis-import.md. */
+/** DUMP and RESTORE, with the payloads of Redis. Page: docs/guides/redis-import.md. */
 import { MIB } from '../../base/limits.js';
 import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';

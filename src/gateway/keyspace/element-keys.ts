@@ -1,6 +1,6 @@
 /**
  * The keys of the rows of a collection: section, id of the collection, tag, then a name or a number. Page:
- * docs/redis-storage.md.
+ * docs/internals/redis-storage.md.
  *
  * Ids and numbers are written in digits of 7 bits with the top bit set, because the engine stores the bytes 0 and 1 of a
  * key as two bytes.

@@ -4,7 +4,7 @@
  *   MARK (12 bytes) | type u8 | id length u8 | id | body
  *
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
- * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/redis-storage.md.
+ * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/internals/redis-storage.md.
  */
 import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';

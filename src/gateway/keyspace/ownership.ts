@@ -1,6 +1,6 @@
 /**
  * Who owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them when
- * their owner no longer names them. Page: docs/redis-storage.md.
+ * their owner no longer names them. Page: docs/internals/redis-storage.md.
  *
  *   owner row   id -> 'k', row key of the owner; or nothing: the rows were given up
  *   due row     u64 time, id -> nothing. Only a hint that tells the reaper when to look

@@ -1,4 +1,4 @@
-/** The numbers of RDB, the format of Redis' snapshots and of DUMP payloads. Page: docs/redis-import.md. */
+/** The numbers of RDB, the format of Redis' snapshots and of DUMP payloads. Page: docs/guides/redis-import.md. */
 
 /** Of Redis 7.0. */
 export const VERSION_WRITTEN = 10;

@@ -1,5 +1,5 @@
 /**
- * Client-side caching: tells clients when keys that they have read change. Page: docs/redis-pubsub.md.
+ * Client-side caching: tells clients when keys that they have read change. Page: docs/guides/redis-pubsub.md.
  *
  * Invariant: behind every reply that has become stale, the client gets an invalidation. One too many does no harm, so
  * messages wait for no commit. On a cluster the writes of other gateways come through the relay.

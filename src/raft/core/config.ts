@@ -43,7 +43,7 @@ export interface RaftConfig {
   /** A leader that is removed or demoted steps down at once. Default false. */
   readonly stepDownOnRemoval?: boolean;
   /**
-   * Does as etcd's raft does also where that can break a promise or hang a group (docs/raft-core.md lists the places):
+   * Does as etcd's raft does also where that can break a promise or hang a group (docs/internals/raft-core.md lists the places):
    * for scripts that are compared with it, never for data. Default false.
    */
   readonly likeEtcd?: boolean;

@@ -28,7 +28,7 @@
  *
  * Ids, indexes and terms are safe integers. Data, contexts, entries and snapshots are shared by
  * reference and must not be changed by anybody. The duties in full, with what goes wrong without
- * them: docs/raft-core.md. Errors: RaftError and ProposalDroppedError of src/base/errors.ts.
+ * them: docs/internals/raft-core.md. Errors: RaftError and ProposalDroppedError of src/base/errors.ts.
  */
 export { RaftNode, type Peer } from './raft-node.js';
 export type { RaftConfig } from './config.js';

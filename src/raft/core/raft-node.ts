@@ -1,6 +1,6 @@
 /**
  * A replica of one group, as its embedder sees it: messages and ticks in, Ready out. Synchronous and
- * without IO; not reentrant. docs/raft-core.md lists the embedder's duties in their order.
+ * without IO; not reentrant. docs/internals/raft-core.md lists the embedder's duties in their order.
  *
  * Errors. A call that is refused (RaftError, ProposalDroppedError) has changed nothing that matters:
  * go on. A broken invariant, and whatever the storage throws, makes the replica fail (RaftError

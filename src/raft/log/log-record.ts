@@ -1,5 +1,5 @@
 /**
- * What a record of the raft log holds: for each region that a turn touched, one part. Page: docs/formats/raft-log.md.
+ * What a record of the raft log holds: for each region that a turn touched, one part. Page: docs/internals/formats/raft-log.md.
  *
  *   part = kind u8 , region varint , fields by kind
  *

@@ -1,5 +1,5 @@
 /**
- * Reads the segments of a raft log: for a start, and for inspectors. Writes nothing. Page: docs/formats/raft-log.md.
+ * Reads the segments of a raft log: for a start, and for inspectors. Writes nothing. Page: docs/internals/formats/raft-log.md.
  *
  * A segment names the length and the chain value of the one before it, and the engine's store row says how far the log was synced: so a
  * segment that is lost, or an end that is, is noticed.

@@ -1,6 +1,6 @@
 /**
  * The raft log of a store: one for all of its regions, beside the engine, in segments. A turn of the store is one record and at most
- * one sync. Page: docs/formats/raft-log.md. One owner, one thread; only sync() leaves it.
+ * one sync. Page: docs/internals/formats/raft-log.md. One owner, one thread; only sync() leaves it.
  *
  * A record that finds no room is kept and written unchanged before any other. After a failed sync nothing more is accepted: nobody can
  * say what the disk holds; the store stops, and its next start reads what is there.

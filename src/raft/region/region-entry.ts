@@ -1,6 +1,6 @@
 /**
  * What an entry of a region's raft log says: plain changes of rows, decided by the leader, so that replicas cannot drift apart by
- * clock or build. Page: docs/formats/cluster-rows.md.
+ * clock or build. Page: docs/internals/formats/cluster-rows.md.
  *
  *   format, kind, range version, version of its rows, time, safe point, keep-from, names of commands with their answers, what becomes of
  *   the range, rows, refused timestamps

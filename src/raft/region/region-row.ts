@@ -1,6 +1,6 @@
 /**
  * The state of a region on one store, as its row in the engine holds it: it is written in the same batch as the data that it speaks of.
- * Page: docs/formats/cluster-rows.md.
+ * Page: docs/internals/formats/cluster-rows.md.
  *
  *   empty    a peer id that was drawn and is no member yet; votes under it are kept in the raft log
  *   live     a replica

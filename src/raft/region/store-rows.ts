@@ -1,6 +1,6 @@
 /**
  * What a store keeps in the engine beside its regions: who it is, and how far its raft log was synced. Keys and bytes:
- * docs/formats/cluster-rows.md. All of it lies in the system family, which no scan of a user shows.
+ * docs/internals/formats/cluster-rows.md. All of it lies in the system family, which no scan of a user shows.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';

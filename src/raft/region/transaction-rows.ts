@@ -1,6 +1,6 @@
 /**
  * What a region keeps of transactions over several regions: a lock for each row that one will write, and the outcome beside its primary
- * row. Page: docs/formats/cluster-rows.md.
+ * row. Page: docs/internals/formats/cluster-rows.md.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';

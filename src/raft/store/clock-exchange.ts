@@ -1,6 +1,6 @@
 /**
  * Exchanges wall clocks and the time offset with the other nodes, keeps the offset on disk, and logs a wrong clock or a cluster time that
- * has leaped. It also carries out `nokv stores realign-time`. docs/time.md
+ * has leaped. It also carries out `nokv stores realign-time`. docs/operations/time.md
  */
 import type { Env } from '../../base/env.js';
 import type { ClusterDb } from '../../engine/cluster-db.js';
@@ -112,7 +112,7 @@ export class ClockExchange {
     // An older store would not convert the times of its clients.
     if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)) {
       const message = `Cannot realign the time before cluster version ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
-      const hint = 'Update all nodes, and raise the cluster version: docs/upgrading.md';
+      const hint = 'Update all nodes, and raise the cluster version: docs/operations/upgrading.md';
       return refused('NOKV_REFUSED', message, { hint });
     }
     const confirmedMs = this.#confirmedMs();

@@ -142,7 +142,7 @@ function closerOf(store: Store, log: RaftLog, db: ClusterDb): () => Promise<void
 
 const EMPTY_STORE_HINT =
   'Start the stores of a new cluster once with --init; ' +
-  'if this store is added to a cluster or lost its disk, start it with --join; see docs/cluster.md';
+  'if this store is added to a cluster or lost its disk, start it with --join; see docs/operations/cluster.md';
 const EMPTY_MEMBER_HINT =
   'Start the PD members once with --init if PD is new or all of its disks are lost; ' +
   'if this member is added to PD or only this member lost its disk, start it with --join';

@@ -1,5 +1,5 @@
 /**
- * A node's copy of the cluster record, as a row of the system family (docs/formats/cluster-rows.md). Builds of protocol version 3
+ * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds of protocol version 3
  * never read this row, so a node can go back to one of them while the cluster version is 1.
  */
 import { ByteReader } from '../../base/byte-reader.js';

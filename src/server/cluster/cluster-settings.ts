@@ -85,7 +85,7 @@ export async function raiseVersion(
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
-      hint: 'Upgrade and start these nodes, or remove those that are gone for good. See docs/upgrading.md',
+      hint: 'Upgrade and start these nodes, or remove those that are gone for good. See docs/operations/upgrading.md',
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });

@@ -63,7 +63,7 @@ export class NodeLink {
     const connection = this.#connection?.isOpen === true ? this.#connection : await this.#open();
     if (connection.caller.node.version < (FIRST_VERSIONS[call.kind] ?? 0)) {
       throw new NokvError('NOKV_REFUSED', `Cannot ask ${this.address}: its version is too old`, {
-        hint: 'Upgrade that node to this release first; see docs/upgrading.md',
+        hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
         details: { protocol: connection.caller.node.version },
       });
     }

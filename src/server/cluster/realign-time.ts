@@ -1,4 +1,4 @@
-/** `nokv stores realign-time`: the cluster accepts the lead that its time has over the clocks. docs/time.md */
+/** `nokv stores realign-time`: the cluster accepts the lead that its time has over the clocks. docs/operations/time.md */
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus } from '../../rpc/calls.js';
 import { askCluster, type Asking, askNode } from './ask-node.js';

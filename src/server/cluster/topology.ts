@@ -1,6 +1,6 @@
 /**
  * The topology of a cluster, as raft_config.json has it: who is in it, and where. And what the rest of the product wants to know of it.
- * topology-parse.ts reads the file. docs/cluster.md
+ * topology-parse.ts reads the file. docs/operations/cluster.md
  */
 import { compareArrays } from '../../base/bytes.js';
 import { unescapeText } from '../../base/escaped-text.js';

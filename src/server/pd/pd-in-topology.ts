@@ -22,7 +22,10 @@ export function pdInTopology(
   if (own === undefined) {
     const ids = members.map((member) => member.id).join(', ');
     throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} has no member ${id} of "pd"`, {
-      hint: ids === '' ? 'It has no "pd" at all: see docs/control-plane.md' : `It has ${ids}`,
+      hint:
+        ids === ''
+          ? 'It has no "pd" at all: see docs/operations/control-plane.md'
+          : `It has ${ids}`,
     });
   }
   const directory = workdir ?? own.workdir;

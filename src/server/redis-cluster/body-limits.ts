@@ -1,4 +1,4 @@
-/** How much one command, transaction or script may read and write on a cluster. Page: docs/redis.md. */
+/** How much one command, transaction or script may read and write on a cluster. Page: docs/reference/redis.md. */
 import { MIB } from '../../base/limits.js';
 import { TOO_MANY_ROWS, tooLargeForCluster } from '../../gateway/keyspace/write-limit.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/calls.js';

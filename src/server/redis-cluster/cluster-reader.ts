@@ -1,4 +1,4 @@
-/** Fetches from the cluster what bodies want, all as of the moment of the first answer. Where keys lie: docs/redis-storage.md. */
+/** Fetches from the cluster what bodies want, all as of the moment of the first answer. Where keys lie: docs/internals/redis-storage.md. */
 import { compareArrays } from '../../base/bytes.js';
 import type { ClusterCalls } from '../../client/cluster-calls.js';
 import { keyAfter } from '../../engine/key-range.js';

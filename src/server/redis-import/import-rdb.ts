@@ -1,6 +1,6 @@
 /**
  * Imports an RDB file in two passes. The survey reads all of it and writes nothing, so a damaged file changes nothing. The
- * second pass writes the keys. Page: docs/redis-import.md.
+ * second pass writes the keys. Page: docs/guides/redis-import.md.
  */
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../../base/limits.js';

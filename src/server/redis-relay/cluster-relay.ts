@@ -1,6 +1,6 @@
 /**
  * The relay between the gateways of a cluster. It needs nothing of the nodes but writes and watches, and does nothing while
- * nobody publishes, subscribes or blocks. Page: docs/redis-pubsub.md.
+ * nobody publishes, subscribes or blocks. Page: docs/guides/redis-pubsub.md.
  */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';

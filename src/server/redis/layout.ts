@@ -1,6 +1,6 @@
 /**
  * What the gateway keeps in a database beside the rows of gateway/keyspace/row-keys.ts, which lie in the default family.
- * Page: docs/redis-storage.md.
+ * Page: docs/internals/redis-storage.md.
  *
  *   family   key                                       value
  *   system   redis/empty                               the value of the empty key of database 0, with expiresAt

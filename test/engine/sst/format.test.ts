@@ -12,7 +12,7 @@ import { build, put } from './table-model.js';
 const text = new TextEncoder();
 
 describe('the table format', () => {
-  it('is frozen: the bytes of a table of two entries (docs/formats/sst.md)', () => {
+  it('is frozen: the bytes of a table of two entries (docs/internals/formats/sst.md)', () => {
     const { content } = build([
       put(encodeKey(FAMILY_DEFAULT, 'ant'), 5, text.encode('hi')),
       put(encodeKey(FAMILY_DEFAULT, 'ape'), 3, text.encode('you'), 4),

@@ -1,5 +1,5 @@
 /**
- * Input that cannot be right: refused with a typed error or ignored as docs/raft-core.md says, never
+ * Input that cannot be right: refused with a typed error or ignored as docs/internals/raft-core.md says, never
  * a TypeError, never a log that changed.
  */
 import { describe, expect, it } from 'vitest';

@@ -1,6 +1,6 @@
 /**
  * Reads by index: an answer must not be behind what anybody knew to be committed when it was asked
- * for. A read by lease is promised less (docs/raft-core.md, "Reads by lease"): what was known two
+ * for. A read by lease is promised less (docs/internals/raft-core.md, "Reads by lease"): what was known two
  * election timeouts, and the age of a message, before.
  */
 import type { Counts } from './counts.js';

@@ -1,6 +1,6 @@
 /**
  * A list, for the time of one command. Its two ends are runs in the body, so most pushes and pops touch no other row. The
- * items between them are in a ChunkTree. Page: docs/formats/redis-list.md.
+ * items between them are in a ChunkTree. Page: docs/internals/formats/redis-list.md.
  *
  *   varints: next row number | items, root and height of the middle | left items | right items | left bytes
  *   then the left run, then the right run

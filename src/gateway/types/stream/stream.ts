@@ -1,6 +1,6 @@
 /**
  * A stream, for the time of one command. Each entry is a row, and EntryIndex keeps their order. Call `save` after any
- * change, also of a group. Page: docs/formats/redis-stream.md.
+ * change, also of a group. Page: docs/internals/formats/redis-stream.md.
  *
  * Redis packs entries into nodes, and a trim with `~` removes whole nodes only. Here a node is just a number that
  * neighbouring entries share, so that such trims come in the same steps.

@@ -1,7 +1,7 @@
 /**
  * The large form of a member table: two rows for each member. Slots are dense, because a delete moves the last member
  * into the hole. Long names and values have rows of their own, so a move copies neither.
- * Page: docs/formats/redis-hash-set.md.
+ * Page: docs/internals/formats/redis-hash-set.md.
  *
  *   'm' ref    slot varint | value length varint | value, unless it is long
  *   's' slot   age varint | ref

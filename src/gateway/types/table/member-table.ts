@@ -1,7 +1,7 @@
 /**
  * A hash or a set, for the time of one command. A set is a hash whose values are empty. A table begins packed in the
  * body (packed-members.ts), and moves to rows (member-rows.ts) when it outgrows that. It never moves back.
- * Page: docs/formats/redis-hash-set.md.
+ * Page: docs/internals/formats/redis-hash-set.md.
  *
  *   body with rows:   flags u8 | size varint | bytes varint | added varint
  *

@@ -1,5 +1,5 @@
 /**
- * The small form of a member table: all members in the body, the oldest first. Page: docs/formats/redis-hash-set.md.
+ * The small form of a member table: all members in the body, the oldest first. Page: docs/internals/formats/redis-hash-set.md.
  *
  *   flags u8 | size u8 | for each member: name length varint, name, value length varint, value
  *

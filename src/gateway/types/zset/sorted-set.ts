@@ -1,7 +1,7 @@
 /**
  * A sorted set, for the time of one command. A counted tree holds the members in their order. While that is one page of
  * short members, the set is packed: it has no rows, and a member is found by a walk through the page. A larger set also
- * has member rows with the scores. It is never packed again. Page: docs/formats/redis-zset.md.
+ * has member rows with the scores. It is never packed again. Page: docs/internals/formats/redis-zset.md.
  *
  *   packed body      flags u8 | root
  *   body with rows   flags u8 | size varint | bytes of member rows varint | next tree row varint | root
