@@ -1,231 +1,193 @@
 /**
- * Who may import whom: downward only, no cycles. A type import is an import.
- *
- *   base <- everyone            engine <- server, transfer, bench, index.ts        cli <- commands
- *   gateway <- server
- *   env  <- server, bench, index.ts, test; its worker entry runs engine/jobs.ts
- *   raft/core on base alone
+ * The import rules of `src`. They are stated only here. A type import counts as an import.
  */
-const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
-const ours = '^src/';
+
+/** The top-level folders, lowest first. A folder may import only from folders that come before it. */
+const LAYERS = [
+  'base', // bytes, errors, limits, and the Env interfaces
+  'log', // framing of record logs
+  'encoding', // key and value encodings
+  'engine', // the LSM engine
+  'env', // Env on the real machine
+  'metrics', // the HTTP endpoint, Prometheus text, the profiler
+  'api', // the embedded API, backups, opening a workdir
+  'index.ts', // what `import 'nokv'` exports
+  'raft', // consensus and the Raft log
+  'rpc', // messages, codecs, connections
+  'raftstore', // regions and their replicas on one store
+  'config', // the topology file, secrets and certificates
+  'client', // the cluster client and cluster administration
+  'pd', // the placement driver
+  'redis', // the Redis gateway and its backends
+  'node', // composition of a store node, a PD node and a Redis node
+  'tools', // inspection, diagnosis, the playground, import and export
+  'migrate', // from an embedded database to a cluster
+  'level', // the abstract-level adapter
+  'keyv', // the Keyv adapter
+  'bench', // benchmarks
+  'sim', // the deterministic simulator
+  'cli', // presentation of the command line
+  'commands', // one file per command
+];
+
+/** Packages that the build puts into the published files. */
 const BUNDLED =
   '^node_modules/(@oclif/[^/]+|abstract-level|chalk|cli-table3|msgpackr|ora|smol-toml)/';
+/** The Redis gateway without its backends. */
+const GATEWAY = 'redis/(?!backend/)';
+
+const rule = (name, comment, from, to) => ({ name, comment, severity: 'error', from, to });
+const anyOf = (paths) => `^src/(${paths.join('|')})`;
+const pathOf = (layer) => (layer.endsWith('.ts') ? `${layer.replace('.', '\\.')}$` : `${layer}/`);
+
+/** Files below `path` import only from each other and from `allowed`. */
+const only = (path, allowed, comment) =>
+  rule(
+    `imports-of-${path.replace(/\W+/g, '-').replace(/-$/, '')}`,
+    comment,
+    { path: anyOf([path]) },
+    { path: '^src/', pathNot: anyOf([path, ...allowed]) },
+  );
+
+const layerRules = [
+  ...LAYERS.map((layer, i) =>
+    only(pathOf(layer), LAYERS.slice(0, i).map(pathOf), 'A folder imports only lower layers.'),
+  ),
+  rule(
+    'every-folder-is-a-layer',
+    'Add a new top-level folder to LAYERS.',
+    { path: '^src/', pathNot: anyOf(LAYERS.map(pathOf)) },
+    {},
+  ),
+];
+
+/** These parts see less than their layer allows. */
+const isolationRules = [
+  only('encoding/', ['base/'], 'Encodings serve the embedded database and the client alike.'),
+  only('engine/', ['base/', 'log/'], 'The engine gets clock, disk and workers through Env.'),
+  only(
+    'env/(?!workers/worker-entry)',
+    ['base/', 'env/'],
+    'Only the worker entry runs engine jobs.',
+  ),
+  only('raft/core/', ['base/'], 'The Raft core has no engine, disk or network.'),
+  only('raft/log/', ['base/', 'log/', 'raft/'], 'The Raft log does not use the engine.'),
+  only('rpc/', ['base/', 'raft/core/'], 'The RPC layer reaches a store only through StoreService.'),
+  only(
+    'raftstore/',
+    ['base/', 'log/', 'engine/', 'raft/', 'rpc/'],
+    'A store gets sockets and clocks through interfaces.',
+  ),
+  only(
+    'raftstore/region/',
+    ['base/', 'log/', 'raft/core/', 'engine/(batch|entry)\\.ts$'],
+    'Region metadata and entry formats are pure values.',
+  ),
+  only(
+    'client/(?!admin/)',
+    [
+      ...['base/', 'env/', 'encoding/', 'rpc/', 'raft/core/', 'raftstore/region/', 'config/'],
+      'engine/(requests|options|key|key-range|shown-key|txn/attempts)\\.ts$',
+    ],
+    'The client shares only the checks of input with the engine.',
+  ),
+  only(
+    'pd/',
+    ['base/', 'engine/', 'raft/', 'rpc/', 'raftstore/'],
+    'PD runs on the region of a store, and gets sockets through the RPC layer.',
+  ),
+  only(
+    GATEWAY,
+    ['base/', 'metrics/latency-histogram\\.ts$'],
+    'The gateway gets storage, sockets and clock as Backend, Connection and Env.',
+  ),
+  only('cli/', ['base/'], 'The presentation layer renders plain data.'),
+  rule(
+    'raft-core-sees-no-env',
+    'The Raft core takes only Random from Env: it has no clock and no disk.',
+    { path: '^src/raft/core/', pathNot: '^src/raft/core/(config|raft)\\.ts$' },
+    { path: '^src/base/env\\.ts$' },
+  ),
+  rule(
+    'raft-core-avoids-its-index',
+    'The index of the Raft core is for its users. Its own files import each other directly.',
+    { path: '^src/raft/core/' },
+    { path: '^src/raft/core/index\\.ts$' },
+  ),
+  rule(
+    'commands-are-thin',
+    'A command calls a node, a tool or the public API, and not the environment.',
+    { path: '^src/commands/' },
+    { path: '^src/env/' },
+  ),
+];
+
+const engineRules = [
+  rule(
+    'sst-knows-no-manifest',
+    'A table knows nothing of the manifest, the log or the memtable. It reads value pointers to add up the bytes that they refer to.',
+    { path: '^src/engine/sst/' },
+    {
+      path: '^src/engine/(manifest|wal|memtable|compaction|vlog)/',
+      pathNot: '^src/engine/vlog/(format|value-pointer)\\.ts$',
+    },
+  ),
+  rule(
+    'wal-knows-no-memtable',
+    'The write-ahead log does not know its writers.',
+    { path: '^src/engine/wal/' },
+    { path: '^src/engine/(memtable|sst|manifest|compaction|vlog)/' },
+  ),
+  rule(
+    'pickers-are-pure',
+    'Pickers and drop rules decide, and jobs act. They see no reader, writer, job or Env.',
+    { path: '^src/engine/.*(picker|score|drop-rules)\\.ts$' },
+    { path: '(writer|reader|builder|job|executor|db)\\.ts$|^src/base/env\\.ts$' },
+  ),
+  rule(
+    'parts-know-no-db',
+    'db.ts composes the parts of the engine. Only region/cluster-db.ts builds on it.',
+    { path: '^src/engine/[^/]+/', pathNot: '^src/engine/region/cluster-db\\.ts$' },
+    { path: '^src/engine/db\\.ts$' },
+  ),
+  rule(
+    'parts-know-no-coordinator',
+    'Tables, logs, caches and the like do not call the code that coordinates them.',
+    { path: '^src/engine/(?!(background|recovery|write|region|shared)/)[^/]+/' },
+    { path: '^src/engine/(background/background|recovery/recovery|write/write-queue)\\.ts$' },
+  ),
+];
+
+const packageRules = [
+  rule('unresolvable', 'The file or package does not exist.', {}, { couldNotResolve: true }),
+  rule(
+    'only-bundled-packages',
+    'Published code imports Node, optionalDependencies and the bundled packages. The benchmark loads its rivals lazily.',
+    { path: '^src/', pathNot: '^src/bench/' },
+    { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], pathNot: BUNDLED },
+  ),
+  rule(
+    'core-without-packages',
+    'The core imports no package. Native code comes in through Env.',
+    { path: anyOf(['base/', 'engine/', 'raft/', 'raftstore/', GATEWAY]) },
+    { dependencyTypes: ['npm', 'npm-optional', 'npm-dev', 'npm-peer', 'npm-no-pkg'] },
+  ),
+  rule(
+    'library-without-terminal',
+    'oclif, chalk, ora and cli-table3 belong to the command line.',
+    { path: '^src/', pathNot: '^src/(cli|commands)/' },
+    { path: 'node_modules/(@oclif|chalk|ora|cli-table3)/' },
+  ),
+];
 
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
-    rule('no-cycle', 'Siblings meet in their parent or in a format.ts.', {}, { circular: true }),
-    rule('unresolvable', 'The file or package is not there.', {}, { couldNotResolve: true }),
-    rule(
-      'what-the-build-bundles',
-      'What is installed with nokv imports Node, optionalDependencies, and these packages, which the build puts into its ' +
-        'files; the rivals of the bench load lazily.',
-      { path: ours, pathNot: '^src/bench/' },
-      { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], pathNot: BUNDLED },
-    ),
-    rule(
-      'base-is-the-floor',
-      'src/base imports nothing of ours but itself.',
-      { path: '^src/base/' },
-      { path: ours, pathNot: '^src/base/' },
-    ),
-    rule(
-      'env-on-base',
-      'src/env sees only src/base; what starts engine jobs is below.',
-      { path: '^src/env/', pathNot: '^src/env/(worker-entry|sim-env)\\.ts$' },
-      { path: ours, pathNot: '^src/(base|env)/' },
-    ),
-    rule(
-      'runs-jobs',
-      'The worker entry, and its inline twin of the tests, see src/base, src/env and engine/jobs.ts.',
-      { path: '^src/env/(worker-entry|sim-env)\\.ts$' },
-      { path: ours, pathNot: '^src/(base|env)/|^src/engine/jobs\\.ts$' },
-    ),
-    rule(
-      'engine-on-base',
-      'src/engine sees only src/base: clock, disk and workers come in as Env.',
-      { path: '^src/engine/' },
-      { path: ours, pathNot: '^src/(base|log|engine)/' },
-    ),
-    rule(
-      'api-on-engine',
-      'src/api is what programs see of the embedded database, over src/engine.',
-      { path: '^src/api/' },
-      { path: ours, pathNot: '^src/(base|encoding|engine|api)/' },
-    ),
-    rule(
-      'adapters-on-api',
-      'src/level and src/keyv show the database as programs know others: over src/api.',
-      { path: '^src/(level|keyv)/' },
-      { path: ours, pathNot: '^src/(base|env|engine|api|level|keyv)/|^src/server/salvage\\.ts$' },
-    ),
-    rule(
-      'encoding-on-base',
-      'src/encoding turns what programs keep into bytes and back, for databases and clusters alike.',
-      { path: '^src/encoding/' },
-      { path: ours, pathNot: '^src/(base|encoding)/' },
-    ),
-    rule(
-      'raft-core-is-pure',
-      'src/raft/core sees only src/base: no engine, no disk, no network.',
-      { path: '^src/raft/core/' },
-      { path: ours, pathNot: '^src/(base|raft/core)/' },
-    ),
-    rule(
-      'raft-core-sees-no-env',
-      'Of the environment the core takes Random alone: it has no clock and no disk.',
-      { path: '^src/raft/core/', pathNot: '^src/raft/core/(config|raft)\\.ts$' },
-      { path: '^src/base/env\\.ts$' },
-    ),
-    rule(
-      'raft-core-index-is-the-door',
-      'Who uses the core imports its index.ts; the files of the core import the file that has the noun.',
-      { path: '^src/raft/core/' },
-      { path: '^src/raft/core/index\\.ts$' },
-    ),
-    rule(
-      'log-on-base',
-      'src/log is the framing of record logs: it sees only src/base.',
-      { path: '^src/log/' },
-      { path: ours, pathNot: '^src/(base|log)/' },
-    ),
-    rule(
-      'raft-region-is-pure',
-      'src/raft/region has rows, entries and rules as values: no disk, no network, no clock.',
-      { path: '^src/raft/region/' },
-      {
-        path: ours,
-        pathNot: '^src/(base|log|raft/(core|region))/|^src/engine/(batch|entry)\\.ts$',
-      },
-    ),
-    rule(
-      'raft-log-on-log',
-      'src/raft/log keeps the raft log of a store: framing, and what the core asks of a storage.',
-      { path: '^src/raft/log/' },
-      { path: ours, pathNot: '^src/(base|log|raft/(core|region|log))/' },
-    ),
-    rule(
-      'raft-store-under-server',
-      'src/raft/store runs the regions of a store on an engine; sockets and clocks come in through interfaces.',
-      { path: '^src/raft/store/' },
-      { path: ours, pathNot: '^src/(base|log|engine|raft|rpc)/' },
-    ),
-    rule(
-      'pd-on-a-store',
-      'src/pd is the control plane on the region of a store: sockets come in through src/rpc.',
-      { path: '^src/pd/' },
-      { path: ours, pathNot: '^src/(base|engine|raft|rpc|pd)/' },
-    ),
-    rule(
-      'rpc-is-the-wire',
-      'src/rpc has frames, messages and connections; who answers comes in as StoreService.',
-      { path: '^src/rpc/' },
-      { path: ours, pathNot: '^src/(base|rpc|raft/(core|region))/' },
-    ),
-    rule(
-      'client-on-rpc',
-      'src/client reaches a cluster through src/rpc; it shares the checks of input with the embedded API.',
-      { path: '^src/client/' },
-      {
-        path: ours,
-        pathNot:
-          '^src/(base|env|encoding|rpc|client|raft/(core|region))/|^src/engine/(requests|options|key|key-range|shown-key|txn/attempts)\\.ts$',
-      },
-    ),
-    rule(
-      'library-without-packages',
-      'src/base, src/engine, src/raft and src/gateway import no package; lz4 and the kernel lock come in through src/env.',
-      { path: '^src/(base|engine|raft|gateway)/' },
-      { dependencyTypes: ['npm', 'npm-optional', 'npm-dev', 'npm-peer', 'npm-no-pkg'] },
-    ),
-    rule(
-      'sst-knows-no-manifest',
-      'A table knows nothing of the manifest, the log or the memtable. It may see how a value pointer is laid ' +
-        'out, because it adds up the bytes its entries point to: format files are for every part to read.',
-      { path: '^src/engine/sst/' },
-      {
-        path: '^src/engine/(manifest|wal|memtable|compaction|vlog)/',
-        pathNot: '^src/engine/vlog/(format|value-pointer)\\.ts$',
-      },
-    ),
-    rule(
-      'wal-knows-no-memtable',
-      'The log knows nothing of who fills it.',
-      { path: '^src/engine/wal/' },
-      { path: '^src/engine/(memtable|sst|manifest|compaction|vlog)/' },
-    ),
-    rule(
-      'pure-files',
-      'A strategy answers what to do; a job does it. Pickers and rules see no reader, writer, job or Env.',
-      { path: '^src/engine/.*(picker|score|drop-rules)\\.ts$' },
-      { path: '(writer|reader|builder|job|executor|db)\\.ts$|^src/base/env\\.ts$' },
-    ),
-    rule(
-      'parts-know-no-db',
-      'db.ts is the one file that sees every part; no part sees it.',
-      { path: '^src/engine/[^/]+/' },
-      { path: '^src/engine/(db|background|recovery|write-queue)\\.ts$' },
-    ),
-    rule(
-      'transfer-on-engine',
-      'src/transfer moves rows between a database and bytes that a command brings: no file, no terminal.',
-      { path: '^src/transfer/' },
-      { path: ours, pathNot: '^src/(base|engine|transfer)/' },
-    ),
-    rule(
-      'migrate-on-engine',
-      'src/migrate turns a database into a cluster, and proves that nothing was lost: no terminal, no socket.',
-      { path: '^src/migrate/' },
-      { path: ours, pathNot: '^src/(base|log|engine|raft|rpc|migrate)/' },
-    ),
-    rule(
-      'gateway-on-base',
-      'src/gateway sees only src/base: store, sockets and clock come in as Backend, Connection and Env.',
-      { path: '^src/gateway/' },
-      { path: ours, pathNot: '^src/(base|gateway)/' },
-    ),
-    rule(
-      'server-under-commands',
-      'src/server composes; it sees neither the command line nor the bench.',
-      { path: '^src/server/' },
-      { path: '^src/(cli|commands|bench)/' },
-    ),
-    rule(
-      'bench-under-commands',
-      'src/bench sees neither the command line nor a command.',
-      { path: '^src/bench/' },
-      { path: '^src/(cli|commands)/' },
-    ),
-    rule(
-      'cli-is-presentation',
-      'src/cli renders plain data; it sees only src/base.',
-      { path: '^src/cli/' },
-      { path: ours, pathNot: '^src/(base|cli)/' },
-    ),
-    rule(
-      'commands-are-thin',
-      'A command calls the server, the bench or the public API, not the environment.',
-      { path: '^src/commands/' },
-      { path: '^src/env/' },
-    ),
-    rule(
-      'commands-are-leaves',
-      'Nobody imports a command.',
-      { pathNot: '^src/commands/' },
-      { path: '^src/commands/' },
-    ),
-    rule(
-      'library-without-terminal',
-      'oclif, chalk, ora and cli-table3 belong to the command line.',
-      { path: ours, pathNot: '^src/(cli|commands)/' },
-      { path: 'node_modules/(@oclif|chalk|ora|cli-table3)/' },
-    ),
-    rule(
-      'index-is-the-door',
-      'index.ts is for users, the server, the bench and commands; the parts import the file that has the noun.',
-      { path: '^src/(base|env|engine|cli)/' },
-      { path: '^src/index\\.ts$' },
-    ),
+    rule('no-cycle', 'Move what two files share into a third.', {}, { circular: true }),
+    ...layerRules,
+    ...isolationRules,
+    ...engineRules,
+    ...packageRules,
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

@@ -85,7 +85,7 @@ const STATE_BANNED = [
 
 const HTML_BANNED = {
   selector: 'MemberExpression[property.name=/^(inner|outer|insertAdjacent|write)(HTML|ln)?$/]',
-  message: 'Keys and names are text: use textContent, and element() of src/page/element.ts.',
+  message: 'Keys and names are text: use textContent, and element() of src/pd/ui/element.ts.',
 };
 
 const DEFAULT_EXPORT_BANNED = {
@@ -152,7 +152,7 @@ export default tseslint.config(
   },
   {
     files: ['src/**/*.ts'],
-    ignores: ['src/env/**', 'src/cli/**', 'src/commands/**', 'src/page/**'],
+    ignores: ['src/env/**', 'src/sim/env/**', 'src/cli/**', 'src/commands/**', 'src/pd/ui/**'],
     rules: {
       'no-restricted-globals': ['error', ...GLOBALS_BANNED],
       'no-restricted-imports': ['error', { paths: MODULES_BANNED }],
@@ -162,13 +162,13 @@ export default tseslint.config(
   },
   {
     // It runs in a browser.
-    files: ['src/page/**/*.ts'],
+    files: ['src/pd/ui/**/*.ts'],
     rules: {
       'no-restricted-syntax': ['error', ...SYNTAX_BANNED, DEFAULT_EXPORT_BANNED, HTML_BANNED],
     },
   },
   {
-    files: ['src/engine/**/*.ts', 'src/base/**/*.ts', 'src/raft/**/*.ts'],
+    files: ['src/engine/**/*.ts', 'src/base/**/*.ts', 'src/raft/**/*.ts', 'src/raftstore/**/*.ts'],
     rules: { 'no-restricted-properties': ['error', MATH_RANDOM, ...MATH_INEXACT] },
   },
   {

@@ -26,7 +26,7 @@ const cluster = flags.regions === undefined ? undefined : new Playground(workdir
 const servers = [];
 try {
   const outfile = join(home, 'wire-fuzz.mjs');
-  const entryPoints = [join(import.meta.dirname, '../test/gateway/commands/wire-fuzz.ts')];
+  const entryPoints = [join(import.meta.dirname, '../test/redis/commands/wire-fuzz.ts')];
   await build({ entryPoints, outfile, bundle: true, format: 'esm', platform: 'node' });
   const { compareSeed, RespClient } = await import(pathToFileURL(outfile).href);
   servers.push(await startRedis(home));

@@ -17,7 +17,7 @@
  *   --keep         keeps the workdir
  *   --verbose      prints the outcome of every test
  *
- * In test/gateway, redis-suite-counts.tsv lists the units and how many tests of each must pass, redis-suite-names.tsv
+ * In test/redis, redis-suite-counts.tsv lists the units and how many tests of each must pass, redis-suite-names.tsv
  * names tests that must be among them, and redis-suite-skips.txt says what is left out and why. Exit status 1 when a
  * test fails, or one that must pass was not run.
  */
@@ -34,9 +34,9 @@ import { copySuite } from './redis/suite-copy.mjs';
 import { flagsOf } from './usage.mjs';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
-const NAMES = join(root, 'test', 'gateway', 'redis-suite-names.tsv');
-const SKIPS = join(root, 'test', 'gateway', 'redis-suite-skips.txt');
-const COUNTS = join(root, 'test', 'gateway', 'redis-suite-counts.tsv');
+const NAMES = join(root, 'test', 'redis', 'redis-suite-names.tsv');
+const SKIPS = join(root, 'test', 'redis', 'redis-suite-skips.txt');
+const COUNTS = join(root, 'test', 'redis', 'redis-suite-counts.tsv');
 
 /** Names of the tests that --quick skips. Tcl reads this expression, too. */
 const STRESS = /[Ff]uzz|FUZZ|[Ss]tress(?! command)|#4906|ziplist implementation|order consistency/;

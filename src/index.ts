@@ -16,7 +16,7 @@ import { TableWriter, type TableWriterOptions } from './engine/external/table-wr
 import type { DbHandle } from './engine/shared/messages.js';
 import type { AttachOptions } from './engine/shared/reader.js';
 import { createNodeEnv } from './env/node-env.js';
-import type { MetricsServer, MetricsServerOptions } from './server/metrics-server.js';
+import type { MetricsServer, MetricsServerOptions } from './metrics/metrics-server.js';
 
 /**
  * Opens the database in `workdir`, creating it when it is not there. With `keyEncoding` and `valueEncoding` its keys and values are
@@ -66,20 +66,21 @@ export function openTableWriter(directory: string, options: TableWriterOptions =
 
 /**
  * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile, /debug/pprof/heap. It listens on
- * 127.0.0.1 by default. Only profiles can require a password (docs/reference/stats.md). Node's HTTP code is loaded here, not with the library.
+ * 127.0.0.1 by default. Only profiles can require a password (docs/reference/stats.md). Node's HTTP code is loaded
+ * here, not with the library.
  * @throws IoError when the address cannot be taken
  */
 export async function startMetricsServer(
   db: Pick<Db, 'stats'>,
   options: MetricsServerOptions = {},
 ): Promise<MetricsServer> {
-  const server = await import('./server/metrics-server.js');
+  const server = await import('./metrics/metrics-server.js');
   return server.startMetricsServer(db, options);
 }
 
-export { listBackups, pruneBackups, restoreBackup, verifyBackups } from './server/backups.js';
+export { listBackups, pruneBackups, restoreBackup, verifyBackups } from './api/backups.js';
 /** Options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. The parser is loaded by this call only. */
-export { loadOptions } from './server/open-workdir.js';
+export { loadOptions } from './api/open-workdir.js';
 /** `open` with an environment of the caller's making: another log, file system, clock or executor. */
 export { openDb as openWithEnv } from './api/open.js';
 /** The environment that `open` uses, with another log for instance. docs/internals/env.md */
@@ -125,12 +126,12 @@ export type {
   VerifyReport,
 } from './engine/backup/list-backups.js';
 export type { RestoreOptions } from './engine/backup/restore-backup.js';
-export type { StoredEntry } from './engine/entry-scan.js';
+export type { StoredEntry } from './engine/read/entry-scan.js';
 export type { Db } from './api/open.js';
 export type { ClearOptions } from './api/clear.js';
 export type { CountOptions } from './api/count.js';
 export type { CountRange, KeyRange } from './api/range-calls.js';
-export type { RangeEstimate } from './engine/range-estimate.js';
+export type { RangeEstimate } from './engine/read/range-estimate.js';
 export type { Collection, Transaction } from './api/row-calls.js';
 export type { BatchInput } from './api/operations.js';
 export type {
@@ -173,11 +174,11 @@ export type {
   PrefixFilter,
   ValuePolicy,
 } from './engine/options.js';
-export type { MetricsServer, MetricsServerOptions } from './server/metrics-server.js';
+export type { MetricsServer, MetricsServerOptions } from './metrics/metrics-server.js';
 export type { Reader, ReaderRows } from './api/attach.js';
 export type { AttachOptions } from './engine/shared/reader.js';
 export type { DbHandle } from './engine/shared/messages.js';
-export type { Snapshot } from './engine/snapshot.js';
+export type { Snapshot } from './engine/read/snapshot.js';
 export type { BeginOptions } from './engine/txn/oracle.js';
 export type { TransactionOptions, UpdateOptions } from './engine/txn/run.js';
 export type {

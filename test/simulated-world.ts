@@ -1,10 +1,10 @@
 /** Machines of one process that reach each other over a simulated network: what the worlds of several tests have in common. */
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
-import type { FirstRegion } from '../src/raft/region/first-region.js';
-import { Machine, type MachineOptions } from '../src/sim/machine.js';
+import type { FirstRegion } from '../src/raftstore/region/first-region.js';
+import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
-import { World } from '../src/sim/world.js';
+import { World } from '../src/sim/world/world.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 0 };
 /** Of nodes that hold little. */

@@ -1,5 +1,5 @@
 /**
- * The page of the control plane: src/page as three texts, which the command line contains in the place of src/server/pd/page-files.ts.
+ * The page of the control plane: src/pd/ui as three texts, which the command line contains in the place of src/node/pd/page-files.ts.
  * dist/page.json has them, too, for what runs from source.
  */
 import { readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { build } from 'esbuild';
 export async function buildPage(root) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ['src/page/main.ts', 'src/page/page.css'],
+    entryPoints: ['src/pd/ui/main.ts', 'src/pd/ui/page.css'],
     outdir: 'page',
     write: false,
     metafile: true,
@@ -23,7 +23,7 @@ export async function buildPage(root) {
     logLevel: 'warning',
   });
   const textOf = (ending) => outputFiles.find(({ path }) => path.endsWith(ending)).text;
-  const html = readFileSync(join(root, 'src/page/page.html'), 'utf8');
+  const html = readFileSync(join(root, 'src/pd/ui/page.html'), 'utf8');
   return { files: { html, style: textOf('.css'), script: textOf('.js') }, metafile };
 }
 
@@ -33,7 +33,7 @@ export function embedPage(files) {
   return {
     name: 'embed-page',
     setup(builder) {
-      const filter = /[\\/]src[\\/]server[\\/]pd[\\/]page-files\.ts$/;
+      const filter = /[\\/]src[\\/]node[\\/]pd[\\/]page-files\.ts$/;
       builder.onLoad({ filter }, () => ({ contents }));
     },
   };

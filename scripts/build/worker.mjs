@@ -1,6 +1,6 @@
 /**
- * The worker thread: src/env/worker-entry.ts and all it needs, as one text that runs as a script and as a module, from a
- * file and from memory. Whatever contains the executor contains this text, in the place of src/env/worker-code.ts.
+ * The worker thread: src/env/workers/worker-entry.ts and all it needs, as one text that runs as a script and as a module, from a
+ * file and from memory. Whatever contains the executor contains this text, in the place of src/env/workers/worker-code.ts.
  */
 import { build } from 'esbuild';
 
@@ -20,7 +20,7 @@ const builtinsOfProcess = {
 export async function buildWorker(root, external) {
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ['src/env/worker-entry.ts'],
+    entryPoints: ['src/env/workers/worker-entry.ts'],
     outfile: 'worker-entry.js',
     write: false,
     metafile: true,
@@ -46,7 +46,7 @@ export function embedWorker(code) {
   return {
     name: 'embed-worker',
     setup(builder) {
-      const filter = /[\\/]src[\\/]env[\\/]worker-code\.ts$/;
+      const filter = /[\\/]src[\\/]env[\\/]workers[\\/]worker-code\.ts$/;
       builder.onLoad({ filter }, () => ({ contents }));
     },
   };

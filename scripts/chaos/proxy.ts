@@ -4,9 +4,9 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import { FieldReader } from '../../src/rpc/field-reader.js';
+import { FieldReader } from '../../src/rpc/messages/field-reader.js';
 import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES } from '../../src/rpc/format.js';
-import { readHello } from '../../src/rpc/greeting.js';
+import { readHello } from '../../src/rpc/net/handshake.js';
 import { HOST } from '../txn/cluster.js';
 
 export class StoreProxy {

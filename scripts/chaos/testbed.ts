@@ -2,11 +2,11 @@
 import type { Env } from '../../src/base/env.js';
 import { REGION_BYTES_MIN } from '../../src/base/limits.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import type { Asking } from '../../src/server/cluster/ask-node.js';
-import { mergeRegions } from '../../src/server/cluster/merge-regions.js';
-import { moveLeader } from '../../src/server/cluster/move-leader.js';
-import { seenRegions } from '../../src/server/cluster/seen-regions.js';
-import { splitRegion } from '../../src/server/cluster/split-region.js';
+import type { Asking } from '../../src/client/admin/ask-node.js';
+import { mergeRegions } from '../../src/client/admin/merge-regions.js';
+import { moveLeader } from '../../src/client/admin/move-leader.js';
+import { seenRegions } from '../../src/client/admin/seen-regions.js';
+import { splitRegion } from '../../src/client/admin/split-region.js';
 import { Cluster, type Node } from '../txn/cluster.js';
 import { StoreProxy } from './proxy.js';
 import { RedisConnection } from './redis.js';

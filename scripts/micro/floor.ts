@@ -16,7 +16,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Prng } from '../../src/base/prng.js';
-import { NodeNet } from '../../src/env/node-net.js';
+import { NodeNet } from '../../src/env/net/node-net.js';
 
 const MIB = 1024 * 1024;
 const FILE_MIB = 1024;

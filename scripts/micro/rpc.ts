@@ -7,11 +7,11 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { Entry, Message, MSG_APP } from '../../src/raft/core/index.js';
-import type { Answer, Request } from '../../src/rpc/calls.js';
-import { type Asker, ClientConnection } from '../../src/rpc/client-connection.js';
-import { PeerTransport } from '../../src/rpc/peer-transport.js';
-import { serveRpc } from '../../src/rpc/server.js';
-import { TurnOutbox } from '../../src/rpc/turn-outbox.js';
+import type { Answer, Request } from '../../src/rpc/messages/calls.js';
+import { type Asker, ClientConnection } from '../../src/rpc/net/client-connection.js';
+import { PeerTransport } from '../../src/rpc/net/peer-transport.js';
+import { serveRpc } from '../../src/rpc/net/server.js';
+import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 
 /** What the serving process says when it is asked. */
 interface Report {

@@ -1,9 +1,9 @@
 /** Clients of a control plane, and what happens to its leader. */
 import { Prng } from '../../src/base/prng.ts';
 import { createNodeEnv } from '../../src/env/node-env.ts';
-import { PdLink } from '../../src/pd/pd-link.ts';
-import { PD_REGION, pdStoreId } from '../../src/pd/pd-region.ts';
-import { askNode } from '../../src/server/cluster/ask-node.ts';
+import { PdLink } from '../../src/pd/link/pd-link.ts';
+import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.ts';
+import { askNode } from '../../src/client/admin/ask-node.ts';
 import { TimestampJudge } from '../../test/pd/timestamp-judge.ts';
 import { Nodes } from '../cluster/nodes.mjs';
 

@@ -6,12 +6,12 @@
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { connect, type ClusterClient } from '../../src/client/index.js';
-import { useBank } from '../../src/sim/bank.js';
+import { useBank } from '../../src/sim/workloads/bank.js';
 import { Counts } from '../../src/sim/counts.js';
-import { nokvBank } from '../../src/sim/nokv-bank.js';
-import { nokvTransactions } from '../../src/sim/nokv-transactions.js';
+import { nokvBank } from '../../src/sim/nokv/bank.js';
+import { nokvTransactions } from '../../src/sim/nokv/transactions.js';
 import type { SimBank } from '../../src/sim/program.js';
-import { Transactor } from '../../src/sim/transactor.js';
+import { Transactor } from '../../src/sim/workloads/transactor.js';
 import { Records } from './records.js';
 import { ACCOUNTS, ROWS } from './rows.js';
 

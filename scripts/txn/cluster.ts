@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { freePorts } from '../../src/env/node-processes.js';
-import { askNode } from '../../src/server/cluster/ask-node.js';
-import { healthProblem } from '../../src/server/cluster/playground-health.js';
-import type { Statuses } from '../../src/server/cluster/seen-regions.js';
-import { newTopology, writeTopology } from '../../src/server/cluster/topology-file.js';
+import { askNode } from '../../src/client/admin/ask-node.js';
+import { healthProblem } from '../../src/tools/playground/playground-health.js';
+import type { Statuses } from '../../src/client/admin/seen-regions.js';
+import { newTopology, writeTopology } from '../../src/config/topology-file.js';
 
 /** The root of this checkout. */
 export const THIS_BUILD = fileURLToPath(new URL('../..', import.meta.url));

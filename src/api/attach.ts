@@ -17,7 +17,7 @@ import {
   attachWith,
   type Reader as EngineReader,
 } from '../engine/shared/reader.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import { ReadingView } from './row-view.js';
 import type { Scan, ScanOptions } from './types.js';
 

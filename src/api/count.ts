@@ -1,7 +1,7 @@
 /** Counts the rows of a range as of one moment, in steps: other work runs in between. Reads no values. */
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import { AT_END, AT_KEY } from '../engine/key-walk.js';
+import { AT_END, AT_KEY } from '../engine/read/key-walk.js';
 import { checkNames, NAMES } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 

@@ -15,15 +15,15 @@ import { behindName, innerPrefix, nameAt } from '../encoding/collection-prefix.j
 import { DecodedWatch } from '../encoding/decoded-watch.js';
 import type { EncodingOptions, RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
-import { begun } from '../engine/read-view.js';
+import type { RangeEstimate } from '../engine/read/range-estimate.js';
+import { begun } from '../engine/read/read-view.js';
 import {
   type BatchInput,
   checkNames,
   rejectedWith,
   type WriteOptions,
 } from '../engine/requests.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions } from '../engine/txn/run.js';
 import type { Transaction, TransactionParts } from '../engine/txn/transaction.js';

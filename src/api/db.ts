@@ -12,7 +12,8 @@ import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {
   /**
-   * Adds a backup of this moment to the directory of backups `directory`, which is made when it is not there; writes go on. docs/reference/api.md
+   * Adds a backup of this moment to the directory of backups `directory`, which is made when it is not there; writes
+   * go on. docs/reference/api.md
    * @throws NokvError NOKV_INVALID, NOKV_MODE; LockedError, CorruptionError, IoError; earlier backups stay whole
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {

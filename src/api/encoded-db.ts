@@ -5,7 +5,7 @@
 import type { Watch, WatchOptions } from '../base/change.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
 import type { Core } from '../engine/core.js';
-import type { DbIterator } from '../engine/db-iterator.js';
+import type { DbIterator } from '../engine/read/db-iterator.js';
 import { Db as EngineDb } from '../engine/db.js';
 import type { FamilyName, Options } from '../engine/options.js';
 import type { Env } from '../base/env.js';
@@ -20,8 +20,8 @@ import type {
   Value,
   WriteOptions,
 } from '../engine/requests.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
-import type { Scan } from '../engine/scan.js';
+import type { RangeEstimate } from '../engine/read/range-estimate.js';
+import type { Scan } from '../engine/read/scan.js';
 import type { KeyVersion, VersionsOptions } from '../engine/txn/versions.js';
 import { watch } from '../engine/watch/watch.js';
 import type { ClearOptions } from './clear.js';

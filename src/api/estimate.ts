@@ -2,7 +2,7 @@
 import { ClosedError } from '../base/errors.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
-import { estimateRange, type RangeEstimate } from '../engine/range-estimate.js';
+import { estimateRange, type RangeEstimate } from '../engine/read/range-estimate.js';
 import { familyOf, NAMES, rangeOf } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 

@@ -5,7 +5,7 @@ import type { EncodingOptions } from '../encoding/row-format.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import type { OpenOptions } from '../engine/options.js';
-import { openFor } from '../engine/recovery.js';
+import { openFor } from '../engine/recovery/recovery.js';
 import { Db as ByteDb } from './db.js';
 import type { KeyRange } from './range-calls.js';
 import type { RowCalls } from './row-calls.js';

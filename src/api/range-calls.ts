@@ -4,7 +4,7 @@ import type { CountOptions } from './count.js';
 import type { ClearOptions } from './clear.js';
 import type { As, Asked, CallEncodings, Range } from '../encoding/types.js';
 import type { ScanOptions } from './types.js';
-import type { RangeEstimate } from '../engine/range-estimate.js';
+import type { RangeEstimate } from '../engine/read/range-estimate.js';
 
 /** A range of a column family. Bounds that are given all count; without any, it has all keys. */
 export type KeyRange<K = Uint8Array> = Range<K> & Pick<ScanOptions, 'columnFamily'>;
@@ -21,7 +21,8 @@ export interface RangeCalls<K, V> {
   watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
-   * Deletes every key of a range at one moment, as one range delete: whatever their number. Without a range, all keys. docs/reference/api.md
+   * Deletes every key of a range at one moment, as one range delete: whatever their number. Without a range, all keys.
+   * docs/reference/api.md
    * @throws TypeError, RangeError (rejects) for a range that is none, or that no key can be in: nothing was deleted
    */
   clear<KE extends Asked = undefined>(

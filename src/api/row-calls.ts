@@ -5,7 +5,7 @@
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import type { ReadOptions, WriteOptions } from '../engine/requests.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import type { BeginOptions } from '../engine/txn/oracle.js';
 import type { TransactionOptions, UpdateOptions } from '../engine/txn/run.js';
 import type {

@@ -1,8 +1,8 @@
 /** Scans and iterators over rows that have encodings: those of bytes, decoded row by row. */
 import type { RowFormat } from '../encoding/row-format.js';
-import type { DbIterator } from '../engine/db-iterator.js';
+import type { DbIterator } from '../engine/read/db-iterator.js';
 import type { Row as ByteRow } from '../engine/iterators/row-batch.js';
-import type { Scan } from '../engine/scan.js';
+import type { Scan } from '../engine/read/scan.js';
 import type { Row } from './types.js';
 
 type AnyRow = Row<unknown, unknown>;

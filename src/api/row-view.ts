@@ -10,9 +10,9 @@ import {
   writeOptions,
 } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { DbIterator } from '../engine/db-iterator.js';
+import type { DbIterator } from '../engine/read/db-iterator.js';
 import { checkKeys, type Key, type ScanOptions, type Value } from '../engine/requests.js';
-import type { Scan } from '../engine/scan.js';
+import type { Scan } from '../engine/read/scan.js';
 import { DecodedIterator, DecodedScan } from './row-cursors.js';
 
 /** What databases and transactions have in common. A write of a transaction gives no promise. */

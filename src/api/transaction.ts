@@ -4,11 +4,11 @@
  */
 import { BYTE_ROWS, isEncoded, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { DbIterator } from '../engine/db-iterator.js';
+import type { DbIterator } from '../engine/read/db-iterator.js';
 import { mustBeMeant } from '../engine/key-range.js';
 import type { Key, Value } from '../engine/requests.js';
-import type { Scan } from '../engine/scan.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Scan } from '../engine/read/scan.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import {
   type CommitOptions,
   type RollbackReason,

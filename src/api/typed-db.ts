@@ -1,13 +1,13 @@
 /** A database that was opened with encodings: rows as its view has them, and every other call as it is. */
 import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
-import type { EntryReader } from '../engine/entry-reader.js';
-import type { StoredEntry } from '../engine/entry-scan.js';
+import type { EntryReader } from '../engine/read/entry-reader.js';
+import type { StoredEntry } from '../engine/read/entry-scan.js';
 import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import type { Ingester, IngestOptions, IngestResult } from '../engine/external/ingest.js';
 import type { Options } from '../engine/options.js';
-import type { RecoveryReport } from '../engine/recovery-report.js';
+import type { RecoveryReport } from '../engine/recovery/recovery-report.js';
 import type { DbHandle } from '../engine/shared/messages.js';
 import type { Stats } from '../engine/stats.js';
 import type { CollectOptions, SegmentReport } from '../engine/vlog/gc-picker.js';

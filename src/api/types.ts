@@ -4,7 +4,7 @@
  */
 import type { Given } from '../encoding/encoding.js';
 import type { Range } from '../encoding/types.js';
-import type { DbIterator as ByteIterator } from '../engine/db-iterator.js';
+import type { DbIterator as ByteIterator } from '../engine/read/db-iterator.js';
 import type {
   DeleteOptions as ByteDeleteOptions,
   DeleteRangeOptions,
@@ -12,7 +12,7 @@ import type {
   ScanOptions as ByteScanOptions,
 } from '../engine/requests.js';
 import type { TxnPutOptions } from '../engine/txn/transaction.js';
-import type { Scan as ByteScan, ScanIterator } from '../engine/scan.js';
+import type { Scan as ByteScan, ScanIterator } from '../engine/read/scan.js';
 import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
 
 export interface Row<K = Uint8Array, V = Uint8Array> {

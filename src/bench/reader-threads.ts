@@ -2,7 +2,7 @@
  * Threads that read the database of a run beside the harness: real ones, which run this very module. Nothing may import it
  * but by `import()`, so that the build gives it a file of its own.
  */
-import { ModuleThread, serveCalls } from '../env/module-thread.js';
+import { ModuleThread, serveCalls } from '../env/workers/module-thread.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { NokvEngine } from './engines/nokv.js';
 import { type BenchKey, makeKeys } from './keys.js';

@@ -32,10 +32,10 @@ import {
   type ScanCall,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
-} from '../rpc/calls.js';
-import type { RangeEstimate } from '../rpc/estimate.js';
+} from '../rpc/messages/calls.js';
+import type { RangeEstimate } from '../rpc/messages/estimate.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
-import { type ClusterCalls, resultOf } from './cluster-calls.js';
+import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type {
   AsOf,
   ClusterBatchInput,
@@ -48,17 +48,17 @@ import type {
   ClusterScanOptions,
 } from './options.js';
 import { ClusterScan, ownValue } from './cluster-scan.js';
-import { ClusterWatch, type ClusterWatchOptions } from './cluster-watch.js';
+import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
-import type { Nodes } from './nodes.js';
+import type { Nodes } from './routing/nodes.js';
 import { clearRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
   ClusterTransaction,
   type ReadValues,
   type TransactionHost,
-} from './transaction.js';
-import { WatchCalls } from './watch-calls.js';
+} from './txn/transaction.js';
+import { WatchCalls } from './watch/watch-calls.js';
 
 export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 'readOnly'> {
   /** Repetitions after a ConflictError of the commit, 0 to 1000. Default 10. */
@@ -243,7 +243,8 @@ export class ClusterClient {
   }
 
   /**
-   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps beyond. docs/reference/client.md
+   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps
+   * beyond. docs/reference/client.md
    * @throws (rejects) TypeError, RangeError for a bad range; as put, with `outcome` unknown when a part is deleted
    */
   clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {

@@ -5,7 +5,7 @@
 import { detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
-import type { FoundRow, ReadMoment, Result, ScanCall } from '../rpc/calls.js';
+import type { FoundRow, ReadMoment, Result, ScanCall } from '../rpc/messages/calls.js';
 import { keyAfter } from '../engine/key-range.js';
 
 /** One row; both arrays are owned by the receiver. */

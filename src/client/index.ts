@@ -14,8 +14,8 @@ import type { EncodingOptions } from '../encoding/row-format.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { ClusterClient } from './cluster-client.js';
-import { type ConnectOptions, reachCluster } from './reach-cluster.js';
-import { TypedClient } from './typed-client.js';
+import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
+import { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
 /** At least one of the two. */
@@ -68,9 +68,9 @@ export async function connectWithEnv(
   return isEncoded(options) ? new TypedClient(client, client, format) : client;
 }
 
-export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed-client.js';
-export type { TypedRow, TypedScan } from './typed-scan.js';
-export type { TypedTransaction } from './typed-transaction.js';
+export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
+export type { TypedRow, TypedScan } from './typed/typed-scan.js';
+export type { TypedTransaction } from './typed/typed-transaction.js';
 export type { ConnectOptions };
 export type { ClusterClient, ClusterTransactionOptions } from './cluster-client.js';
 export type {
@@ -83,20 +83,20 @@ export type {
   ClusterReadOptions,
   ClusterScanOptions,
 } from './options.js';
-export type { RangeEstimate } from '../rpc/estimate.js';
-export type { ClusterSavepoint } from './own-writes.js';
+export type { RangeEstimate } from '../rpc/messages/estimate.js';
+export type { ClusterSavepoint } from './txn/write-buffer.js';
 export type {
   ClusterBeginOptions,
   ClusterIsolation,
   ClusterTransaction,
   TransactionPutOptions,
-} from './transaction.js';
-export type { TransactionScan } from './transaction-scan.js';
-export type { ClusterWatch, ClusterWatchOptions } from './cluster-watch.js';
+} from './txn/transaction.js';
+export type { TransactionScan } from './txn/transaction-scan.js';
+export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js';
 export type { Change, DeleteChange, PutChange } from '../base/change.js';
 export type { ClusterScan, Row } from './cluster-scan.js';
 export type { ClientTls } from '../base/env.js';
-export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/calls.js';
+export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/calls.js';
 export type { Key, Value, WriteConditions } from '../engine/requests.js';
 export {
   BusyError,

@@ -16,9 +16,9 @@ import {
   NAMES,
   type WriteOptions,
 } from '../engine/requests.js';
-import type { RowRange } from '../rpc/calls.js';
-import type { RangeEstimate } from '../rpc/estimate.js';
-import { type ClusterCalls, resultOf } from './cluster-calls.js';
+import type { RowRange } from '../rpc/messages/calls.js';
+import type { RangeEstimate } from '../rpc/messages/estimate.js';
+import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 
 type Calls = Pick<ClusterCalls, 'run'>;

@@ -6,9 +6,9 @@
  * takes such a snapshot therefore names the epoch of its route, and every later read at the snapshot must lie within that route.
  */
 import { NokvError } from '../base/errors.js';
-import { holdsRead } from '../raft/region/holds.js';
-import type { GetCall, ReadMoment, ScanCall } from '../rpc/calls.js';
-import type { Route } from './routes.js';
+import { holdsRead } from '../raftstore/region/contains.js';
+import type { GetCall, ReadMoment, ScanCall } from '../rpc/messages/calls.js';
+import type { Route } from './routing/routes.js';
 
 export class SnapshotScopes {
   readonly #routes: WeakMap<ReadMoment, Route>;

@@ -2,7 +2,7 @@ import { formatBytes, formatCountOf } from '../cli/format.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags.js';
 import { InspectingCommand } from '../cli/inspecting-command.js';
 import { startProgress } from '../cli/progress.js';
-import { checkWorkdir } from '../server/workdir.js';
+import { checkWorkdir } from '../tools/inspect/workdir.js';
 
 type Report = Awaited<ReturnType<typeof checkWorkdir>>;
 

@@ -6,7 +6,7 @@ import { startProgress } from '../cli/progress.js';
 import { tableLines, type Column } from '../cli/table.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
-import { openWorkdir } from '../server/open-workdir.js';
+import { openWorkdir } from '../api/open-workdir.js';
 
 /** Between two looks at how far it is. */
 const POLL_MS = 200;

@@ -4,7 +4,7 @@ import { formatCountOf } from '../cli/format.js';
 import { startProgress } from '../cli/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
 import { pastFlag } from '../cli/moment.js';
-import { openRowsToRead } from '../server/open-rows.js';
+import { openRowsToRead } from '../tools/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {
   static override summary = 'Print how many rows there are.';

@@ -13,9 +13,9 @@ import {
 } from '../cli/flags.js';
 import { formatCountOf } from '../cli/format.js';
 import { formatKey, parseBound, parseKey } from '../cli/key-format.js';
-import { openRowsToRead, openRowsToWrite } from '../server/open-rows.js';
-import { deletePrefix } from '../transfer/delete-prefix.js';
-import type { RowStore } from '../transfer/row-store.js';
+import { openRowsToRead, openRowsToWrite } from '../tools/open-rows.js';
+import { deletePrefix } from '../tools/transfer/delete-prefix.js';
+import type { RowStore } from '../api/row-store.js';
 
 /** The result, as --json prints it. */
 type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: number };

@@ -52,13 +52,13 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       const healthProblem = await fetchHealthProblem(expvar);
       return diagnoseProcess({ address: expvar, stats, healthProblem, nowMs: Date.now() });
     }
-    const { ClusterSurveyor } = await import('../server/cluster/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     return diagnoseCluster(await new ClusterSurveyor(this.flags).survey(), this.flags);
   }
 
   async #diagnoseWorkdir(workdir: string): Promise<Diagnosis> {
     const { quick: isQuick, quiet: isQuiet } = this.flags;
-    const { surveyWorkdir } = await import('../server/survey-workdir.js');
+    const { surveyWorkdir } = await import('../tools/inspect/survey-workdir.js');
     const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
     try {
       // With an absolute path the suggested commands work from every directory. An empty one is refused below.

@@ -7,11 +7,11 @@ import { startProgress } from '../cli/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
 import { salvageError, salvageLines } from '../cli/salvage-text.js';
 import { pastFlag } from '../cli/moment.js';
-import { openRowsToRead, workdirOf } from '../server/open-rows.js';
-import { salvageRows, type SalvageReport } from '../server/salvage.js';
-import { exportedPages } from '../transfer/redis-empty-key.js';
-import { encodeRow } from '../transfer/row-line.js';
-import type { RowPages } from '../transfer/row-store.js';
+import { openRowsToRead, workdirOf } from '../tools/open-rows.js';
+import { salvageRows, type SalvageReport } from '../api/salvage.js';
+import { exportedPages } from '../api/redis-empty-key.js';
+import { encodeRow } from '../tools/transfer/row-line.js';
+import type { RowPages } from '../api/row-store.js';
 
 /** The result with --out, as --json prints it. */
 interface ExportSummary extends Partial<SalvageReport> {

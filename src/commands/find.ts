@@ -5,7 +5,7 @@ import { keyFormatFlag, workdirFlag } from '../cli/flags.js';
 import { InspectingCommand } from '../cli/inspecting-command.js';
 import { formatKey, parseKey } from '../cli/key-format.js';
 import { clusterLines, familyLine, VERSION_COLUMNS, versionCells } from '../cli/found-key-text.js';
-import type { FoundKey } from '../server/find-key.js';
+import type { FoundKey } from '../tools/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
   static override summary =
@@ -38,7 +38,7 @@ export default class Find extends InspectingCommand<typeof Find> {
   override async run(): Promise<FoundKey> {
     const { workdir, limit, 'key-format': format, 'column-family': family } = this.flags;
     const key = parseKey(this.args.key, format);
-    const { findKey } = await import('../server/find-key.js');
+    const { findKey } = await import('../tools/inspect/find-key.js');
     const found = await findKey(workdir, key, family, limit);
     const shown = formatKey(key, format, process.stdout.isTTY);
     for (const [i, one] of found.families.entries()) {

@@ -8,7 +8,7 @@ import { columnFamilyFlag, keyFormatFlag, placeFlags } from '../cli/flags.js';
 import { checkJsonBytes } from '../cli/json-limit.js';
 import { formatKey, formatPieces, KEY_FORMATS, parseKey } from '../cli/key-format.js';
 import { pastFlag } from '../cli/moment.js';
-import { openRowsToRead } from '../server/open-rows.js';
+import { openRowsToRead } from '../tools/open-rows.js';
 
 /** Bytes of a raw value that are given to standard output at a time. */
 const PIECE_BYTES = MIB;

@@ -12,11 +12,11 @@ import {
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format.js';
 import { startProgress, type Progress } from '../cli/progress.js';
 import { openSource, type Source } from '../cli/source.js';
-import { openRowsToWrite } from '../server/open-rows.js';
-import { refuseKnownCollections } from '../server/redis/import-check.js';
-import { START, type ImportPosition } from '../transfer/import-position.js';
-import { importLines, type ImportResult } from '../transfer/import.js';
-import type { RowStore } from '../transfer/row-store.js';
+import { openRowsToWrite } from '../tools/open-rows.js';
+import { refuseKnownCollections } from '../redis/backend/embedded/import-check.js';
+import { START, type ImportPosition } from '../tools/transfer/import-position.js';
+import { importLines, type ImportResult } from '../tools/transfer/import.js';
+import type { RowStore } from '../api/row-store.js';
 
 /** Bad lines that are named; the rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;

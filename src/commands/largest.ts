@@ -8,7 +8,7 @@ import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
 import { shortened } from '../cli/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
-import { findLargest, type Largest as Found } from '../transfer/largest.js';
+import { findLargest, type Largest as Found } from '../tools/transfer/largest.js';
 
 /** Columns that are left for keys. */
 const PREFIX_WIDTH = 32;

@@ -4,8 +4,8 @@ import { BaseCommand } from '../cli/base-command.js';
 import { scopeFlag } from '../cli/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
-import type { PdPlace } from '../server/pd/pd-in-topology.js';
-import { nodeSecretOf } from '../server/secret-file.js';
+import type { PdPlace } from '../node/pd/pd-config.js';
+import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
 const BY_HAND = 'WITHOUT A FILE';
@@ -109,7 +109,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
 
   override async run(): Promise<void> {
     const { flags } = this;
-    const { servePd } = await import('../server/pd/serve-pd.js');
+    const { servePd } = await import('../node/pd/serve-pd.js');
     const place = flags.config === undefined ? this.#byHand() : await this.#inFile(flags.config);
     const { id } = flags;
     const member = await servePd({
@@ -140,7 +140,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
   }
 
   async #inFile(config: string): Promise<PdPlace> {
-    const { pdInTopology } = await import('../server/pd/pd-in-topology.js');
+    const { pdInTopology } = await import('../node/pd/pd-config.js');
     return pdInTopology(config, this.flags.id, this.flags.scope, this.flags.workdir);
   }
 

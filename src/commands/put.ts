@@ -16,7 +16,7 @@ import {
 } from '../cli/flags.js';
 import { parseKey, parseText } from '../cli/key-format.js';
 import { readWhole } from '../cli/source.js';
-import { openRowsToWrite } from '../server/open-rows.js';
+import { openRowsToWrite } from '../tools/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
 /** 270,000 years: the time of the expiry stays an exact integer. */

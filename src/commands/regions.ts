@@ -11,10 +11,10 @@ import {
   type KeyGap,
   REGION_MEASURES,
   TOP_REGIONS,
-} from '../server/cluster/choose-regions.js';
-import { REGION_PROBLEMS } from '../server/cluster/member-states.js';
-import type { ReportedRegion } from '../server/cluster/region-report.js';
-import type { StoredRegion } from '../server/cluster/stored-regions.js';
+} from '../tools/diagnose/choose-regions.js';
+import { REGION_PROBLEMS } from '../client/admin/member-states.js';
+import type { ReportedRegion } from '../tools/diagnose/region-report.js';
+import type { StoredRegion } from '../tools/inspect/stored-regions.js';
 
 /** As numbers in JSON: 0 waits for its first start or to be added, 1 runs, 3 was removed. */
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
@@ -66,7 +66,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   }
 
   async #ofWorkdir(workdir: string): Promise<object> {
-    const { readRegions } = await import('../server/cluster/stored-regions.js');
+    const { readRegions } = await import('../tools/inspect/stored-regions.js');
     const { clusterId, storeId, regions: all } = await readRegions(workdir);
     const { region: id, 'key-format': format } = this.flags;
     const key = this.#key();
@@ -98,10 +98,10 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   async #ofCluster(): Promise<object> {
     const [{ askCluster }, { reportRegions }, { chooseRegions, gapsIn }, connect] =
       await Promise.all([
-        import('../server/cluster/ask-node.js'),
-        import('../server/cluster/region-report.js'),
-        import('../server/cluster/choose-regions.js'),
-        import('../server/connect-to.js'),
+        import('../client/admin/ask-node.js'),
+        import('../tools/diagnose/region-report.js'),
+        import('../tools/diagnose/choose-regions.js'),
+        import('../client/connect-to.js'),
       ]);
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();

@@ -7,7 +7,7 @@ import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags.js';
 import { formatCountOf } from '../cli/format.js';
 import { startProgress } from '../cli/progress.js';
 import { salvageError, salvageLines } from '../cli/salvage-text.js';
-import { type RepairReport, repairWorkdir } from '../server/salvage.js';
+import { type RepairReport, repairWorkdir } from '../api/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Write what can be read of a damaged database into a new one.';

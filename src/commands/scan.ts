@@ -7,8 +7,8 @@ import { formatKey, formatPieces } from '../cli/key-format.js';
 import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
 import { jsonRowPieces } from '../cli/row-json.js';
 import { pastFlag } from '../cli/moment.js';
-import { openRowsToRead } from '../server/open-rows.js';
-import type { RowRange, StoredRow } from '../transfer/row-store.js';
+import { openRowsToRead } from '../tools/open-rows.js';
+import type { RowRange, StoredRow } from '../api/row-store.js';
 
 const JSON_HINT = 'Leave out --json, or give --keys-only';
 

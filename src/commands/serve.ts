@@ -4,8 +4,8 @@ import { BaseCommand } from '../cli/base-command.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags.js';
 import { regionSizeFlag } from '../cli/cluster-flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
-import type { ServeOptions } from '../server/cluster/serve.js';
-import { nodeSecretOf } from '../server/secret-file.js';
+import type { ServeOptions } from '../node/store/serve.js';
+import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
 const BY_HAND = 'WITHOUT A FILE';
@@ -119,7 +119,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
 
   override async run(): Promise<void> {
     const [{ serve }, options] = await Promise.all([
-      import('../server/cluster/serve.js'),
+      import('../node/store/serve.js'),
       this.#options(),
     ]);
     const node = await serve(options);
@@ -151,7 +151,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     };
     const metrics = flags['metrics-addr'];
     if (flags.config !== undefined) {
-      const { placeInTopology } = await import('../server/cluster/place-in-topology.js');
+      const { placeInTopology } = await import('../node/store/store-config.js');
       const place = placeInTopology(flags.config, common.storeId, flags.scope, flags.workdir);
       const redis = this.#redis(place.redis);
       return {

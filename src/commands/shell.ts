@@ -18,7 +18,7 @@ import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';
 import { runScript } from '../cli/shell/script.js';
 import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
 import type { ShellStore } from '../cli/shell/shell-store.js';
-import { openShellStore } from '../server/shell-store.js';
+import { openShellStore } from '../tools/shell-store.js';
 
 /** Rows of a scan without --limit that a person gets. */
 const SCAN_ROWS = 100;

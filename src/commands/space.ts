@@ -1,7 +1,7 @@
 import { workdirFlag } from '../cli/flags.js';
 import { formatBytes, formatPercent } from '../cli/format.js';
 import { InspectingCommand } from '../cli/inspecting-command.js';
-import { readSpace } from '../server/workdir.js';
+import { readSpace } from '../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readSpace>;
 

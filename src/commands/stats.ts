@@ -4,7 +4,7 @@ import { fetchExpvar } from '../cli/expvar.js';
 import { optionalWorkdirFlag } from '../cli/flags.js';
 import { InspectingCommand } from '../cli/inspecting-command.js';
 import { levelTables, type ShownStats, statsLines } from '../cli/stats-text.js';
-import { readStats } from '../server/workdir.js';
+import { readStats } from '../tools/inspect/workdir.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print what a database consists of and what it is busy with.';

@@ -61,7 +61,7 @@ export default class Top extends BaseCommand<typeof Top> {
       );
     }
     if (expvar !== undefined) return this.#watch(processView(() => fetchExpvar(expvar)));
-    const { ClusterSurveyor } = await import('../server/cluster/cluster-surveyor.js');
+    const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
     const surveyor = new ClusterSurveyor(this.flags);
     return this.#watch(clusterView(() => surveyor.survey()));
   }

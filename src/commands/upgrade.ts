@@ -1,6 +1,6 @@
 import { BaseCommand } from '../cli/base-command.js';
 import { optionsFlag, workdirFlag } from '../cli/flags.js';
-import { openWorkdir } from '../server/open-workdir.js';
+import { openWorkdir } from '../api/open-workdir.js';
 
 /** The result, as --json prints it. */
 interface Report {

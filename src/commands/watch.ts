@@ -5,7 +5,7 @@ import { BaseCommand } from '../cli/base-command.js';
 import { clusterFlags, columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../cli/flags.js';
 import { formatTime } from '../cli/format.js';
 import { formatKey, formatPieces, parseText } from '../cli/key-format.js';
-import { connectTo, nodesOf } from '../server/connect-to.js';
+import { connectTo, nodesOf } from '../client/connect-to.js';
 
 export default class Watch extends BaseCommand<typeof Watch> {
   static override summary = 'Print the changes of a cluster as they come.';

@@ -12,19 +12,19 @@ import { ClosedError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { SEQ_MAX } from '../base/limits.js';
 import { runAll } from '../base/run-all.js';
 import type { Env } from '../base/env.js';
-import { Background } from './background.js';
+import { Background } from './background/background.js';
 import type { BatchOperation } from './batch.js';
 import type { Core } from './core.js';
-import type { RecoveryReport } from './recovery-report.js';
-import { openFor } from './recovery.js';
+import type { RecoveryReport } from './recovery/recovery-report.js';
+import { openFor } from './recovery/recovery.js';
 import type { RowCache } from './cache/row-cache.js';
-import { collectGarbage } from './collect-garbage.js';
-import { CompactionRunner } from './compaction-runner.js';
+import { collectGarbage } from './background/collect-garbage.js';
+import { CompactionRunner } from './background/compaction-runner.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from './entry.js';
-import { DbIterator } from './db-iterator.js';
-import { DiskRoom, passFullDisk } from './disk-room.js';
-import { type CursorSource, EntryReader, type OpenCursor } from './entry-reader.js';
-import { type StoredEntry, storedEntries } from './entry-scan.js';
+import { DbIterator } from './read/db-iterator.js';
+import { DiskRoom, passFullDisk } from './write/disk-room.js';
+import { type CursorSource, EntryReader, type OpenCursor } from './read/entry-reader.js';
+import { type StoredEntry, storedEntries } from './read/entry-scan.js';
 import {
   type ExportRange,
   exportTables,
@@ -32,15 +32,15 @@ import {
 } from './external/export-tables.js';
 import type { BuiltTable } from './external/built-table.js';
 import { Ingester, type IngestOptions, type IngestResult } from './external/ingest.js';
-import { FlushRunner } from './flush-runner.js';
+import { FlushRunner } from './background/flush-runner.js';
 import { MergingCursor } from './iterators/merging.js';
 import { FAMILY_DEFAULT, KeyBuffer } from './key.js';
-import type { LoggedMemtable } from './logged-memtable.js';
-import { openVisible } from './open-visible.js';
+import type { LoggedMemtable } from './write/logged-memtable.js';
+import { openVisible } from './read/open-visible.js';
 import type { Durability, OpenOptions, Options } from './options.js';
 import type { DbParts } from './parts.js';
-import { limitsOf } from './read-limits.js';
-import { Hold, PointReader, ReadState } from './read-view.js';
+import { limitsOf } from './read/read-limits.js';
+import { Hold, PointReader, ReadState } from './read/read-view.js';
 import {
   asBatch,
   type BatchInput,
@@ -65,22 +65,22 @@ import {
   valueBytes,
   type WriteOptions,
 } from './requests.js';
-import { RetentionSource } from './retention.js';
-import { Scan, scanPlanOf } from './scan.js';
+import { RetentionSource } from './background/retention.js';
+import { Scan, scanPlanOf } from './read/scan.js';
 import type { DbHandle } from './shared/messages.js';
-import { SharedReads } from './shared-reads.js';
-import { openSources } from './sources.js';
-import type { Snapshot, SnapshotRegistry } from './snapshot.js';
+import { SharedReads } from './shared/shared-reads.js';
+import { openSources } from './read/sources.js';
+import type { Snapshot, SnapshotRegistry } from './read/snapshot.js';
 import { collectStats, type Stats } from './stats.js';
 import { type BeginOptions, Oracle } from './txn/oracle.js';
 import { runTransaction, runView, type TransactionOptions, type UpdateOptions } from './txn/run.js';
 import type { Transaction } from './txn/transaction.js';
 import { type KeyVersion, openVersions, type VersionsOptions } from './txn/versions.js';
 import { writeIf } from './txn/write-if.js';
-import { ValuePlacement } from './value-placement.js';
-import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from './value-memory.js';
+import { ValuePlacement } from './write/value-placement.js';
+import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from './read/value-memory.js';
 import { checkRatio, type CollectOptions, type SegmentReport } from './vlog/gc-picker.js';
-import { WriteQueue } from './write-queue.js';
+import { WriteQueue } from './write/write-queue.js';
 
 export class Db {
   readonly workdir: string;

@@ -13,8 +13,8 @@ import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-sp
 import type { TableAccess } from './compaction/table-access.js';
 import { type ExportJob, runExport } from './external/export-history.js';
 import { type IngestJob, runIngest } from './external/ingest-job.js';
-import { runFlush } from './flush-job.js';
-import { FrugalFs } from './frugal-fs.js';
+import { runFlush } from './background/flush-job.js';
+import { FrugalFs } from './files/frugal-fs.js';
 import { BuilderMemory } from './sst/builder-memory.js';
 import { JS_LZ4 } from './sst/codec.js';
 import { PrefixRules } from './sst/prefix-rules.js';

@@ -2,13 +2,13 @@
  * What a database is made of, for code of ours that stands beside db.ts: backups, watching, sizes. Users do not see it.
  * Everything here belongs to the thread of the database.
  */
-import type { Background } from './background.js';
+import type { Background } from './background/background.js';
 import type { Core } from './core.js';
 import type { OracleHost } from './txn/oracle.js';
-import type { Hold } from './read-view.js';
-import type { SnapshotRegistry } from './snapshot.js';
+import type { Hold } from './read/read-view.js';
+import type { SnapshotRegistry } from './read/snapshot.js';
 import type { Tree } from './tree.js';
-import type { WriteQueue } from './write-queue.js';
+import type { WriteQueue } from './write/write-queue.js';
 
 export interface DbParts extends OracleHost {
   readonly workdir: string;

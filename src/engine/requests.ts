@@ -22,7 +22,7 @@ import {
   ROW_FAMILIES,
 } from './key.js';
 import type { Durability, FamilyName } from './options.js';
-import type { Snapshot } from './snapshot.js';
+import type { Snapshot } from './read/snapshot.js';
 import type { BatchOperation } from './batch.js';
 
 export interface ReadOptions {

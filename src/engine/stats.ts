@@ -2,21 +2,21 @@
  * The stats object: docs/reference/stats.md, which also says where the names come from. Figures that only a running process has are
  * null where a stopped directory is inspected.
  */
-import { type Background, SLOWDOWN_BYTES_PER_MS } from './background.js';
-import type { CompactionRunner } from './compaction-runner.js';
+import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
+import type { CompactionRunner } from './background/compaction-runner.js';
 import { DurationHistogram } from '../base/duration-histogram.js';
 import { KIB } from '../base/limits.js';
 import { isError } from '../base/realms.js';
 import type { TreeShape } from './compaction/score.js';
 import type { Core } from './core.js';
-import { diskFigures } from './disk-room.js';
-import type { LevelFlow } from './level-traffic.js';
-import type { ReadState } from './read-view.js';
-import type { PruningCounters } from './scan-pruning.js';
+import { diskFigures } from './write/disk-room.js';
+import type { LevelFlow } from './background/level-traffic.js';
+import type { ReadState } from './read/read-view.js';
+import type { PruningCounters } from './read/scan-pruning.js';
 import { type TableMeta, valueLogBytes } from './table-meta.js';
 import type { SegmentReport } from './vlog/gc-picker.js';
 import type { Oracle } from './txn/oracle.js';
-import type { WriteQueue } from './write-queue.js';
+import type { WriteQueue } from './write/write-queue.js';
 
 export interface StatsInput {
   readonly core: Core;

@@ -3,7 +3,7 @@
  * the compaction picker. Written as JSON in manifest edits (docs/internals/formats/manifest.md).
  */
 
-import type { GarbageForecast } from './garbage-forecast.js';
+import type { GarbageForecast } from './background/garbage-forecast.js';
 
 /** Bytes of value-log records that one table refers to, per value-log file. */
 export interface ValueLogReference {

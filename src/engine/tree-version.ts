@@ -7,7 +7,7 @@ import { compareArrays, indexAbove } from '../base/bytes.js';
 import type { KeyBuffer } from './key.js';
 import type { Version } from './manifest/version.js';
 import { RangeTombstones } from './range-tombstones.js';
-import { ScanPruning } from './scan-pruning.js';
+import { ScanPruning } from './read/scan-pruning.js';
 import type { TableReader } from './sst/table-reader.js';
 import { dataBytes, type TableMeta } from './table-meta.js';
 import { OverlappingTables, TombstoneRun } from './tombstone-run.js';

@@ -10,18 +10,18 @@ import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../log/format-version.js';
 import type { BlockCache } from './cache/block-cache.js';
 import type { TableCache } from './cache/table-cache.js';
-import { FileRemover } from './file-remover.js';
-import type { FrugalFs } from './frugal-fs.js';
-import { segmentPath, tableName, valueLogName } from './file-names.js';
-import { LevelTraffic } from './level-traffic.js';
+import { FileRemover } from './files/file-remover.js';
+import type { FrugalFs } from './files/frugal-fs.js';
+import { segmentPath, tableName, valueLogName } from './files/file-names.js';
+import { LevelTraffic } from './background/level-traffic.js';
 import type { Manifest, ManifestInit } from './manifest/manifest-log.js';
 import type { AddValueLog, VersionEdit } from './manifest/version-edit.js';
 import type { Version } from './manifest/version.js';
-import type { ScanPruning } from './scan-pruning.js';
+import type { ScanPruning } from './read/scan-pruning.js';
 import { TableReader } from './sst/table-reader.js';
 import type { TableMeta } from './table-meta.js';
 import { OpenTable, TreeVersion } from './tree-version.js';
-import { newIdentity } from './unique-identity.js';
+import { newIdentity } from './files/unique-identity.js';
 import { ValueLogFile, ValueLogReader } from './vlog/reader.js';
 
 export interface TreeParts {

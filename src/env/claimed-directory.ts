@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { type DirectoryLock, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { lockPatiently } from '../base/patient-lock.js';
-import { takeDirectoryLock } from './directory-lock.js';
+import { takeDirectoryLock } from './lock/directory-lock.js';
 import { NodeClock } from './node-clock.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';

@@ -2,14 +2,14 @@
 import { parseBoolean } from '../base/boolean-text.js';
 import type { Env, Log, LogLevel } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
-import { NodeExecutor } from './node-executor.js';
+import { NodeExecutor } from './workers/node-executor.js';
 import { NodeFs } from './node-fs.js';
 import { createNodeHost } from './node-host.js';
 import { NodeLog } from './node-log.js';
 import { NodeMemory } from './node-memory.js';
-import { NodeNet } from './node-net.js';
+import { NodeNet } from './net/node-net.js';
 import { NodeRandom } from './node-random.js';
-import { NodeThreads } from './node-threads.js';
+import { NodeThreads } from './workers/node-threads.js';
 
 export interface NodeEnvOptions {
   /** Default: a NodeLog on standard error. */

@@ -22,9 +22,9 @@ import {
 import { dirname, join } from 'node:path';
 import type { DirectoryLock, FileStat, Fs, FsFile, Host, OpenMode } from '../base/env.js';
 import { IoError } from '../base/errors.js';
-import { type DirectoryLockOptions, takeDirectoryLock } from './directory-lock.js';
-import { HeldPlace } from './held-place.js';
-import { LeasedFile, type LockLease } from './lock-lease.js';
+import { type DirectoryLockOptions, takeDirectoryLock } from './lock/directory-lock.js';
+import { HeldPlace } from './lock/held-place.js';
+import { LeasedFile, type LockLease } from './lock/lock-lease.js';
 import { sortNames } from './names.js';
 import { FILE_MODE, NodeFile } from './node-file.js';
 import { createNodeHost } from './node-host.js';

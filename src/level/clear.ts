@@ -1,7 +1,7 @@
 /** `clear()` of a `Level`. */
 import type { Db } from '../api/open.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import type { Range } from './rows.js';
 
 /** Of one batch, where each key is deleted by itself. */

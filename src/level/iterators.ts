@@ -2,7 +2,7 @@
 import type { AbstractLevel as AbstractLevelClass } from 'abstract-level';
 import type { Db } from '../api/open.js';
 import type { Row } from '../engine/iterators/row-batch.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from './abstract.js';
 import { type Data, decodeTo } from './format.js';
 import { type Range, Rows } from './rows.js';

@@ -7,7 +7,7 @@ import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
 import type { Db } from '../api/open.js';
 import type { Env } from '../base/env.js';
 import type { PutOptions } from '../engine/requests.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { AbstractLevel, AbstractSnapshot } from './abstract.js';
 import { batchOperation, ChainedBatch, type Operation, type WriteOptions } from './batch.js';

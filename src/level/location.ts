@@ -13,9 +13,9 @@ import {
   parseBucketName,
   parseFileName,
   VALUE_LOG_DIRECTORY,
-} from '../engine/file-names.js';
-import { hasDatabase } from '../engine/mode-file.js';
-import { settledPath } from '../engine/settled-path.js';
+} from '../engine/files/file-names.js';
+import { hasDatabase } from '../engine/files/mode-file.js';
+import { settledPath } from '../engine/files/settled-path.js';
 import { INDEX_NAME } from '../engine/watch/index-file.js';
 import { RETENTION_NAME } from '../engine/watch/retention-file.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -129,7 +129,7 @@ export async function repairAt(given: string): Promise<void> {
   const location = settledPath(fs, given);
   refuseLevelDb(fs, location);
   const repaired = unusedPath(fs, `${location}.repaired`);
-  const { repairWorkdir } = await import('../server/salvage.js');
+  const { repairWorkdir } = await import('../api/salvage.js');
   await repairWorkdir(location, repaired, {
     keepDoubtful: false,
     signal: new AbortController().signal,

@@ -7,7 +7,7 @@ import { compareArrays } from '../base/bytes.js';
 import { KIB, MIB } from '../base/limits.js';
 import type { Row } from '../engine/iterators/row-batch.js';
 import type { Scan } from '../api/types.js';
-import type { Snapshot } from '../engine/snapshot.js';
+import type { Snapshot } from '../engine/read/snapshot.js';
 import { LevelError, levelError } from './errors.js';
 import type { Data } from './format.js';
 

@@ -5,7 +5,7 @@
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
-import { type ClusterDb, openClusterDb } from '../engine/cluster-db.js';
+import { type ClusterDb, openClusterDb } from '../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import {
   type Mode,
@@ -15,19 +15,19 @@ import {
   STANDALONE,
   wrongMode,
   writeMode,
-} from '../engine/mode-file.js';
+} from '../engine/files/mode-file.js';
 import type { OpenOptions } from '../engine/options.js';
-import { hasOwnVersions } from '../engine/own-versions.js';
+import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
-import { drawIdentity } from '../raft/region/cluster-identity.js';
-import { encodeRegionRow, NONE_REFUSED, type RegionRow } from '../raft/region/region-row.js';
-import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raft/region/store-rows.js';
-import { TIMESTAMP_MIN, timestampOf } from '../raft/region/timestamp.js';
-import { systemDelete, systemPut } from '../raft/store/applier.js';
-import { clearDirectory } from '../raft/store/clear-directory.js';
-import { recordPut, storePut } from '../raft/store/first-rows.js';
-import { type ClusterRecord, newClusterRecord } from '../rpc/cluster-record.js';
+import { drawIdentity } from '../raftstore/region/cluster-identity.js';
+import { encodeRegionRow, NONE_REFUSED, type RegionRow } from '../raftstore/region/metadata.js';
+import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
+import { TIMESTAMP_MIN, timestampOf } from '../raftstore/region/timestamp.js';
+import { systemDelete, systemPut } from '../raftstore/applier.js';
+import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
+import { recordPut, storePut } from '../raftstore/lifecycle/first-rows.js';
+import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { type Progress, writeProgress } from './progress-file.js';
 
 /** Who the workdir becomes. */

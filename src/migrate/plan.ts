@@ -3,13 +3,13 @@ import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { shellWord } from '../base/shell-word.js';
-import { storedBytes } from '../engine/disk-room.js';
+import { storedBytes } from '../engine/write/disk-room.js';
 import { entryVersion } from '../engine/entry.js';
-import { freeBytes } from '../engine/free-bytes.js';
+import { freeBytes } from '../engine/write/free-bytes.js';
 import type { Finding } from '../engine/inspect/findings.js';
 import { type Inspection, openInspection } from '../engine/inspect/open-inspection.js';
-import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/mode-file.js';
-import { timestampOf } from '../raft/region/timestamp.js';
+import { type Mode, PREPARING, readMode, STANDALONE } from '../engine/files/mode-file.js';
+import { timestampOf } from '../raftstore/region/timestamp.js';
 
 export interface Plan {
   readonly workdir: string;

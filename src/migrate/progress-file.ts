@@ -4,8 +4,8 @@
  */
 import { TextDecoder } from 'node:util';
 import type { Env, Fs } from '../base/env.js';
-import { PROGRESS_NAME } from '../engine/file-names.js';
-import { replaceText } from '../engine/mode-file.js';
+import { PROGRESS_NAME } from '../engine/files/file-names.js';
+import { replaceText } from '../engine/files/mode-file.js';
 
 /** What to do when a command ended behind this stage, by stage. */
 const RESUME_HINTS = {

@@ -6,8 +6,8 @@ import { compareArrays } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
-import { type ClusterDb, continueAbove, openClusterDb } from '../engine/cluster-db.js';
-import { passFullDisk } from '../engine/disk-room.js';
+import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
+import { passFullDisk } from '../engine/write/disk-room.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import {
   MEMBER_MODES,
@@ -17,10 +17,10 @@ import {
   STANDALONE,
   wrongMode,
   writeMode,
-} from '../engine/mode-file.js';
+} from '../engine/files/mode-file.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
-import { RECORD_KEY } from '../raft/store/record-row.js';
-import { decodeRegionRow, type RegionRow } from '../raft/region/region-row.js';
+import { RECORD_KEY } from '../raftstore/cluster/record-row.js';
+import { decodeRegionRow, type RegionRow } from '../raftstore/region/metadata.js';
 import {
   decodeStoreRow,
   KEPT_HISTORY_KEY,
@@ -28,11 +28,11 @@ import {
   regionKey,
   STORE_KEY,
   TIME_OFFSET_KEY,
-} from '../raft/region/store-rows.js';
-import { TIMESTAMP_MIN } from '../raft/region/timestamp.js';
-import { systemDelete, systemPut } from '../raft/store/applier.js';
-import { clearDirectory } from '../raft/store/clear-directory.js';
-import { storedTimeOffset } from '../raft/store/clock-exchange.js';
+} from '../raftstore/region/store-rows.js';
+import { TIMESTAMP_MIN } from '../raftstore/region/timestamp.js';
+import { systemDelete, systemPut } from '../raftstore/applier.js';
+import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
+import { storedTimeOffset } from '../raftstore/time/clock-exchange.js';
 import { writeProgress } from './progress-file.js';
 
 const FIRST_KEY = new Uint8Array(0);

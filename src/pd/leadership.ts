@@ -4,21 +4,21 @@
  */
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
-import type { ReportCall, SafePoints, TimestampCall } from '../rpc/calls.js';
-import type { StoresCall, StoresReport } from '../rpc/stores-report.js';
-import { Conductor, type StoreCaller } from './conductor.js';
-import { healthFigures } from './health-figures.js';
-import { Numbers } from './numbers.js';
+import type { ReportCall, SafePoints, TimestampCall } from '../rpc/messages/calls.js';
+import type { StoresCall, StoresReport } from '../rpc/messages/stores-report.js';
+import { Conductor, type StoreCaller } from './operator-controller.js';
+import { healthFigures } from './health-metrics.js';
+import { Numbers } from './tso/allocator.js';
 import { OldestReads } from './oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
-import { MEMBERS_VIEW } from './pd-region.js';
+import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
 import { type Change, Registry } from './registry.js';
 import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
-import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/picture.js';
-import { StoreOrders } from './store-orders.js';
-import { TrafficHistory } from './traffic-history.js';
-import { CLUSTER_VIEW, clusterView, trafficView } from './views.js';
+import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
+import { StoreOrders } from './store-commands.js';
+import { TrafficHistory } from './dashboard/traffic-history.js';
+import { CLUSTER_VIEW, clusterView, trafficView } from './dashboard/views.js';
 
 /** Between two looks at what has changed, and at how far history may go. */
 const LOOK_MS = 500;

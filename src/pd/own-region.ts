@@ -7,13 +7,14 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ControlPlaneMember } from '../base/survey.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
-import { voterStores } from '../raft/region/region-row.js';
-import type { NodeClocks } from '../raft/store/node-clocks.js';
-import type { OpenedStore } from '../raft/store/open-store.js';
-import type { Peer } from '../raft/store/peer.js';
-import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raft/store/region-reader.js';
-import type { Call, CommandId, RowOperation } from '../rpc/calls.js';
-import { PD_REGION, pdMemberOf } from './pd-region.js';
+import { voterStores } from '../raftstore/region/metadata.js';
+import type { NodeClocks } from '../raftstore/time/node-clocks.js';
+import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
+import type { Peer } from '../raftstore/peer.js';
+import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
+import type { Call, CommandId, RowOperation } from '../rpc/messages/calls.js';
+import type { FirstRegion } from '../raftstore/region/first-region.js';
+import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
 /** A quorum that takes longer is none. */
@@ -164,3 +165,8 @@ export class OwnRegion {
 }
 
 const isWaiting = (): boolean => false;
+
+/** Returns PD's region as a new control plane begins with it. `members` are store ids. */
+export function pdRegion(members: readonly number[]): FirstRegion {
+  return { regionId: PD_REGION, start: undefined, end: undefined, members };
+}

@@ -7,16 +7,16 @@
 import { compareArrays } from '../base/bytes.js';
 import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
-import type { ClusterState } from '../raft/store/cluster-state.js';
-import { observeNode } from '../raft/store/record-calls.js';
-import type { NodeStatus, RegionStatus } from '../rpc/calls.js';
+import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
+import { observeNode } from '../raftstore/cluster/record-calls.js';
+import type { NodeStatus, RegionStatus } from '../rpc/messages/calls.js';
 import {
   BLANK_RECORD,
   checkRemote,
   type ClusterRecord,
   type RecordHolder,
   type Remote,
-} from '../rpc/cluster-record.js';
+} from '../rpc/messages/cluster-record.js';
 import type { OwnRegion } from './own-region.js';
 import { IDENTITY_ROW, numberRow, readNumber } from './pd-rows.js';
 import type { KnownRoute } from './routes.js';

@@ -1,12 +1,13 @@
 /**
- * What the control plane knows, as rows of its region: docs/internals/formats/cluster-rows.md. They lie in the default family, under names that
+ * What the control plane knows, as rows of its region: docs/internals/formats/cluster-rows.md. They lie in the default
+ * family, under names that
  * people can read.
  */
 import { ByteReader } from '../base/byte-reader.js';
 import { ByteWriter } from '../base/byte-writer.js';
 import { CorruptionError } from '../base/errors.js';
-import { checkRowFormat } from '../raft/region/region-row.js';
-import type { Member, SafePoints, StoreAddress } from '../rpc/calls.js';
+import { checkRowFormat } from '../raftstore/region/metadata.js';
+import type { Member, SafePoints, StoreAddress } from '../rpc/messages/calls.js';
 import type { Route } from './routes.js';
 
 const utf8 = new TextEncoder();

@@ -3,19 +3,19 @@
  * answered by the member that leads. Data is elsewhere: who asks for some is sent on to the stores.
  */
 import type { Env } from '../base/env.js';
-import type { OpenedStore } from '../raft/store/open-store.js';
-import { found, refused, refusedFor, type Reply } from '../raft/store/answers.js';
-import type { ClusterState } from '../raft/store/cluster-state.js';
-import { answerRecordCall } from '../raft/store/record-calls.js';
-import type { Store } from '../raft/store/store.js';
-import type { Answer, NodeStatus, Request, Result } from '../rpc/calls.js';
+import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
+import { found, refused, refusedFor, type Reply } from '../raftstore/responses.js';
+import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
+import { answerRecordCall } from '../raftstore/cluster/record-calls.js';
+import type { Store } from '../raftstore/store.js';
+import type { Answer, NodeStatus, Request, Result } from '../rpc/messages/calls.js';
 import type { StoreService } from '../rpc/services.js';
-import type { Remote } from '../rpc/cluster-record.js';
-import type { PeerNote } from '../rpc/peer-notes.js';
+import type { Remote } from '../rpc/messages/cluster-record.js';
+import type { PeerNote } from '../rpc/messages/peer.js';
 import { Leadership, type PdOptions } from './leadership.js';
 import { OwnRegion } from './own-region.js';
 import { PdIdentity } from './pd-identity.js';
-import { isPdStore, PD_REGION } from './pd-region.js';
+import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { Registry } from './registry.js';
 
 /** Between two looks of a follower at its rows. */

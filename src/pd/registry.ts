@@ -3,7 +3,12 @@
  * moves, or when a region gets another range, other members or another leader; the rest is known again a second after a change of leaders.
  */
 import { isAddress, isEverywhere } from '../rpc/address.js';
-import { NO_REPLICA, type NodeStatus, type RegionStatus, type StoreAddress } from '../rpc/calls.js';
+import {
+  NO_REPLICA,
+  type NodeStatus,
+  type RegionStatus,
+  type StoreAddress,
+} from '../rpc/messages/calls.js';
 import {
   deletedRow,
   isRegion,

@@ -3,7 +3,7 @@
  * spoken. Of two that speak of one region the one with the greater term counts.
  */
 import { compareArrays } from '../base/bytes.js';
-import type { RegionStatus } from '../rpc/calls.js';
+import type { RegionStatus } from '../rpc/messages/calls.js';
 import { RegionMap } from '../rpc/region-map.js';
 
 /** What is kept of a region when the control plane changes its leader. */

@@ -5,8 +5,8 @@
  *   2. Each region takes it into its row. From then on no transaction that began at or below it writes there.
  *   3. Their locks go, one after the other. When none is left in any region the safe point is released, and versions are dropped.
  */
-import { EPOCH_MS, timestampOf } from '../raft/region/timestamp.js';
-import type { SafePoints } from '../rpc/calls.js';
+import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
+import type { SafePoints } from '../rpc/messages/calls.js';
 import { coverAll, type KnownRoute } from './routes.js';
 
 export const HISTORY_MS = 600_000;

@@ -1,7 +1,7 @@
 /** The two interfaces between a store and the network: the service that a server calls, and the transport to other stores. */
-import type { Answer, Request } from './calls.js';
-import type { RecordHolder, Remote } from './cluster-record.js';
-import type { PeerNote } from './peer-notes.js';
+import type { Answer, Request } from './messages/calls.js';
+import type { RecordHolder, Remote } from './messages/cluster-record.js';
+import type { PeerNote } from './messages/peer.js';
 
 /** What a node's server calls; raft/store implements it. */
 export interface StoreService {

@@ -5,16 +5,16 @@
 import { NokvError } from '../base/errors.js';
 import type { Prng } from '../base/prng.js';
 import type { Counts } from './counts.js';
-import { EVENT_KINDS } from './event-kind.js';
-import { type Death, Machine } from './machine.js';
+import { EVENT_KINDS } from './world/event-kind.js';
+import { type Death, Machine } from './world/machine.js';
 import { SimNet } from './net/sim-net.js';
 import type { Plan } from './plan.js';
-import type { MemFs } from '../env/mem-fs.js';
-import { mustBeKept } from './migration.js';
+import type { MemFs } from './env/mem-fs.js';
+import { mustBeKept } from './workloads/migration.js';
 import type { ClusterProgram, KeptRow, SimRegion, WrittenRow } from './program.js';
-import type { SimProcess } from './process.js';
+import type { SimProcess } from './world/process.js';
 import { Violation } from './violation.js';
-import type { World } from './world.js';
+import type { World } from './world/world.js';
 
 /** What a store may end with while its disk is full or has failed to sync. */
 const DISK_ERRORS: ReadonlySet<string> = new Set(['NOKV_IO', 'NOKV_NO_SPACE', 'NOKV_READ_ONLY']);

@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../base/prng.js';
 import { drawKnobs, type Knobs } from './hooks.js';
-import { drawCuts } from './keys.js';
+import { drawCuts } from './workloads/keys.js';
 import type { LinkOptions } from './net/link.js';
 import { pick } from './pick.js';
 

@@ -1,8 +1,8 @@
 /** What a simulated cluster runs: stores, and clients that use them. The product's is nokv-program.ts. */
 import type { Env } from '../base/env.js';
 import type { Prng } from '../base/prng.js';
-import type { StartJob } from '../env/job-channel.js';
-import type { MemFs } from '../env/mem-fs.js';
+import type { StartJob } from '../env/workers/job-channel.js';
+import type { MemFs } from './env/mem-fs.js';
 import type { Value } from './check/register.js';
 
 /** Every call ends, well or with a NokvError whose `outcome` says whether a write may have happened. */

@@ -5,23 +5,23 @@
 import { fitToApi } from './api/api-plan.js';
 import { type ApiRun, startApi } from './api/api-run.js';
 import { Cluster, type Store } from './cluster.js';
-import { CommitStorm } from './commit-storm.js';
+import { CommitStorm } from './faults/commit-storm.js';
 import { Counts } from './counts.js';
 import { type BranchCounts, SeedHooks } from './hooks.js';
-import { Machine } from './machine.js';
-import { runMembershipDrill } from './membership-drills.js';
-import { MembershipWatch } from './membership-watch.js';
-import { Migration, type MigrationHost } from './migration.js';
-import { Operator, type OperatorHost } from './operator.js';
+import { Machine } from './world/machine.js';
+import { runMembershipDrill } from './faults/membership-drills.js';
+import { MembershipWatch } from './check/membership-watch.js';
+import { Migration, type MigrationHost } from './workloads/migration.js';
+import { Operator, type OperatorHost } from './workloads/operator.js';
 import { CLIENT_KINDS, drawPlan, type FaultKind, type Plan, USUAL_TIMEOUT_MS } from './plan.js';
 import type { ClusterProgram, SimOperator } from './program.js';
-import { mergeRegions, splitRegions } from './splitter.js';
-import { Storm } from './storm.js';
-import { Trace } from './trace.js';
-import { Users } from './users.js';
+import { mergeRegions, splitRegions } from './workloads/splitter.js';
+import { Storm } from './faults/storm.js';
+import { Trace } from './world/trace.js';
+import { Users } from './workloads/users.js';
 import { Violation } from './violation.js';
-import { SimUser } from './workload.js';
-import { World } from './world.js';
+import { SimUser } from './workloads/workload.js';
+import { World } from './world/world.js';
 
 export interface SeedOptions {
   /** Kinds that may strike. */

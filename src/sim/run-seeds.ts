@@ -3,7 +3,7 @@ import { RARE_BRANCHES } from '../base/simulation.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
 import { addBranches, type BranchCounts, noBranches } from './hooks.js';
-import { NOKV_PROGRAM } from './nokv-program.js';
+import { NOKV_PROGRAM } from './nokv/program.js';
 import { FAULT_KINDS, type FaultKind, type Plan } from './plan.js';
 import type { ClusterProgram } from './program.js';
 import { runSeed } from './run-seed.js';

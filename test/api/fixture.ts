@@ -3,7 +3,7 @@ import { type Db, openDb } from '../../src/api/open.js';
 import type { Encoding } from '../../src/encoding/encoding.js';
 import type { RowFormat } from '../../src/encoding/row-format.js';
 import { startJob } from '../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 
 export const newEnv = (): SimEnv => createSimEnv(1, undefined, { startJob });
 

@@ -5,7 +5,7 @@ import { ClosedError, ConflictError, ReadOnlyError } from '../../src/base/errors
 import { Prng } from '../../src/base/prng.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { openBytes, openTexts } from './fixture.js';
 import { rowsOf, text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import { bytesOf, drawKey, drawRange, keysIn } from '../engine/range-world.js';

@@ -10,7 +10,7 @@ import { type GivenTransfers, transferSettings } from '../../src/bench/transfer-
 import { compareArrays } from '../../src/base/bytes.js';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
-import { OneNodeCluster } from '../server/redis-cluster/cluster-fixture.js';
+import { OneNodeCluster } from '../redis/backend/cluster/cluster-fixture.js';
 import { FakeMachine } from './fixtures.js';
 
 const directory = mkdtempSync(join(tmpdir(), 'nokv-transfer-'));

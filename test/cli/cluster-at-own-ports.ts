@@ -1,11 +1,7 @@
 /** The file of a playground, before its first start, with ports far from those that clusters of people have. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import {
-  newTopology,
-  TOPOLOGY_NAME,
-  writeTopology,
-} from '../../src/server/cluster/topology-file.js';
+import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
 import { freePorts } from '../ports.js';
 
 /** `nokv cluster up --home HOME` starts it. */

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { askNode } from '../../src/server/cluster/ask-node.js';
+import { askNode } from '../../src/client/admin/ask-node.js';
 import { nokv } from './spawn.js';
 import { freePort, reserveDefaultPorts } from '../ports.js';
 

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
-import { type ClusterNode, startNode } from '../../src/server/node.js';
+import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { cleanEnv, type Run, RUN_JS } from './spawn.js';
 import { freePort, freePorts } from '../ports.js';
 

@@ -2,14 +2,18 @@
 import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
 import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
-import { RUN_MANUALLY } from '../../src/env/inline-executor.js';
-import { timestampOf } from '../../src/raft/region/timestamp.js';
-import type { RegionStatus } from '../../src/rpc/calls.js';
-import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/stores-report.js';
-import { clusterSurvey, type ControlPlaneAnswer } from '../../src/server/cluster/cluster-survey.js';
-import type { Statuses } from '../../src/server/cluster/seen-regions.js';
+import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import type { RegionStatus } from '../../src/rpc/messages/calls.js';
+import type {
+  ReportedOperator,
+  StoresReport,
+  StoreState,
+} from '../../src/rpc/messages/stores-report.js';
+import { clusterSurvey, type ControlPlaneAnswer } from '../../src/tools/diagnose/cluster-survey.js';
+import type { Statuses } from '../../src/client/admin/seen-regions.js';
 import { type OpenedDb, openSim, TINY } from '../engine/db-fixture.js';
-import { leaderStatus, regionStatus, statusesOf } from '../server/cluster/node-statuses.js';
+import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 
 describe('diagnoseProcess', () => {
   function found({ db, env }: OpenedDb, more: object = {}, healthProblem = ''): string[] {

@@ -3,12 +3,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { openClusterDb } from '../../src/engine/cluster-db.js';
+import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, locksOf, outcomesOf } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { timestampOf } from '../../src/raft/region/timestamp.js';
-import { encodeLock, encodeOutcome } from '../../src/raft/region/transaction-rows.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import { encodeLock, encodeOutcome } from '../../src/raftstore/region/transaction-rows.js';
 import { writeClusterFile } from './cluster-at-own-ports.js';
 import { nokv } from './spawn.js';
 

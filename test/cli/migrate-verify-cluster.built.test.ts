@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { type ClusterNode, startNode } from '../../src/server/node.js';
+import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
 import { freePorts } from '../ports.js';
 

@@ -5,7 +5,7 @@ import { connect } from '../../src/client/index.js';
 import { openDb } from '../../src/engine/db.js';
 import { NOTES_FAMILY, SYSTEM_FAMILY } from '../../src/engine/requests.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { EMPTY_KEY } from '../../src/server/redis/layout.js';
+import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
 import { shellHome } from './in-shell.js';
 import { startSmallCluster } from './small-cluster.js';
 

@@ -3,15 +3,9 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { openDatabaseStore } from '../../src/server/redis-store.js';
-import { RedisProcess as RealRedis, redisVersion } from '../gateway/commands/redis-process.js';
-import {
-  askBackend,
-  askRedis,
-  bytesOf,
-  contentsOf,
-  fillSample,
-} from '../gateway/rdb/sample-data.js';
+import { openDatabaseStore } from '../../src/node/redis/redis-store.js';
+import { RedisProcess as RealRedis, redisVersion } from '../redis/commands/redis-process.js';
+import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../redis/rdb/sample-data.js';
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv } from './spawn.js';
 import { freePort } from '../ports.js';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { Topology } from '../../src/server/cluster/topology.js';
+import type { Topology } from '../../src/config/topology.js';
 import { nokv, type Run } from './spawn.js';
 import { freePorts } from '../ports.js';
 

@@ -1,6 +1,6 @@
 /** nokv top and nokv doctor against servers that run. */
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { startMetricsServer } from '../../src/server/metrics-server.js';
+import { startMetricsServer } from '../../src/metrics/metrics-server.js';
 import { shellHome } from './in-shell.js';
 import { startSmallCluster } from './small-cluster.js';
 

@@ -2,7 +2,7 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { startMetricsServer } from '../../src/server/metrics-server.js';
+import { startMetricsServer } from '../../src/metrics/metrics-server.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
 import { freePort } from '../ports.js';
 

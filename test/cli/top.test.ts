@@ -5,10 +5,10 @@ import { clusterView } from '../../src/cli/top/cluster-view.js';
 import { processView } from '../../src/cli/top/process-view.js';
 import { readings } from '../../src/cli/top/readings.js';
 import { graphLines } from '../../src/cli/top/view.js';
-import { NO_TRAFFIC } from '../../src/rpc/calls.js';
-import { clusterSurvey } from '../../src/server/cluster/cluster-survey.js';
+import { NO_TRAFFIC } from '../../src/rpc/messages/calls.js';
+import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
 import { openSim, reopen, TINY } from '../engine/db-fixture.js';
-import { leaderStatus, regionStatus, statusesOf } from '../server/cluster/node-statuses.js';
+import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 
 describe('the views of nokv top', () => {
   it('give the rates of one interval, also across a restart', async () => {

@@ -1,7 +1,7 @@
 /** A client on a cluster with four regions: it does what it does on one. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { SplitWorld } from './split-world.js';
 

@@ -20,9 +20,9 @@ import {
   type Result,
   type ScanCall,
   type WriteCall,
-} from '../../src/rpc/calls.js';
+} from '../../src/rpc/messages/calls.js';
 import type { StoreService } from '../../src/rpc/services.js';
-import type { RpcServer } from '../../src/rpc/server.js';
+import type { RpcServer } from '../../src/rpc/net/server.js';
 import { PORT, RpcWorld } from '../rpc/rpc-world.js';
 
 export const HOSTS = ['10.0.0.1', '10.0.0.2', '10.0.0.3'] as const;

@@ -1,11 +1,11 @@
 /** A read that takes several requests sees every write that was acknowledged before it began, and no row that had expired by then. */
 import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import type { ReadMoment } from '../../src/rpc/calls.js';
-import { mergeRegions } from '../../src/server/cluster/merge-regions.js';
-import { splitRegion } from '../../src/server/cluster/split-region.js';
+import type { ReadMoment } from '../../src/rpc/messages/calls.js';
+import { mergeRegions } from '../../src/client/admin/merge-regions.js';
+import { splitRegion } from '../../src/client/admin/split-region.js';
 import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 

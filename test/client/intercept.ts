@@ -1,8 +1,8 @@
 /** Faults at single requests, for every store of a test. */
 import { onTestFinished } from 'vitest';
-import { refused } from '../../src/raft/store/answers.js';
-import { Store } from '../../src/raft/store/store.js';
-import type { Answer, Call, Failure } from '../../src/rpc/calls.js';
+import { refused } from '../../src/raftstore/responses.js';
+import { Store } from '../../src/raftstore/store.js';
+import type { Answer, Call, Failure } from '../../src/rpc/messages/calls.js';
 import { patch } from '../patch.js';
 
 /** `handle` lets the store do the request. */

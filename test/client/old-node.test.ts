@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
 import { hasCode } from '../../src/base/errors.js';
-import { CallQueue } from '../../src/client/call-queue.js';
-import type { Nodes } from '../../src/client/nodes.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { CallQueue } from '../../src/client/routing/call-queue.js';
+import type { Nodes } from '../../src/client/routing/nodes.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 
 it.each([
   ['changes', 1, 'tell changes'],

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import { clearRange } from '../../src/client/ranges.js';
-import type { Call, Result } from '../../src/rpc/calls.js';
+import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import { openTexts } from '../api/fixture.js';
 import { SplitWorld } from './split-world.js';
 

@@ -1,11 +1,11 @@
 /** A read set of any size fits a commit request, and still covers all that was read. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { ReadSet } from '../../src/client/read-set.js';
+import { ReadSet } from '../../src/client/txn/read-set.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
-import { holdsKey } from '../../src/raft/region/holds.js';
-import { checkWrite } from '../../src/raft/store/write-decider.js';
-import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/calls.js';
+import { holdsKey } from '../../src/raftstore/region/contains.js';
+import { checkWrite } from '../../src/raftstore/write/write-decider.js';
+import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/calls.js';
 import { SplitWorld } from './split-world.js';
 
 const covering = (reads: readonly Unchanged[], family: number, key: string): Unchanged[] =>

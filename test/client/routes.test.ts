@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Routes } from '../../src/client/routes.js';
+import { Routes } from '../../src/client/routing/routes.js';
 import { regionOf, statusOf } from '../pd/reports.js';
 
 it('Routes learn of ten thousand regions at once', { timeout: 5_000 }, () => {

@@ -1,7 +1,7 @@
 /** A whole cluster on simulated machines: three stores, regions that are cut at some keys, a control plane, and clients. */
 import { connectWithEnv, type ClusterClient, type ConnectOptions } from '../../src/client/index.js';
-import { type ClusterNode, type NodeOptions, startNode } from '../../src/server/node.js';
-import { type PdMember, startPdMember } from '../../src/server/pd/member.js';
+import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
+import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';
 
 const PORT = 20_170;

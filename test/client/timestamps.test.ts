@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Timestamps } from '../../src/client/timestamps.js';
+import { Timestamps } from '../../src/client/routing/timestamps.js';
 import { SimulatedWorld } from '../simulated-world.js';
 
 it('Timestamps keep nobody waiting for longer than he wants to, whoever asks in the same turn', async () => {

@@ -1,11 +1,11 @@
 /** Transactions of several clients on three stores, and the history that they leave for the judge (src/sim/check/transactions.ts). */
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
-import { type ClusterIsolation, ClusterTransaction } from '../../src/client/transaction.js';
-import type { Call, ReadMoment, Result } from '../../src/rpc/calls.js';
-import { Peer } from '../../src/raft/store/peer.js';
+import { type ClusterIsolation, ClusterTransaction } from '../../src/client/txn/transaction.js';
+import type { Call, ReadMoment, Result } from '../../src/rpc/messages/calls.js';
+import { Peer } from '../../src/raftstore/peer.js';
 import { patch, type Undo } from '../patch.js';
-import { StoreGroup } from '../raft/store/store-group.js';
+import { StoreGroup } from '../raftstore/store-group.js';
 import type { Found, Op, Txn } from '../../src/sim/check/transactions.js';
 
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];

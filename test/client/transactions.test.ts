@@ -1,8 +1,8 @@
 /** Transactions on a cluster keep what their isolation promises. */
 import { describe, expect, it, vi } from 'vitest';
 import { ConflictError } from '../../src/base/errors.js';
-import type { ClusterIsolation } from '../../src/client/transaction.js';
-import { RegionReader } from '../../src/raft/store/region-reader.js';
+import type { ClusterIsolation } from '../../src/client/txn/transaction.js';
+import { RegionReader } from '../../src/raftstore/read/region-reader.js';
 import { judge } from '../../src/sim/check/transactions.js';
 import { FakeCluster } from './fake-cluster.js';
 import { TransactionRun } from './transaction-run.js';

@@ -1,10 +1,10 @@
 /** A commit over two regions, with others between its steps. */
 import { describe, expect, it } from 'vitest';
-import { LockResolver } from '../../src/client/lock-resolver.js';
-import type { WritePart } from '../../src/client/split-write.js';
-import { commitAcross, type TwoPhaseHost } from '../../src/client/two-phase.js';
-import type { TransactionState } from '../../src/rpc/calls.js';
-import { put, TwoRegions } from '../raft/store/two-regions.js';
+import { LockResolver } from '../../src/client/txn/lock-resolver.js';
+import type { WritePart } from '../../src/client/txn/split-write.js';
+import { commitAcross, type TwoPhaseHost } from '../../src/client/txn/two-phase-commit.js';
+import type { TransactionState } from '../../src/rpc/messages/calls.js';
+import { put, TwoRegions } from '../raftstore/two-regions.js';
 
 const partOf = (regionId: number, key: string): WritePart => {
   const range = { start: undefined, end: undefined, rangeVersion: 1, memberVersion: 1, stores: [] };

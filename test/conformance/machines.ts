@@ -4,9 +4,9 @@ import type { Clock, Env } from '../../src/base/env.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { InlineExecutor } from '../../src/env/inline-executor.js';
+import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 /** One workdir on one machine. */

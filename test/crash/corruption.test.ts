@@ -6,7 +6,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Damage, damages, type Ending, smallWorkdir, TINY, type Workdir } from './damage.js';
 import { namesFile, readContent } from './history.js';
 import { abandon, filesBelow, openOn, WORKDIR } from './simulation.js';

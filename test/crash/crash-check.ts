@@ -5,9 +5,9 @@
  * Many crashes recover to one and the same disk. What comes after the first open depends on that disk alone, so it is
  * done once for each.
  */
-import { parseFileName } from '../../src/engine/file-names.js';
+import { parseFileName } from '../../src/engine/files/file-names.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Content, type History, type Promised, readContent } from './history.js';
 import {
   filesBelow,

@@ -1,7 +1,7 @@
 /** A small workdir with every kind of file, and every way in which one byte of it, or one file, can be damaged. */
 import type { OpenOptions } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
+import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { History, type Write } from './history.js';
 import { filesBelow, openOn, WORKDIR } from './simulation.js';
 

@@ -8,9 +8,9 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
-import type { MemOperation } from '../../src/env/mem-operation.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemOperation } from '../../src/sim/env/mem-operation.js';
 import { CrashChecker } from './crash-check.js';
 import { History } from './history.js';
 import { fewOperations } from './reorderings.js';

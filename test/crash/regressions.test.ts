@@ -2,9 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { readContent } from './history.js';
 import { filesBelow, openOn, SMALL, WORKDIR } from './simulation.js';
 

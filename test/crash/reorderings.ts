@@ -6,8 +6,8 @@
  * and the size it changed; parts of it are the business of the drawn power cuts.
  */
 import type { Prng } from '../../src/base/prng.js';
-import type { ChosenCrash, CrashPiece } from '../../src/env/mem-crash.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
+import type { ChosenCrash, CrashPiece } from '../../src/sim/env/mem-crash.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
 
 /** How many operations may be out of order. */
 const OPERATIONS_MAX = 3;

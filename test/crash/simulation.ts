@@ -8,13 +8,13 @@ import {
   segmentPath,
   tableName,
   walName,
-} from '../../src/engine/file-names.js';
+} from '../../src/engine/files/file-names.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { loadManifest } from '../../src/engine/manifest/manifest-reader.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { StepPolicy } from '../../src/env/inline-executor.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 
 export const WORKDIR = '/db';
 

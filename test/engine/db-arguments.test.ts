@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { openSim, reopen, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 /** A call as plain JavaScript makes it, without types to keep it from going wrong. */

@@ -2,7 +2,7 @@
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env/sim-env.js';
 
 export const WORKDIR = '/db';
 

@@ -5,7 +5,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { attachWith } from '../../src/engine/shared/reader.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { killAndReopen, openSim, rowsOf, text, WORKDIR } from './db-fixture.js';
 import { ThreadHub, WRITER } from './shared/thread-hub.js';
 

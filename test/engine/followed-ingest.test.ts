@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { startJob } from '../../src/engine/jobs.js';
-import { RUN_MANUALLY, type StepPolicy } from '../../src/env/inline-executor.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import { RUN_MANUALLY, type StepPolicy } from '../../src/sim/env/inline-executor.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import { openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';
 
 const NO_FLUSH: StepPolicy = {

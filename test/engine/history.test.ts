@@ -6,14 +6,14 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import type { BatchOperation } from '../../src/engine/batch.js';
-import { type ClusterDb, openClusterDb } from '../../src/engine/cluster-db.js';
+import { type ClusterDb, openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { openDb } from '../../src/engine/db.js';
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../src/engine/entry.js';
 import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { writeMode } from '../../src/engine/mode-file.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import { writeMode } from '../../src/engine/files/mode-file.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import { text, TINY, WORKDIR } from './db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };

@@ -5,9 +5,9 @@
 import { expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
-import { LOSE_UNSYNCED } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
-import type { PendingSync } from '../../src/env/mem-operation.js';
+import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { PendingSync } from '../../src/sim/env/mem-operation.js';
 import { openOn, type Opened, SMALL } from '../crash/simulation.js';
 
 async function tableOf({ env }: Opened): Promise<string[]> {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ModuleThread } from '../../src/env/module-thread.js';
+import { ModuleThread } from '../../src/env/workers/module-thread.js';
 
 /** A module of one function, which sees `port`. */
 const moduleOf = (body: string): string =>

@@ -4,7 +4,7 @@ import { Worker } from 'node:worker_threads';
 import { describe, expect, it } from 'vitest';
 
 const { outputFiles } = buildSync({
-  entryPoints: [fileURLToPath(new URL('../../src/env/worker-garbage.ts', import.meta.url))],
+  entryPoints: [fileURLToPath(new URL('../../src/env/workers/worker-garbage.ts', import.meta.url))],
   write: false,
   format: 'esm',
   target: 'node20',

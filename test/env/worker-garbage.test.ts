@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { garbageCollection } from '../../src/env/worker-garbage.js';
+import { garbageCollection } from '../../src/env/workers/worker-garbage.js';
 
 const MIB = 1024 * 1024;
 

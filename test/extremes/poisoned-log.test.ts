@@ -3,10 +3,10 @@ import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, outcomesOf } from '../../src/engine/key.js';
-import { encodeRegionEntry, type RegionEntry } from '../../src/raft/region/region-entry.js';
-import { STORE_KEY } from '../../src/raft/region/store-rows.js';
-import { wallMsOf } from '../../src/raft/region/timestamp.js';
-import type { Peer } from '../../src/raft/store/peer.js';
+import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/entry.js';
+import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
+import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import type { Peer } from '../../src/raftstore/peer.js';
 import { ExtremeWorld } from './extreme-world.js';
 
 const LAST_VERSION = Number.MAX_SAFE_INTEGER;

@@ -1,8 +1,8 @@
 /** A gateway on a cluster answers every command with an extreme time as an embedded one does, and the cluster goes on. */
 import { describe, expect, it } from 'vitest';
-import { reachCluster } from '../../src/client/reach-cluster.js';
-import { ClusterBackend } from '../../src/server/cluster-backend.js';
-import { embedded, Peers } from '../gateway/push/peers.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
+import { embedded, Peers } from '../redis/push/peers.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 
 const POWERS = [31n, 32n, 52n, 53n, 63n, 64n].flatMap((bits) => [2n ** bits - 1n, 2n ** bits]);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../src/engine/key.js';
-import { timestampOf } from '../../src/raft/region/timestamp.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import { addressOf } from '../../src/rpc/address.js';
 import {
   type Answer,
@@ -11,10 +11,10 @@ import {
   NO_REPLICA,
   type Request,
   type SettleCall,
-} from '../../src/rpc/calls.js';
-import { ClientConnection } from '../../src/rpc/client-connection.js';
-import { LEGACY_RECORD } from '../../src/rpc/cluster-record.js';
-import { TurnOutbox } from '../../src/rpc/turn-outbox.js';
+} from '../../src/rpc/messages/calls.js';
+import { ClientConnection } from '../../src/rpc/net/client-connection.js';
+import { LEGACY_RECORD } from '../../src/rpc/messages/cluster-record.js';
+import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
 

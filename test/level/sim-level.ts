@@ -1,8 +1,8 @@
 /** A `Level` on a disk in memory, which is there for the next one with the same location. */
 import type { Env } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { Level } from '../../src/level/index.js';
 
 const disks = new Map<string, MemFs>();

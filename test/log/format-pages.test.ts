@@ -4,7 +4,7 @@ import { encodeKey, FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js'
 import { ManifestLog } from '../../src/engine/manifest/manifest-log.js';
 import { ValueLogWriter } from '../../src/engine/vlog/writer.js';
 import { WalWriter } from '../../src/engine/wal/writer.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { appendBatch, WAL_PATH } from '../engine/wal/wal-files.js';
 import { FakeFs } from './fake-fs.js';
 

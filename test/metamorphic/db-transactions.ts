@@ -1,7 +1,7 @@
 /** The database's side of steps on transactions: model-transactions.ts says what the answers are. */
 import { ConflictError, ReadOnlyError } from '../../src/base/errors.js';
 import type { Db } from '../../src/engine/db.js';
-import type { DbIterator } from '../../src/engine/db-iterator.js';
+import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import type { Durability } from '../../src/engine/options.js';
 import type { Row } from '../../src/engine/iterators/row-batch.js';

@@ -2,7 +2,7 @@
  * The model's side of a program: what every step must be answered with. It goes step by step beside the database,
  * because a crash may leave one of several states; the one that was found is the one from which both go on.
  */
-import { SIM_START_MS } from '../../src/env/sim-clock.js';
+import { SIM_START_MS } from '../../src/sim/env/sim-clock.js';
 import {
   Model,
   MODEL_FAMILIES,

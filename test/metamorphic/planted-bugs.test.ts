@@ -11,7 +11,7 @@ import { RangeTombstones } from '../../src/engine/range-tombstones.js';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteSet } from '../../src/engine/txn/write-set.js';
-import { MemFs } from '../../src/env/mem-fs.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { checkPrograms } from './check-programs.js';
 
 const SEEDS = 40;

@@ -5,9 +5,9 @@ import { IoError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import { openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
-import { writeMode } from '../../src/engine/mode-file.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import { writeMode } from '../../src/engine/files/mode-file.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
 

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { diagnoseCluster } from '../../src/cli/doctor/cluster-checks.js';
 import type { TypedClient } from '../../src/client/index.js';
-import { reachCluster } from '../../src/client/reach-cluster.js';
-import { ALL_KEYS } from '../../src/gateway/backend.js';
-import { ClusterBackend } from '../../src/server/cluster-backend.js';
-import { askCluster } from '../../src/server/cluster/ask-node.js';
-import { clusterSurvey } from '../../src/server/cluster/cluster-survey.js';
-import { digestClusterOf } from '../../src/server/cluster/digest-replicas.js';
-import { realignTime } from '../../src/server/cluster/realign-time.js';
+import { reachCluster } from '../../src/client/routing/reach-cluster.js';
+import { ALL_KEYS } from '../../src/redis/backend.js';
+import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
+import { askCluster } from '../../src/client/admin/ask-node.js';
+import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
+import { digestClusterOf } from '../../src/client/admin/digest-replicas.js';
+import { realignTime } from '../../src/client/admin/realign-time.js';
 import { TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Ids } from '../../src/pd/ids.js';
+import { Ids } from '../../src/pd/tso/ids.js';
 import { OldestReads } from '../../src/pd/oldest-reads.js';
 
 function raise(ids: Ids): number {

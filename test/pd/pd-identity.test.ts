@@ -1,7 +1,7 @@
 import { expect, it, vi } from 'vitest';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { PdIdentity } from '../../src/pd/pd-identity.js';
-import { BLANK_RECORD } from '../../src/rpc/cluster-record.js';
+import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 
 it('a PD with routes takes its identity only from a store that has one of their peers', async () => {
   const cluster = { record: BLANK_RECORD, merge: vi.fn() };

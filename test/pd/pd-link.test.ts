@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/env.js';
-import { PdLink } from '../../src/pd/pd-link.js';
-import type { Answer, Request } from '../../src/rpc/calls.js';
+import { PdLink } from '../../src/pd/link/pd-link.js';
+import type { Answer, Request } from '../../src/rpc/messages/calls.js';
 import { FakeService, PORT, RpcWorld } from '../rpc/rpc-world.js';
 import { statusOf } from './reports.js';
 

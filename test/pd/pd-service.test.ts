@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { PD_REGION, pdStoreId } from '../../src/pd/pd-region.js';
+import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { Registry } from '../../src/pd/registry.js';
-import { timestampOf } from '../../src/raft/region/timestamp.js';
-import type { Answer, Call, NodeStatus } from '../../src/rpc/calls.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import type { Answer, Call, NodeStatus } from '../../src/rpc/messages/calls.js';
 import { PdWorld } from './pd-world.js';
 import { regionOf, statusOf } from './reports.js';
 

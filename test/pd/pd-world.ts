@@ -1,10 +1,10 @@
 /** A control plane on simulated machines, clients that ask it, and what they were told. */
 import { startJob } from '../../src/engine/jobs.js';
-import { PdLink } from '../../src/pd/pd-link.js';
-import { joinPd } from '../../src/server/pd/join-pd.js';
-import { type PdMember, startPdMember } from '../../src/server/pd/member.js';
-import { Machine, type MachineOptions } from '../../src/sim/machine.js';
-import { WORLD_START_MS } from '../../src/sim/world.js';
+import { PdLink } from '../../src/pd/link/pd-link.js';
+import { joinPd } from '../../src/node/pd/join-pd.js';
+import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
+import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
+import { WORLD_START_MS } from '../../src/sim/world/world.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
 import { TimestampJudge } from './timestamp-judge.js';
 

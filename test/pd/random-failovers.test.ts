@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { wallMsOf } from '../../src/raft/region/timestamp.js';
-import type { PdLink } from '../../src/pd/pd-link.js';
-import { Timestamps } from '../../src/pd/timestamps.js';
+import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import type { PdLink } from '../../src/pd/link/pd-link.js';
+import { Timestamps } from '../../src/pd/tso/timestamps.js';
 import { all, patch, type Undo } from '../patch.js';
 import { PdWorld } from './pd-world.js';
 

@@ -1,6 +1,6 @@
 /** What stores say of themselves, as a test wants it. */
-import type { NodeStatus, RegionStatus } from '../../src/rpc/calls.js';
-import { regionStatus } from '../server/cluster/node-statuses.js';
+import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/calls.js';
+import { regionStatus } from '../client/admin/node-statuses.js';
 
 /** As its leader on store 1 has it. '' : no bound. */
 export function regionOf(

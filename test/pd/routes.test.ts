@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { coverAll, Routes } from '../../src/pd/routes.js';
-import type { RegionStatus } from '../../src/rpc/calls.js';
+import type { RegionStatus } from '../../src/rpc/messages/calls.js';
 import { regionOf } from './reports.js';
 
 /** "1 a-m" */

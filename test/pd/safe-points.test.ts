@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { type KnownRoute, Routes } from '../../src/pd/routes.js';
 import { nextSafePoints } from '../../src/pd/safe-points.js';
-import { timestampOf } from '../../src/raft/region/timestamp.js';
-import type { RegionStatus } from '../../src/rpc/calls.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import type { RegionStatus } from '../../src/rpc/messages/calls.js';
 import { regionOf } from './reports.js';
 
 const NOW_MS = 1_800_000_000_000;

@@ -1,10 +1,10 @@
 /** A cluster on simulated machines whose control plane moves regions: stores come, die and go. */
 import { connectWithEnv, type ClusterClient } from '../../src/client/index.js';
-import type { ScheduleOptions } from '../../src/pd/schedule/picture.js';
-import type { StoresReport } from '../../src/rpc/stores-report.js';
-import { askStores, LOOK } from '../../src/server/cluster/ask-stores.js';
-import { type ClusterNode, startNode } from '../../src/server/node.js';
-import { startPdMember } from '../../src/server/pd/member.js';
+import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
+import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import { askStores, LOOK } from '../../src/client/admin/ask-stores.js';
+import { type ClusterNode, startNode } from '../../src/node/store/node.js';
+import { startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';
 
 const PORT = 20_170;

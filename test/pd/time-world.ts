@@ -1,10 +1,10 @@
 /** A cluster on simulated machines whose clocks a test can set, and whose nodes it can restart in any order. */
 import { connectWithEnv, type TypedClient } from '../../src/client/index.js';
-import type { Asking } from '../../src/server/cluster/ask-node.js';
-import { startNode } from '../../src/server/node.js';
-import { startPdMember } from '../../src/server/pd/member.js';
-import type { Machine } from '../../src/sim/machine.js';
-import { WORLD_START_MS } from '../../src/sim/world.js';
+import type { Asking } from '../../src/client/admin/ask-node.js';
+import { startNode } from '../../src/node/store/node.js';
+import { startPdMember } from '../../src/node/pd/member.js';
+import type { Machine } from '../../src/sim/world/machine.js';
+import { WORLD_START_MS } from '../../src/sim/world/world.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';
 
 const PORT = 20_170;

@@ -1,6 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { Routes } from '../../src/pd/routes.js';
-import { type Measure, ROWS_MAX, SPAN_MS, TrafficHistory } from '../../src/pd/traffic-history.js';
+import {
+  type Measure,
+  ROWS_MAX,
+  SPAN_MS,
+  TrafficHistory,
+} from '../../src/pd/dashboard/traffic-history.js';
 import { regionOf } from './reports.js';
 
 const text = new TextDecoder();

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { Registry } from '../../src/pd/registry.js';
-import { TrafficHistory } from '../../src/pd/traffic-history.js';
-import { clusterView, trafficView } from '../../src/pd/views.js';
-import type { RegionStatus } from '../../src/rpc/calls.js';
+import { TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
+import { clusterView, trafficView } from '../../src/pd/dashboard/views.js';
+import type { RegionStatus } from '../../src/rpc/messages/calls.js';
 import { regionOf, statusOf } from './reports.js';
 
 const NOTHING = { stores: [], operators: [] };

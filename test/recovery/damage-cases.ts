@@ -9,7 +9,7 @@ import { LOG_HEADER_BYTES, RECORD_HEADER_BYTES } from '../../src/log/record-log.
 import { EXTERNAL_FORMAT_VERSION, FOOTER_BYTES } from '../../src/engine/sst/format.js';
 import { VALUE_LOG_FORMAT } from '../../src/engine/vlog/format.js';
 import { readWalHeader } from '../../src/engine/wal/reader.js';
-import { MemFs } from '../../src/env/mem-fs.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.js';
 import { History } from '../crash/history.js';
 import { filesBelow, WORKDIR } from '../crash/simulation.js';

@@ -5,9 +5,9 @@
  */
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
-import type { MemOperation } from '../../src/env/mem-operation.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemOperation } from '../../src/sim/env/mem-operation.js';
 import { CrashChecker } from '../crash/crash-check.js';
 import { History, type Write } from '../crash/history.js';
 import { openOn, SMALL } from '../crash/simulation.js';

@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, Env } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import { MSG_HEARTBEAT, Message } from '../../src/raft/core/index.js';
-import type { PeerNote } from '../../src/rpc/peer-notes.js';
-import { PeerTransport } from '../../src/rpc/peer-transport.js';
-import { serveRpc } from '../../src/rpc/server.js';
+import type { PeerNote } from '../../src/rpc/messages/peer.js';
+import { PeerTransport } from '../../src/rpc/net/peer-transport.js';
+import { serveRpc } from '../../src/rpc/net/server.js';
 import { answerOf, ask, FakeService, PORT, requestOf, RpcWorld, SECRET } from './rpc-world.js';
 
 const [ONE, TWO, THREE, CLIENT] = ['10.0.0.1', '10.0.0.2', '10.0.0.3', '10.0.0.9'] as const;

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { writeAnswer } from '../../src/rpc/answer-codec.js';
-import { FrameWriter } from '../../src/rpc/frame-writer.js';
-import { writeRequest } from '../../src/rpc/request-codec.js';
+import { writeAnswer } from '../../src/rpc/messages/response-codec.js';
+import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
+import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { answerOf, requestOf } from './rpc-world.js';
 
 /** As the page shows bytes: offset, hexadecimal, text. */

@@ -13,10 +13,10 @@ import type {
   RowOperation,
   Unchanged,
   WriteCall,
-} from '../../src/rpc/calls.js';
-import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/cluster-record.js';
-import type { ChangePlace } from '../../src/rpc/changes.js';
-import type { PeerNote } from '../../src/rpc/peer-notes.js';
+} from '../../src/rpc/messages/calls.js';
+import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/messages/cluster-record.js';
+import type { ChangePlace } from '../../src/rpc/messages/changes.js';
+import type { PeerNote } from '../../src/rpc/messages/peer.js';
 
 export class RandomMessages {
   readonly #random: Prng;

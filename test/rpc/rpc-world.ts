@@ -1,14 +1,14 @@
 /** Machines of a simulated world that call each other, and a service that answers as a test says. */
 import type { Env, ListenAddress } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
-import type { Answer, Request } from '../../src/rpc/calls.js';
+import type { Answer, Request } from '../../src/rpc/messages/calls.js';
 import type { StoreService } from '../../src/rpc/services.js';
-import type { PeerNote } from '../../src/rpc/peer-notes.js';
-import type { CallerIdentity } from '../../src/rpc/caller.js';
-import { type Asker, ClientConnection } from '../../src/rpc/client-connection.js';
-import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/server.js';
-import { TurnOutbox } from '../../src/rpc/turn-outbox.js';
-import { Machine } from '../../src/sim/machine.js';
+import type { PeerNote } from '../../src/rpc/messages/peer.js';
+import type { CallerIdentity } from '../../src/rpc/net/caller.js';
+import { type Asker, ClientConnection } from '../../src/rpc/net/client-connection.js';
+import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/net/server.js';
+import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
+import { Machine } from '../../src/sim/world/machine.js';
 import { SimulatedWorld } from '../simulated-world.js';
 
 export const PORT = 20170;

@@ -3,7 +3,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { connect, type ConnectOptions } from '../../src/client/index.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
-import { serveRpc } from '../../src/rpc/server.js';
+import { serveRpc } from '../../src/rpc/net/server.js';
 import { answerOf, FakeService } from './rpc-world.js';
 
 const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);

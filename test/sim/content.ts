@@ -1,6 +1,6 @@
 /** What a database shows, and how two such things differ. */
 import type { Db } from '../../src/engine/db.js';
-import type { Snapshot } from '../../src/engine/snapshot.js';
+import type { Snapshot } from '../../src/engine/read/snapshot.js';
 
 export type Content = ReadonlyMap<string, Buffer>;
 

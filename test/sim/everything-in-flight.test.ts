@@ -10,8 +10,8 @@ import { openDb } from '../../src/engine/db.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { MemFs } from '../../src/env/mem-fs.js';
-import { createSimEnv } from '../../src/env/sim-env.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import {
   abandon,
   filesBelow,

@@ -24,7 +24,7 @@ const edit = (file: string, search: string, replace: string): Edit => ({
 
 /** A store that has not heard from PD since its start takes the timestamps of a primary commit for future ones. */
 const REFUSE_VALID_TIMESTAMPS = edit(
-  'raft/store/region-writes.ts',
+  'raftstore/write/write-queue.ts',
   'timestamps?.isGiven(timestamp, order.nowMs()) === false',
   "call.step === 'commit' && Buffer.compare(call.key, call.transaction.primary.key) === 0 && " +
     'timestamps?.isPlausible(timestamp, 0) === false',
@@ -32,7 +32,7 @@ const REFUSE_VALID_TIMESTAMPS = edit(
 
 /** A conflict reaches the caller although an earlier attempt may have committed. */
 const REPORT_CONFLICTS_IN_DOUBT = edit(
-  'client/pending-call.ts',
+  'client/routing/pending-call.ts',
   "if (error.outcome === 'unknown' && error.code === 'NOKV_TIMEOUT') return error;",
   "if (error.code === 'NOKV_TIMEOUT' || error.code === 'NOKV_CONFLICT') return Object.assign(error, { outcome: 'unknown' });",
 );
@@ -42,7 +42,7 @@ const NO_RETRY_IN_DOUBT =
 
 /** The leader does whatever PD orders, as long as a majority is left. */
 const TRUST_PD = edit(
-  'raft/store/change-safety.ts',
+  'raftstore/admin/change-safety.ts',
   'if (answering.has(leaves) && !facts.isRequested) {',
   'if (false) {',
 );
@@ -53,12 +53,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['transactions', 'outcomes', 'fresh-reads'],
     edits: [
       edit(
-        'client/cluster-calls.ts',
+        'client/routing/cluster-calls.ts',
         "await this.#refresh('commit', endMs, error);",
         "sent.isInDoubt = false; await this.#refresh('commit', endMs, error);",
       ),
       edit(
-        'client/two-phase.ts',
+        'client/txn/two-phase-commit.ts',
         'if (decision !== undefined) this.#resolveSecondaries(decision);',
         "this.#resolveSecondaries({ state: 'rolled-back', version: 0 });",
       ),
@@ -86,7 +86,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         "if (error.outcome !== 'none') throw error;",
       ),
       edit(
-        'server/redis-cluster/common-moments.ts',
+        'redis/backend/cluster/shared-snapshots.ts',
         "return isRefused && (error as NokvError).outcome === 'none';",
         'return isRefused;',
       ),
@@ -97,7 +97,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['typed-errors'],
     edits: [
       edit(
-        'raft/store/store-timestamps.ts',
+        'raftstore/time/store-timestamps.ts',
         'if (this.isPlausible(timestamp, regionMs)) return true;',
         'return this.isPlausible(timestamp, 0);',
       ),
@@ -108,12 +108,12 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['fresh-reads'],
     edits: [
       edit(
-        'raft/store/region-reads.ts',
+        'raftstore/read/read-queue.ts',
         'return lockAhead === undefined ? page : { lockAhead };',
         'return page;',
       ),
       edit(
-        'raft/store/region-reads.ts',
+        'raftstore/read/read-queue.ts',
         'if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;',
         'return;',
       ),
@@ -123,8 +123,16 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'a client that was connected during a split reads old rows',
     breaks: ['fresh-reads', 'outcomes'],
     edits: [
-      edit('client/cluster-calls.ts', 'const takesSnapshot = ', 'const takesSnapshot = false && '),
-      edit('raft/store/region-writes.ts', '{ split, closed: order.lastOf(row) + 1 }', '{ split }'),
+      edit(
+        'client/routing/cluster-calls.ts',
+        'const takesSnapshot = ',
+        'const takesSnapshot = false && ',
+      ),
+      edit(
+        'raftstore/write/write-queue.ts',
+        '{ split, closed: order.lastOf(row) + 1 }',
+        '{ split }',
+      ),
     ],
   },
   {
@@ -132,7 +140,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['fresh-reads'],
     edits: [
       edit(
-        'raft/store/region-reader.ts',
+        'raftstore/read/region-reader.ts',
         'Math.max(1, regionMs, leaderMs)',
         'Math.max(1, regionMs)',
       ),
@@ -141,24 +149,26 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
   {
     name: 'the scan of an expired transaction ends as if it were complete',
     breaks: ['fresh-reads'],
-    edits: [edit('client/transaction-scan.ts', 'this.#mustNotBeAborted = fail;', '')],
+    edits: [edit('client/txn/transaction-scan.ts', 'this.#mustNotBeAborted = fail;', '')],
   },
   {
     name: 'a commit during an outage of PD blocks the reads of its rows',
     breaks: ['progress'],
-    edits: [edit('client/two-phase.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs')],
+    edits: [
+      edit('client/txn/two-phase-commit.ts', 'Math.min(this.#endMs, patienceMs)', 'this.#endMs'),
+    ],
   },
   {
     name: 'a large FLUSHDB runs before the rest of its MULTI',
     breaks: ['outcomes', 'transactions'],
     edits: [
       edit(
-        'server/redis-cluster/batch.ts',
+        'redis/backend/cluster/batch.ts',
         'return flushInSteps(this.#host, call, cleared);',
         "return clearInSteps(this.#host, call.clears, new Set()).then(() => { throw new NokvError('NOKV_CHANGED', 'run again'); });",
       ),
       edit(
-        'server/redis-cluster/batch.ts',
+        'redis/backend/cluster/batch.ts',
         'import { isTooMuchToClear }',
         'import { clearInSteps, isTooMuchToClear }',
       ),
@@ -170,7 +180,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [
       TRUST_PD,
       edit(
-        'pd/cluster-picture.ts',
+        'pd/cluster-view.ts',
         'const facts = recentFacts(registry, storeId, nowMs);',
         'const facts = registry.known.get(storeId)?.facts;',
       ),
@@ -180,8 +190,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     name: 'membership: a removal counts a running store with an empty disk as a voter',
     breaks: ['safe-changes'],
     edits: [
-      edit('raft/store/change-guard.ts', '(progress.get(id)?.match ?? 0) >= probe', 'true'),
-      edit('raft/store/change-guard.ts', '!this.#host.activity.isSilent(peer, id)', 'true'),
+      edit('raftstore/admin/change-guard.ts', '(progress.get(id)?.match ?? 0) >= probe', 'true'),
+      edit('raftstore/admin/change-guard.ts', '!this.#host.activity.isSilent(peer, id)', 'true'),
     ],
   },
   {

@@ -5,9 +5,9 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps as randomSlices } from '../../src/env/inline-executor.js';
-import type { CrashPolicy } from '../../src/env/mem-crash.js';
-import { MemFs } from '../../src/env/mem-fs.js';
+import { randomSteps as randomSlices } from '../../src/sim/env/inline-executor.js';
+import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../crash/simulation.js';

@@ -1,7 +1,7 @@
 /** Calls of the disk that fail, drawn from a seed: log writes, or anything. */
 import type { Prng } from '../../src/base/prng.js';
-import type { MemFs } from '../../src/env/mem-fs.js';
-import type { MemOperationName } from '../../src/env/mem-operation.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { MemOperationName } from '../../src/sim/env/mem-operation.js';
 import { RECORD_HEADER_BYTES } from '../../src/log/record-log.js';
 import { WORKDIR } from '../crash/simulation.js';
 import { pick } from './ledger.js';

@@ -5,8 +5,8 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { RecentWrites } from '../../src/engine/txn/recent-writes.js';
 import type { Isolation } from '../../src/engine/txn/transaction.js';
-import { WriteQueue } from '../../src/engine/write-queue.js';
-import { WriteGroup } from '../../src/engine/write-group.js';
+import { WriteQueue } from '../../src/engine/write/write-queue.js';
+import { WriteGroup } from '../../src/engine/write/write-group.js';
 import { judge, type Verdict } from '../../src/sim/check/transactions.js';
 import { record } from './recorder.js';
 

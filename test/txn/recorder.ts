@@ -9,8 +9,8 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { Isolation, Transaction } from '../../src/engine/txn/transaction.js';
-import { randomSteps } from '../../src/env/inline-executor.js';
-import { createSimEnv, type SimEnv } from '../../src/env/sim-env.js';
+import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
 import { text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import type { Found, Op, Txn } from '../../src/sim/check/transactions.js';
 

@@ -59,7 +59,8 @@ function damage(survey: WorkdirSurvey): Finding | undefined {
   }
   if (survey.role === 'node') {
     const advice =
-      'This is a node of a cluster. If its regions have healthy replicas elsewhere, replace it like a lost disk (docs/operations/cluster.md): ' +
+      'This is a node of a cluster. ' +
+      'If its regions have healthy replicas elsewhere, replace it like a lost disk (docs/operations/cluster.md): ' +
       'stop it, move this directory aside, and start it with --join. Keep the directory until the cluster is healthy.';
     return { ...found, advice, commands: [check] };
   }

@@ -1,4 +1,4 @@
-/** What the shell reads and writes: src/server/shell-store.ts has it, of a database or a cluster. */
+/** What the shell reads and writes: src/tools/shell-store.ts has it, of a database or a cluster. */
 
 export interface ShellRow {
   readonly key: Uint8Array;

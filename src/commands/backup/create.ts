@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { workdirFlag } from '../../cli/flags.js';
 import { formatBytes, formatCountOf, formatDuration } from '../../cli/format.js';
 import { startProgress } from '../../cli/progress.js';
-import { backupWorkdir } from '../../server/backups.js';
+import { backupWorkdir } from '../../api/backups.js';
 
 /** The result, as --json prints it. */
 interface Summary extends ReportedBackup {

@@ -7,7 +7,7 @@ import {
 } from '../../cli/backup-text.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { tableLines } from '../../cli/table.js';
-import { listBackups } from '../../server/backups.js';
+import { listBackups } from '../../api/backups.js';
 
 interface Report {
   backups: (ListedBackupReport | { id: number; error: string })[];

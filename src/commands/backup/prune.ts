@@ -2,7 +2,7 @@ import { boolean, integer } from '@oclif/core/flags';
 import { fromFlag } from '../../cli/backup-text.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { formatBytes, formatCountOf } from '../../cli/format.js';
-import { pruneBackups } from '../../server/backups.js';
+import { pruneBackups } from '../../api/backups.js';
 
 interface Report {
   kept: readonly number[];

@@ -3,7 +3,7 @@ import { fromFlag, idFlag, type ReportedBackup, reportedBackup } from '../../cli
 import { BaseCommand } from '../../cli/base-command.js';
 import { formatBytes } from '../../cli/format.js';
 import { startProgress } from '../../cli/progress.js';
-import { restoreBackup } from '../../server/backups.js';
+import { restoreBackup } from '../../api/backups.js';
 
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override summary = 'Make a backup an ordinary workdir again.';

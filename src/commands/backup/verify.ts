@@ -3,7 +3,7 @@ import { fromFlag, idFlag } from '../../cli/backup-text.js';
 import { BaseCommand } from '../../cli/base-command.js';
 import { formatBytes, formatCountOf } from '../../cli/format.js';
 import { startProgress } from '../../cli/progress.js';
-import { verifyBackups } from '../../server/backups.js';
+import { verifyBackups } from '../../api/backups.js';
 
 interface Report {
   is_sound: boolean;

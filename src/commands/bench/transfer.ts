@@ -15,10 +15,10 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/measuring-command.js';
-import { askCluster } from '../../server/cluster/ask-node.js';
-import { reportRegions } from '../../server/cluster/region-report.js';
-import { connectTo, credentialsOf, nodesOf } from '../../server/connect-to.js';
-import { loadOptions } from '../../server/open-workdir.js';
+import { askCluster } from '../../client/admin/ask-node.js';
+import { reportRegions } from '../../tools/diagnose/region-report.js';
+import { connectTo, credentialsOf, nodesOf } from '../../client/connect-to.js';
+import { loadOptions } from '../../api/open-workdir.js';
 
 const RUN = 'RUN';
 const DATABASE = 'DATABASE';

@@ -26,8 +26,8 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/measuring-command.js';
-import { connectTo } from '../../server/connect-to.js';
-import { loadOptions } from '../../server/open-workdir.js';
+import { connectTo } from '../../client/connect-to.js';
+import { loadOptions } from '../../api/open-workdir.js';
 
 const RUN = 'RUN';
 const DATA = 'DATA';

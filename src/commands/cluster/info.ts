@@ -13,9 +13,9 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
 
   override async run(): Promise<object> {
     const [{ readSettings }, { credentialsOf, nodesOf }, { identityText }] = await Promise.all([
-      import('../../server/cluster/cluster-settings.js'),
-      import('../../server/connect-to.js'),
-      import('../../rpc/cluster-record.js'),
+      import('../../client/admin/cluster-settings.js'),
+      import('../../client/connect-to.js'),
+      import('../../rpc/messages/cluster-record.js'),
     ]);
     const settings = await readSettings(nodesOf(this.flags), credentialsOf(this.flags));
     const { name, record, nodes, pdProblem } = settings;

@@ -20,8 +20,8 @@ export default class ClusterIsolation extends InspectingCommand<typeof ClusterIs
 
   override async run(): Promise<{ isolation: string }> {
     const [{ readSettings, setIsolation }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/cluster-settings.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/cluster-settings.js'),
+      import('../../client/connect-to.js'),
     ]);
     const [addresses, credentials] = [nodesOf(this.flags), credentialsOf(this.flags)];
     const { level } = this.args;

@@ -28,8 +28,8 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
 
   override async run(): Promise<void> {
     const [{ Playground }, { LogTail }] = await Promise.all([
-      import('../../server/cluster/playground.js'),
-      import('../../server/cluster/log-tail.js'),
+      import('../../tools/playground/playground.js'),
+      import('../../tools/playground/log-tail.js'),
     ]);
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;

@@ -9,7 +9,7 @@ import {
 } from '../../cli/cluster-flags.js';
 import { durationFlag } from '../../cli/flags.js';
 import { formatDuration } from '../../cli/format.js';
-import type { PlaygroundNode } from '../../server/cluster/playground.js';
+import type { PlaygroundNode } from '../../tools/playground/playground.js';
 
 interface Result {
   readonly home: string;
@@ -59,8 +59,8 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     const { flags, signal } = this;
     const startMs = performance.now();
     const [{ Playground }, { attend }] = await Promise.all([
-      import('../../server/cluster/playground.js'),
-      import('../../server/cluster/attend.js'),
+      import('../../tools/playground/playground.js'),
+      import('../../tools/playground/attend.js'),
     ]);
     if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');

@@ -14,8 +14,8 @@ export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgr
 
   override async run(): Promise<{ version: number; changed: boolean }> {
     const [{ raiseVersion }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/cluster-settings.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/cluster-settings.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { before, after } = await raiseVersion(nodesOf(this.flags), credentialsOf(this.flags));
     const { version } = after.record;

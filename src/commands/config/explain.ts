@@ -24,8 +24,8 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
 
   override async run(): Promise<{ settings: readonly Setting[] }> {
     const [{ readTopology }, { regionsOf, resolvePd, resolveStore }] = await Promise.all([
-      import('../../server/cluster/topology-file.js'),
-      import('../../server/cluster/topology.js'),
+      import('../../config/topology-file.js'),
+      import('../../config/topology.js'),
     ]);
     const topology = readTopology(this.flags.config);
     const id = this.flags['store-id'];

@@ -1,7 +1,7 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { beginningFlags, configFlag, cutsOf, PD_COUNTS } from '../../cli/cluster-flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import type { Topology } from '../../server/cluster/topology.js';
+import type { Topology } from '../../config/topology.js';
 
 /** The ports of PD begin so far behind those of the stores. */
 const PD_OFFSET = 100;
@@ -41,7 +41,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   };
 
   override async run(): Promise<{ file: string; topology: Topology }> {
-    const { newTopology, writeTopology } = await import('../../server/cluster/topology-file.js');
+    const { newTopology, writeTopology } = await import('../../config/topology-file.js');
     const { config, nodes, host, port } = this.flags;
     const pdCount = this.#pdCount();
     const topology = newTopology({

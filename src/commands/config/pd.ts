@@ -27,8 +27,8 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
 
   override async run(): Promise<{ value: string }> {
     const [{ readTopology }, { resolvePd }] = await Promise.all([
-      import('../../server/cluster/topology-file.js'),
-      import('../../server/cluster/topology.js'),
+      import('../../config/topology-file.js'),
+      import('../../config/topology.js'),
     ]);
     const { scope, field, config, id } = this.flags;
     const all = resolvePd(readTopology(config), scope);

@@ -1,7 +1,7 @@
 import { configFlag } from '../../cli/cluster-flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { regionBound } from '../../cli/region-bound.js';
-import type { TopologyRegion } from '../../server/cluster/topology.js';
+import type { TopologyRegion } from '../../config/topology.js';
 
 export default class ConfigRegions extends InspectingCommand<typeof ConfigRegions> {
   static override summary = 'List the regions with which a cluster begins, in the order of keys.';
@@ -13,8 +13,8 @@ export default class ConfigRegions extends InspectingCommand<typeof ConfigRegion
 
   override async run(): Promise<{ regions: readonly TopologyRegion[] }> {
     const [{ readTopology }, { regionsOf }] = await Promise.all([
-      import('../../server/cluster/topology-file.js'),
-      import('../../server/cluster/topology.js'),
+      import('../../config/topology-file.js'),
+      import('../../config/topology.js'),
     ]);
     const topology = readTopology(this.flags.config);
     await this.table(

@@ -1,6 +1,6 @@
 import { configFlag } from '../../cli/cluster-flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import type { TopologyStore } from '../../server/cluster/topology.js';
+import type { TopologyStore } from '../../config/topology.js';
 
 export default class ConfigStores extends InspectingCommand<typeof ConfigStores> {
   static override summary = 'List the stores of a topology file.';
@@ -12,8 +12,8 @@ export default class ConfigStores extends InspectingCommand<typeof ConfigStores>
 
   override async run(): Promise<{ stores: readonly TopologyStore[] }> {
     const [{ readTopology }, { resolveStore }] = await Promise.all([
-      import('../../server/cluster/topology-file.js'),
-      import('../../server/cluster/topology.js'),
+      import('../../config/topology-file.js'),
+      import('../../config/topology.js'),
     ]);
     const topology = readTopology(this.flags.config);
     await this.table(

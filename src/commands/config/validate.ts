@@ -13,8 +13,8 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
 
   override async run(): Promise<{ file: string; stores: number; regions: number; pd: number }> {
     const [{ readTopology }, { pdMembersOf, regionsOf }] = await Promise.all([
-      import('../../server/cluster/topology-file.js'),
-      import('../../server/cluster/topology.js'),
+      import('../../config/topology-file.js'),
+      import('../../config/topology.js'),
     ]);
     const topology = readTopology(this.flags.config);
     const [stores, regions] = [topology.stores.length, regionsOf(topology).length];

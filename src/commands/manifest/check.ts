@@ -1,7 +1,7 @@
 import { formatBytes } from '../../cli/format.js';
 import { workdirFlag } from '../../cli/flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { checkManifest } from '../../server/workdir.js';
+import { checkManifest } from '../../tools/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {
   static override summary = 'Check the manifest, and that the files it names are there.';

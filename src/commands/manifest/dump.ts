@@ -3,7 +3,7 @@ import { formatBytes, formatTime } from '../../cli/format.js';
 import { keyFormatFlag, workdirFlag } from '../../cli/flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { formatRange } from '../../cli/key-format.js';
-import { dumpManifest } from '../../server/workdir.js';
+import { dumpManifest } from '../../tools/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpManifest>;
 type Edit = Dump['edits'][number];

@@ -1,7 +1,7 @@
 import { formatBytes } from '../../cli/format.js';
 import { workdirFlag } from '../../cli/flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { readManifestState } from '../../server/workdir.js';
+import { readManifestState } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readManifestState>;
 

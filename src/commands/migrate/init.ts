@@ -58,7 +58,7 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   };
 
   override async run(): Promise<Result> {
-    const { beginMigration } = await import('../../server/migration/begin.js');
+    const { beginMigration } = await import('../../migrate/begin.js');
     const { flags } = this;
     const begun = await beginMigration({
       workdir: flags.workdir,

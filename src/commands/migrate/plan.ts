@@ -24,7 +24,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   };
 
   override async run(): Promise<object> {
-    const { planWorkdir } = await import('../../server/migration/status.js');
+    const { planWorkdir } = await import('../../migrate/status.js');
     const { workdir } = this.flags;
     let plan = planWorkdir(workdir);
     // A writer at work changes what is read.
@@ -42,7 +42,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   }
 
   async #check(): Promise<readonly Finding[]> {
-    const { checkWorkdir } = await import('../../server/workdir.js');
+    const { checkWorkdir } = await import('../../tools/inspect/workdir.js');
     const { findings } = await checkWorkdir(this.flags.workdir, { signal: this.signal });
     return findings;
   }

@@ -1,7 +1,7 @@
 import { workdirFlag } from '../../cli/flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { statusFlags } from '../../cli/migrate-flags.js';
-import type { MigrationReport } from '../../server/migration/status.js';
+import type { MigrationReport } from '../../migrate/status.js';
 
 export default class MigrateReport extends InspectingCommand<typeof MigrateReport> {
   static override summary = 'Show what a directory is ready for, and all steps that are left.';
@@ -15,8 +15,8 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
 
   override async run(): Promise<MigrationReport> {
     const [{ reportOf }, { credentialsOf }] = await Promise.all([
-      import('../../server/migration/status.js'),
-      import('../../server/connect-to.js'),
+      import('../../migrate/status.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { workdir, addr: address, region, timeout: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);

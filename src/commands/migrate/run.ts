@@ -6,7 +6,7 @@ import { homeFlag, PD_COUNTS } from '../../cli/cluster-flags.js';
 import { durationFlag, workdirFlag } from '../../cli/flags.js';
 import { formatDuration } from '../../cli/format.js';
 import { credentialFlags } from '../../cli/migrate-flags.js';
-import type { Migrated, RunOptions } from '../../server/migration/run.js';
+import type { Migrated, RunOptions } from '../../migrate/run.js';
 
 const HERE = 'ONTO THIS MACHINE';
 const ELSEWHERE = 'ONTO OTHER MACHINES';
@@ -89,7 +89,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   override async run(): Promise<Migrated | object | undefined> {
     const { flags, signal } = this;
     const { bin } = this.config;
-    const { runHere, runOnto, dryRun } = await import('../../server/migration/run.js');
+    const { runHere, runOnto, dryRun } = await import('../../migrate/run.js');
     const options: RunOptions = {
       ...flags,
       recovers: flags.recover,

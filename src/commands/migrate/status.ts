@@ -1,7 +1,7 @@
 import { workdirFlag } from '../../cli/flags.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { statusFlags } from '../../cli/migrate-flags.js';
-import type { MigrationStatus } from '../../server/migration/status.js';
+import type { MigrationStatus } from '../../migrate/status.js';
 
 export default class MigrateStatus extends InspectingCommand<typeof MigrateStatus> {
   static override summary = 'Show how far the migration of a directory is.';
@@ -15,8 +15,8 @@ export default class MigrateStatus extends InspectingCommand<typeof MigrateStatu
 
   override async run(): Promise<MigrationStatus> {
     const [{ statusOf }, { credentialsOf }] = await Promise.all([
-      import('../../server/migration/status.js'),
-      import('../../server/connect-to.js'),
+      import('../../migrate/status.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { workdir, addr: address, region, timeout: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);

@@ -8,14 +8,14 @@ import { type Progress, startProgress } from '../../cli/progress.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
-import type { KeySpan } from '../../migrate/compare-replicas.js';
+import type { KeySpan } from '../../client/admin/compare-replicas.js';
 import {
   digestDatabase,
   FAMILIES,
   type FamilyTotals,
   sumOfFamilies,
-} from '../../migrate/digest-database.js';
-import type { ClusterDigest, NodeDigest } from '../../migrate/digest-regions.js';
+} from '../../api/digest-database.js';
+import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
 
 export default class Verify extends InspectingCommand<typeof Verify> {
   static override summary = 'Print one digest of all live rows, to compare.';
@@ -70,7 +70,7 @@ export default class Verify extends InspectingCommand<typeof Verify> {
   }
 
   async #ofCluster(progress: Progress): Promise<object> {
-    const { digestCluster } = await import('../../server/cluster/digest-replicas.js');
+    const { digestCluster } = await import('../../client/admin/digest-replicas.js');
     const asOf = this.flags['as-of'];
     const found = await digestCluster(this.flags, asOf, this.signal, (bytes) => {
       progress.update(bytes);

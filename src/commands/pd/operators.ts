@@ -1,7 +1,7 @@
 import { clusterFlags } from '../../cli/flags.js';
 import { formatDuration } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import type { ReportedOperator } from '../../rpc/stores-report.js';
+import type { ReportedOperator } from '../../rpc/messages/stores-report.js';
 
 export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override summary = 'Say what the control plane does with regions, and why.';
@@ -15,7 +15,7 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ operators: readonly object[] }> {
-    const { storesOf } = await import('../../server/cluster/ask-stores.js');
+    const { storesOf } = await import('../../client/admin/ask-stores.js');
     const { operators } = await storesOf(this.flags);
     if (operators.length === 0) await this.text('nothing to do');
     else {

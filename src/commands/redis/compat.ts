@@ -9,7 +9,7 @@ export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
   ];
 
   override async run(): Promise<object> {
-    const { redisCompatibility } = await import('../../server/redis-node.js');
+    const { redisCompatibility } = await import('../../node/redis/redis-node.js');
     const commands = redisCompatibility();
     const count = (support: string): number =>
       commands.filter((command) => command.support === support).length;

@@ -8,10 +8,10 @@ import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../c
 import { startProgress } from '../../cli/progress.js';
 import { openSource } from '../../cli/source.js';
 import { StoredSource } from '../../cli/stored-source.js';
-import { surveyRdb, writeRdb } from '../../server/redis-import/import-rdb.js';
-import { downloadFrom, openTarget } from '../../server/redis-import/open-import.js';
-import { parseRedisUrl, type RedisUrl } from '../../server/redis-import/redis-url.js';
-import type { RedisStore } from '../../server/redis-store.js';
+import { surveyRdb, writeRdb } from '../../tools/redis-import/import-rdb.js';
+import { downloadFrom, openTarget } from '../../tools/redis-import/open-import.js';
+import { parseRedisUrl, type RedisUrl } from '../../tools/redis-import/redis-url.js';
+import type { RedisStore } from '../../node/redis/redis-store.js';
 
 const SOURCE = 'SOURCE';
 /** Things that are named when they are left out; the rest are counted. */

@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/base-command.js';
 import { amongFilesFlag, clusterFlags, keyspaceEventsFlag, optionsFlag } from '../../cli/flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format.js';
 import { inlineMore } from '../../cli/inlining.js';
-import type { HostPort, RedisNode, RedisNodeOptions } from '../../server/redis-node.js';
+import type { HostPort, RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';
 const CLIENTS = 'CLIENTS';
@@ -142,7 +142,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     // The terminal that it was started from may be closed.
     const stayOn = (): void => this.note('SIGHUP: goes on; SIGTERM ends it');
     process.on('SIGHUP', stayOn);
-    const { startRedisNode } = await import('../../server/redis-node.js');
+    const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
     // After the start: with a changed flag, Node compiles its own modules without their cache.
     inlineMore();

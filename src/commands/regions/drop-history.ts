@@ -18,8 +18,8 @@ export default class RegionsDropHistory extends InspectingCommand<typeof Regions
 
   override async run(): Promise<{ region: number; changed: boolean }> {
     const [{ dropHistory }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/drop-history.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/drop-history.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { region } = this.flags;
     const changed = await dropHistory(nodesOf(this.flags), credentialsOf(this.flags), region);

@@ -2,7 +2,7 @@ import { integer } from '@oclif/core/args';
 import { clusterFlags } from '../../cli/flags.js';
 import { fold, LINE_WIDTH } from '../../cli/fold.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
-import type { Explanation } from '../../server/cluster/explain-region.js';
+import type { Explanation } from '../../tools/diagnose/explain-region.js';
 
 /** Of the words at the left. */
 const LABEL_WIDTH = 10;
@@ -22,7 +22,7 @@ export default class RegionsExplain extends InspectingCommand<typeof RegionsExpl
   static override flags = clusterFlags;
 
   override async run(): Promise<Explanation> {
-    const { askWhy } = await import('../../server/cluster/ask-why.js');
+    const { askWhy } = await import('../../tools/diagnose/ask-why.js');
     const explained = await askWhy(this.flags, this.args.region);
     const { region, summary, findings } = explained;
     await this.#lines(`region ${region}`, summary);

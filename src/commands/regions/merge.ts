@@ -26,8 +26,8 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
 
   override async run(): Promise<{ region: number; into: number }> {
     const [{ mergeRegions }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/merge-regions.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/merge-regions.js'),
+      import('../../client/connect-to.js'),
     ]);
     const asking = credentialsOf(this.flags);
     const merged = await mergeRegions(

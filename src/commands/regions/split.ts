@@ -19,8 +19,8 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
 
   override async run(): Promise<{ region: number; new_region: number }> {
     const [{ splitRegion }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/split-region.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/split-region.js'),
+      import('../../client/connect-to.js'),
     ]);
     const key = parseKey(this.args.key, this.flags['key-format']);
     const { region, newRegion } = await splitRegion(

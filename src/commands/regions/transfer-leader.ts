@@ -22,8 +22,8 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
 
   override async run(): Promise<{ region: number; from: number; to: number }> {
     const [{ moveLeader }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/move-leader.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/move-leader.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { to, region } = this.flags;
     const from = await moveLeader(nodesOf(this.flags), credentialsOf(this.flags), region, to);

@@ -5,7 +5,7 @@ import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flag
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/json-limit.js';
 import { parseBound, parseKey } from '../../cli/key-format.js';
-import { dumpTable } from '../../server/workdir.js';
+import { dumpTable } from '../../tools/inspect/workdir.js';
 
 const JSON_HINT = 'Leave out --json, or give --keys-only';
 

@@ -8,7 +8,7 @@ import { mustBeFiles } from '../../cli/source.js';
 import { type Column, tableLines } from '../../cli/table.js';
 import type { Db } from '../../engine/db.js';
 import type { IngestResult } from '../../index.js';
-import { openWorkdir } from '../../server/open-workdir.js';
+import { openWorkdir } from '../../api/open-workdir.js';
 
 /** Between two signs of life. */
 const POLL_MS = 200;

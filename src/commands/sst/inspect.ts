@@ -4,7 +4,7 @@ import { formatBytes, formatCount, formatTime } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { formatRange } from '../../cli/key-format.js';
 import { mustGiveOne } from '../../cli/one-of.js';
-import { readTableFile, readTables } from '../../server/workdir.js';
+import { readTableFile, readTables } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readTables>;
 type Table = Report['tables'][number];

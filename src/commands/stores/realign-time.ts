@@ -6,7 +6,8 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
   static override summary = 'Make expiresAt and asOf work again after the cluster time has leaped.';
   static override description =
     'Timestamps never go back, so the cluster keeps its lead over the clocks as a fixed offset, and converts the wall times of clients. ' +
-    'Rows keep their remaining time to live, and expired rows stay expired. Correct the clocks first: this cannot be undone. docs/operations/time.md';
+    'Rows keep their remaining time to live, and expired rows stay expired. ' +
+    'Correct the clocks first: this cannot be undone. docs/operations/time.md';
   static override examples = [
     '<%= config.bin %> stores realign-time --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores realign-time --json',
@@ -15,8 +16,8 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
 
   override async run(): Promise<{ offset_ms: number; added_ms: number }> {
     const [{ realignTime }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../server/cluster/realign-time.js'),
-      import('../../server/connect-to.js'),
+      import('../../client/admin/realign-time.js'),
+      import('../../client/connect-to.js'),
     ]);
     const { offsetMs, addedMs } = await realignTime(nodesOf(this.flags), credentialsOf(this.flags));
     await this.text(

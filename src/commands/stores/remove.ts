@@ -5,7 +5,8 @@ import { InspectingCommand } from '../../cli/inspecting-command.js';
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {
   static override summary = 'Forget a store that is empty, and whose node was stopped.';
   static override description =
-    'Refused while it has replicas: drain it first. One that died is emptied by itself, if others can take what it had. docs/operations/balancing.md';
+    'Refused while it has replicas: drain it first. ' +
+    'One that died is emptied by itself, if others can take what it had. docs/operations/balancing.md';
   static override examples = [
     '<%= config.bin %> stores remove 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores remove 3 --json',
@@ -16,7 +17,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
   static override flags = clusterFlags;
 
   override async run(): Promise<{ removed: number }> {
-    const { storesOf } = await import('../../server/cluster/ask-stores.js');
+    const { storesOf } = await import('../../client/admin/ask-stores.js');
     const { store: storeId } = this.args;
     await storesOf(this.flags, { kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);

@@ -3,7 +3,7 @@ import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags.js';
 import { formatBytes } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/segment-table.js';
-import { collectValueLog, planCollection } from '../../server/workdir.js';
+import { collectValueLog, planCollection } from '../../tools/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
 

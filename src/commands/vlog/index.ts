@@ -2,7 +2,7 @@ import { ratioFlag, workdirFlag } from '../../cli/flags.js';
 import { formatBytes } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { SEGMENT_COLUMNS, segmentRow } from '../../cli/segment-table.js';
-import { readValueLog } from '../../server/workdir.js';
+import { readValueLog } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readValueLog>;
 

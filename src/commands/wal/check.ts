@@ -3,7 +3,7 @@ import { optionalWorkdirFlag } from '../../cli/flags.js';
 import { formatBytes, formatCount } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { mustGiveOne } from '../../cli/one-of.js';
-import { checkLogFile, checkLogs } from '../../server/workdir.js';
+import { checkLogFile, checkLogs } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;
 

@@ -6,7 +6,7 @@ import { formatCountOf } from '../../cli/format.js';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/json-limit.js';
 import { mustGiveOne } from '../../cli/one-of.js';
-import { dumpLogFile, dumpLogs } from '../../server/workdir.js';
+import { dumpLogFile, dumpLogs } from '../../tools/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;
 type DumpedRecord = Dump['records'] extends Iterable<infer Item> ? Item : never;

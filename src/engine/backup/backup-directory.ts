@@ -9,8 +9,8 @@ import type { DirectoryLock, Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/patient-lock.js';
 import { writeWhole } from '../../log/write-whole.js';
-import { makeDurableDirectory } from '../durable-directory.js';
-import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../file-names.js';
+import { makeDurableDirectory } from '../files/durable-directory.js';
+import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../files/file-names.js';
 import { EVERYWHERE } from '../inspect/workdir-files.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import {

@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { checkNames } from '../requests.js';
-import { settledPath } from '../settled-path.js';
+import { settledPath } from '../files/settled-path.js';
 import { BackupDirectory, type ListedBackup } from './backup-directory.js';
 import { pieces } from './file-copy.js';
 import { type BackupHead, type BackupRecord, type StoredFile, storedName } from './format.js';

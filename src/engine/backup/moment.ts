@@ -9,10 +9,10 @@ import type { FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { MergingCursor } from '../iterators/merging.js';
-import type { LoggedMemtable } from '../logged-memtable.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { ValueLogState } from '../manifest/version.js';
 import type { DbParts } from '../parts.js';
-import { Hold, ReadState } from '../read-view.js';
+import { Hold, ReadState } from '../read/read-view.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 

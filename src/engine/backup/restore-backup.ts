@@ -11,18 +11,18 @@
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { lockPatiently } from '../../base/patient-lock.js';
-import { isCutOffRestore } from '../cut-off-restore.js';
-import { makeDurableDirectory, syncDirectoryNames } from '../durable-directory.js';
+import { isCutOffRestore } from '../recovery/cut-off-restore.js';
+import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-directory.js';
 import {
   CURRENT_TEMP_NAME,
   RESTORING_NAME,
   segmentPath,
   tableName,
   VALUE_LOG_DIRECTORY,
-} from '../file-names.js';
+} from '../files/file-names.js';
 import { ManifestLog } from '../manifest/manifest-log.js';
 import { checkNames } from '../requests.js';
-import { settledPath } from '../settled-path.js';
+import { settledPath } from '../files/settled-path.js';
 import { manifestInit } from '../tree.js';
 import { BackupDirectory, othersIn } from './backup-directory.js';
 import { copyFile } from './file-copy.js';

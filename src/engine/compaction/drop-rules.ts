@@ -26,7 +26,7 @@ import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { SEQ_MAX } from '../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../entry.js';
-import { NEVER } from '../garbage-forecast.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import type { PieceWalk, RangeTombstones } from '../range-tombstones.js';
 
 /** Copy the entry. */

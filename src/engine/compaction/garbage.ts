@@ -1,5 +1,5 @@
 /** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
-import { dueOf, HALF, QUARTER, SOME } from '../garbage-forecast.js';
+import { dueOf, HALF, QUARTER, SOME } from '../background/garbage-forecast.js';
 import type { MemtableFigures } from '../memtable/memtable.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Retention } from './drop-rules.js';

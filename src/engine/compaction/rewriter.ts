@@ -12,7 +12,7 @@ import { ClosedError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
-import { NEVER } from '../garbage-forecast.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import type { ValueLogReference } from '../table-meta.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';
 import {

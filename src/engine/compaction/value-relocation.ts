@@ -7,7 +7,7 @@
  * job is made known.
  */
 import type { JobEnv } from '../../base/env.js';
-import { valueLogName } from '../file-names.js';
+import { valueLogName } from '../files/file-names.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';
 import {
   encodeValuePointer,

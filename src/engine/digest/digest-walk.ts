@@ -6,7 +6,7 @@ import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { VisibleCursor } from '../iterators/visible.js';
 import { userKeyOf } from '../key.js';
-import type { Hold } from '../read-view.js';
+import type { Hold } from '../read/read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { RowDigest } from './row-digest.js';
 

@@ -4,7 +4,7 @@
  * of the digest, since it moves by being written again.
  */
 import { SEQ_MAX } from '../../base/limits.js';
-import type { EntryReader } from '../entry-reader.js';
+import type { EntryReader } from '../read/entry-reader.js';
 import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../key.js';
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 

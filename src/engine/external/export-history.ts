@@ -19,7 +19,7 @@ import { JobInputs } from '../compaction/job-inputs.js';
 import type { CompactionJobInput, ValueLogSource } from '../compaction/job-spec.js';
 import type { TableAccess } from '../compaction/table-access.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import { NEVER } from '../garbage-forecast.js';
+import { NEVER } from '../background/garbage-forecast.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstones } from '../range-tombstones.js';
 import { ValueLogFile, ValueLogReader } from '../vlog/reader.js';

@@ -30,11 +30,11 @@ import {
   RangeTombstones,
   type TombstoneSet,
 } from '../range-tombstones.js';
-import { Hold, type ReadState } from '../read-view.js';
+import { Hold, type ReadState } from '../read/read-view.js';
 import { checkNames, familyOf, rangeOf, type ScanOptions } from '../requests.js';
 import { shownKey } from '../shown-key.js';
-import type { Snapshot, SnapshotRegistry } from '../snapshot.js';
-import { openSources } from '../sources.js';
+import type { Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { openSources } from '../read/sources.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { type BuiltTable, builtTableOf } from './built-table.js';
 import { ExternalOutputs } from './external-outputs.js';

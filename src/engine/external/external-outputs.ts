@@ -16,7 +16,7 @@ import { compareArrays, compareBytes, copyBytes, detach } from '../../base/bytes
 import type { Env, FsFile } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { TableSettings } from '../compaction/job-spec.js';
-import { makeDurableDirectory } from '../durable-directory.js';
+import { makeDurableDirectory } from '../files/durable-directory.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { shownKey } from '../shown-key.js';
 import { FactCounter } from '../sst/external-facts.js';
@@ -24,7 +24,7 @@ import { JS_LZ4 } from '../sst/codec.js';
 import { EXTERNAL_FILE_NUMBER } from '../sst/format.js';
 import { TableBuilder } from '../sst/table-builder.js';
 import type { TableMeta } from '../table-meta.js';
-import { newIdentity } from '../unique-identity.js';
+import { newIdentity } from '../files/unique-identity.js';
 
 export interface OutputPlan {
   readonly directory: string;

@@ -24,7 +24,7 @@ import {
   type Value,
   valueBytes,
 } from '../requests.js';
-import { settledPath } from '../settled-path.js';
+import { settledPath } from '../files/settled-path.js';
 import {
   BLOCK_BYTES_DEFAULT,
   FILTER_BITS_PER_KEY_DEFAULT,

@@ -13,19 +13,19 @@ import {
   entryValueStart,
   KIND_VALUE_POINTER,
 } from '../entry.js';
-import { segmentPath } from '../file-names.js';
+import { segmentPath } from '../files/file-names.js';
 import { isEncodedKey } from '../key.js';
-import { checkLeftOverLogs } from '../left-over-logs.js';
+import { checkLeftOverLogs } from '../recovery/left-over-logs.js';
 import {
   checkManifestContinues,
   type LoadedManifest,
   loadManifest,
 } from '../manifest/manifest-reader.js';
 import type { Version } from '../manifest/version.js';
-import { readMode } from '../mode-file.js';
+import { readMode } from '../files/mode-file.js';
 import type { LogHeader } from '../../log/record-log.js';
 import type { TableReader } from '../sst/table-reader.js';
-import { recordToCut } from '../wal-recovery.js';
+import { recordToCut } from '../recovery/wal-recovery.js';
 import { type Finding, type KeyRange, keyRangeOf } from './findings.js';
 import { lostEntryOf } from './lost-values.js';
 import { type Inspection, openInspection } from './open-inspection.js';

@@ -8,11 +8,11 @@
 import { readU32 } from '../../base/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { entryKind, entrySeq, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
-import type { LoggedMemtable } from '../logged-memtable.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import { crashOf } from '../../log/record-log-tail.js';
 import { type LogHeader, type RecordScanner, scanRecordsFrom } from '../../log/record-log.js';
 import { BatchScanner, WAL_BATCH } from '../wal/format.js';
-import type { ReplayedSegment } from '../wal-recovery.js';
+import type { ReplayedSegment } from '../recovery/wal-recovery.js';
 
 export class FollowedLog {
   /** undefined while the segment holds no entry. */

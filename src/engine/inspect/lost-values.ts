@@ -1,7 +1,7 @@
 /** Values of a log that a crash has taken: recovery ends the log before the first of them, and drops the logs behind it. */
 import { crashOf } from '../../log/record-log-tail.js';
-import { ValueProbe } from '../value-probe.js';
-import { firstLostValue, recordToCut } from '../wal-recovery.js';
+import { ValueProbe } from '../recovery/value-probe.js';
+import { firstLostValue, recordToCut } from '../recovery/wal-recovery.js';
 import type { Inspection } from './open-inspection.js';
 import type { WalInspection } from './wal-inspection.js';
 

@@ -17,13 +17,13 @@
 import type { Env } from '../../base/env.js';
 import { ChangedError, CorruptionError, NokvError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
-import { CURRENT_NAME, segmentPath, tableName, walName } from '../file-names.js';
+import { CURRENT_NAME, segmentPath, tableName, walName } from '../files/file-names.js';
 import { type ManifestInspection, readManifest } from '../manifest/manifest-reader.js';
 import type { ValueLogState, Version } from '../manifest/version.js';
 import { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 import { crashOf } from '../../log/record-log-tail.js';
-import { mayBeLost } from '../value-probe.js';
+import { mayBeLost } from '../recovery/value-probe.js';
 import { ValueLogFile } from '../vlog/reader.js';
 import { FindingList, FILE_MISSING, keyRangeOf } from './findings.js';
 import { ReadOnlyFs } from './read-only-fs.js';

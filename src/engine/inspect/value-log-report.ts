@@ -3,7 +3,7 @@
  * collection would do about it and why.
  */
 import { IoError } from '../../base/errors.js';
-import { CHANGES_DIRECTORY } from '../file-names.js';
+import { CHANGES_DIRECTORY } from '../files/file-names.js';
 import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
 import { decodeIndex, INDEX_NAME } from '../watch/index-file.js';
 import type { Finding } from './findings.js';

@@ -14,7 +14,7 @@ import {
   type RecordScanner,
   scanRecords,
 } from '../../log/record-log.js';
-import { writtenEnd } from '../wal-recovery.js';
+import { writtenEnd } from '../recovery/wal-recovery.js';
 import { BatchScanner, RecordCounts, WAL_BATCH, WAL_TYPE_MAX } from '../wal/format.js';
 import { type LoadedWal, loadWal } from '../wal/reader.js';
 import { pointerFileNumber, pointerLength } from '../vlog/value-pointer.js';

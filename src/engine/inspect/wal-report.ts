@@ -11,7 +11,7 @@ import {
   entryValueStart,
   entryVersion,
 } from '../entry.js';
-import { parseFileName } from '../file-names.js';
+import { parseFileName } from '../files/file-names.js';
 import { scanRecords } from '../../log/record-log.js';
 import { walTypeName } from '../wal/format.js';
 import { type Finding, FindingList } from './findings.js';

@@ -2,7 +2,7 @@
 import type { FileStat, Fs } from '../../base/env.js';
 import { RAFT_DIRECTORY, segmentNumber } from '../../log/raft-log-files.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
-import { cutOffRestore } from '../cut-off-restore.js';
+import { cutOffRestore } from '../recovery/cut-off-restore.js';
 import {
   CHANGES_DIRECTORY,
   CURRENT_NAME,
@@ -16,7 +16,7 @@ import {
   PROGRESS_NAME,
   RESTORING_NAME,
   VALUE_LOG_DIRECTORY,
-} from '../file-names.js';
+} from '../files/file-names.js';
 
 export type WorkdirFileKind =
   FileKind | 'current' | 'lock' | 'mode' | 'temporary' | 'raftLog' | 'copy' | 'changes' | 'foreign';

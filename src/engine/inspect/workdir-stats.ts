@@ -7,7 +7,7 @@ import { TableCache } from '../cache/table-cache.js';
 import { Claims } from '../compaction/claims.js';
 import { treeShape } from '../compaction/score.js';
 import { entryKind, KIND_RANGE_DELETE } from '../entry.js';
-import { freeBytes } from '../free-bytes.js';
+import { freeBytes } from '../write/free-bytes.js';
 import { HotRing } from '../hot/hot-ring.js';
 import { resolveOptions } from '../options.js';
 import { levelStats, lsmStats, replayEstimateMs, type WorkdirStats } from '../stats.js';

@@ -12,7 +12,7 @@ import { compareBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
 import { KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
 import { copyUserKey, decodeUserKey, userKeyLength } from '../key.js';
-import type { ValueMemory } from '../value-memory.js';
+import type { ValueMemory } from '../read/value-memory.js';
 
 /** One row; both arrays are the receiver's own (value-memory.ts). */
 export interface Row {

@@ -9,7 +9,12 @@ import { crc32Of } from '../../base/crc32.js';
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { FILE_NUMBER_MAX } from '../../base/limits.js';
-import { CURRENT_NAME, CURRENT_TEMP_NAME, manifestName, parseFileName } from '../file-names.js';
+import {
+  CURRENT_NAME,
+  CURRENT_TEMP_NAME,
+  manifestName,
+  parseFileName,
+} from '../files/file-names.js';
 import { writeWhole } from '../../log/write-whole.js';
 
 const utf8 = new TextEncoder();

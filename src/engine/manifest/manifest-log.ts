@@ -14,7 +14,7 @@ import type { Fs } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError, ReadOnlyError } from '../../base/errors.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../log/format-version.js';
 import { MIB } from '../../base/limits.js';
-import { manifestName } from '../file-names.js';
+import { manifestName } from '../files/file-names.js';
 import {
   abandonFile,
   createLogFile,

@@ -5,7 +5,7 @@
 import type { Fs } from '../../base/env.js';
 import { readU32 } from '../../base/codec.js';
 import { ChangedError, CorruptionError, FormatError, IoError } from '../../base/errors.js';
-import { manifestName, parseFileName } from '../file-names.js';
+import { manifestName, parseFileName } from '../files/file-names.js';
 import { type Crash, crashOf, judgeTail, type Tail } from '../../log/record-log-tail.js';
 import {
   decodeLogHeader,

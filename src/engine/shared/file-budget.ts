@@ -5,7 +5,7 @@
  * more than one file open only while there is room. Two readers may count the same room at once; the reserve of
  * frugal-fs.ts covers that.
  */
-import { lentFilesMax } from '../frugal-fs.js';
+import { lentFilesMax } from '../files/frugal-fs.js';
 
 /** Four for the event loop of the reader's thread, and one for the file that it reads. */
 export const DESCRIPTORS_PER_READER = 5;

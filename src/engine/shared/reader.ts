@@ -12,9 +12,9 @@ import { isSharedMemory } from '../../base/realms.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../key.js';
 import { resolveOptions } from '../options.js';
-import { openVisible } from '../open-visible.js';
-import { limitsOf } from '../read-limits.js';
-import { Hold, PointReader, type ReadLimits, type ReadState } from '../read-view.js';
+import { openVisible } from '../read/open-visible.js';
+import { limitsOf } from '../read/read-limits.js';
+import { Hold, PointReader, type ReadLimits, type ReadState } from '../read/read-view.js';
 import {
   checkKeys,
   checkNames,
@@ -24,9 +24,9 @@ import {
   type ReadOptions,
   type ScanOptions,
 } from '../requests.js';
-import { Scan, scanPlanOf } from '../scan.js';
-import { type Snapshot, SnapshotRegistry } from '../snapshot.js';
-import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../value-memory.js';
+import { Scan, scanPlanOf } from '../read/scan.js';
+import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
+import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import { StateFollower, type FollowerOptions } from './follower.js';
 import { type DbHandle, GREETING, SHARED_FORMAT } from './messages.js';
 import { type Moment, ReadControl } from './read-control.js';

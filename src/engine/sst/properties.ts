@@ -4,7 +4,7 @@
  */
 import { TextDecoder, TextEncoder } from 'node:util';
 import { CorruptionError } from '../../base/errors.js';
-import { forecastOf } from '../garbage-forecast.js';
+import { forecastOf } from '../background/garbage-forecast.js';
 import type { TableMeta, ValueLogReference } from '../table-meta.js';
 import { decodeExternalFacts, type ExternalFacts } from './external-facts.js';
 import { isIdentity } from './format.js';

@@ -12,7 +12,7 @@ import type { FsFile } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
 import { KIND_DELETE, KIND_PUT, KIND_VALUE_POINTER, NO_EXPIRY } from '../entry.js';
-import { ForecastBuilder } from '../garbage-forecast.js';
+import { ForecastBuilder } from '../background/garbage-forecast.js';
 import { hashEncodedKey, keySuccessor } from '../key.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import { sumOfBytes, type TableMeta, type ValueLogReference } from '../table-meta.js';

@@ -31,8 +31,8 @@ import type { BatchGuard, BatchOperation } from '../batch.js';
 import type { KeyBuffer } from '../key.js';
 import type { Durability } from '../options.js';
 import { checkNames, checkVersion } from '../requests.js';
-import type { Snapshot } from '../snapshot.js';
-import type { WriteTracker } from '../write-group.js';
+import type { Snapshot } from '../read/snapshot.js';
+import type { WriteTracker } from '../write/write-group.js';
 import { findConflict, findNewerVersion } from './conflicts.js';
 import { RecentWrites } from './recent-writes.js';
 import {

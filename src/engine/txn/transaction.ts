@@ -19,13 +19,13 @@ import {
   TransactionDoneError,
   type TransactionEnd,
 } from '../../base/errors.js';
-import { DbIterator } from '../db-iterator.js';
+import { DbIterator } from '../read/db-iterator.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
 import { FAMILY_DEFAULT, type KeyBuffer } from '../key.js';
 import { type RangeOptions, rangeToClear } from '../key-range.js';
 import type { Durability, Options } from '../options.js';
-import { Hold, type PointReader, type ReadState } from '../read-view.js';
+import { Hold, type PointReader, type ReadState } from '../read/read-view.js';
 import {
   checkKeys,
   checkNames,
@@ -45,11 +45,11 @@ import {
   valueBytes,
   type WriteOptions,
 } from '../requests.js';
-import { Scan, scanPlanOf } from '../scan.js';
-import type { Snapshot } from '../snapshot.js';
-import { ScanSpan } from '../scan-span.js';
-import { openSources } from '../sources.js';
-import type { ValueMemory } from '../value-memory.js';
+import { Scan, scanPlanOf } from '../read/scan.js';
+import type { Snapshot } from '../read/snapshot.js';
+import { ScanSpan } from '../read/scan-span.js';
+import { openSources } from '../read/sources.js';
+import type { ValueMemory } from '../read/value-memory.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';

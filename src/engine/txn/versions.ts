@@ -5,13 +5,13 @@
 import { encodeKey, keySuccessor } from '../key.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
 import { MergingCursor } from '../iterators/merging.js';
-import { begun, Hold, type ReadState } from '../read-view.js';
+import { begun, Hold, type ReadState } from '../read/read-view.js';
 import { equalBytes } from '../../base/bytes.js';
 import type { FamilyName } from '../options.js';
 import { checkNames, familyOf, isLimit, type Key } from '../requests.js';
-import { ScanSpan } from '../scan-span.js';
-import { openSources } from '../sources.js';
-import type { Snapshot, SnapshotRegistry } from '../snapshot.js';
+import { ScanSpan } from '../read/scan-span.js';
+import { openSources } from '../read/sources.js';
+import type { Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
 export interface VersionsOptions {

@@ -8,7 +8,7 @@ import { getU64, readU32, viewOf } from '../../base/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
-import { ValueMemory } from '../value-memory.js';
+import { ValueMemory } from '../read/value-memory.js';
 import {
   decodeValueLogHeader,
   recordSeed,

@@ -15,9 +15,9 @@
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';
-import { CHANGES_DIRECTORY, walName } from '../file-names.js';
-import { freeBytes } from '../free-bytes.js';
-import { replaceText } from '../mode-file.js';
+import { CHANGES_DIRECTORY, walName } from '../files/file-names.js';
+import { freeBytes } from '../write/free-bytes.js';
+import { replaceText } from '../files/mode-file.js';
 import type { Options } from '../options.js';
 import type { TableMeta } from '../table-meta.js';
 import {

@@ -17,10 +17,10 @@ import {
   entryValueStart,
   KIND_RANGE_DELETE,
 } from '../entry.js';
-import type { LoggedMemtable } from '../logged-memtable.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
-import type { WriteGroup } from '../write-group.js';
+import type { WriteGroup } from '../write/write-group.js';
 import type { Audience } from './change-history.js';
 import { LogReader, type LogRecord } from './log-reader.js';
 import { behind, type Place } from './place.js';

@@ -16,8 +16,8 @@ import {
   tagOf,
 } from '../../log/record-log.js';
 import { ENTRY_HEADER_BYTES, entryBytes, entryFault } from '../entry.js';
-import { walName } from '../file-names.js';
-import type { LoggedMemtable } from '../logged-memtable.js';
+import { walName } from '../files/file-names.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
 import type { DbParts } from '../parts.js';
 import { BATCH_COUNT_BYTES } from '../wal/format.js';
 import { readWalHeader } from '../wal/reader.js';

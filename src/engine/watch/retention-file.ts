@@ -10,8 +10,8 @@
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { CHANGES_DIRECTORY } from '../file-names.js';
-import { replaceText } from '../mode-file.js';
+import { CHANGES_DIRECTORY } from '../files/file-names.js';
+import { replaceText } from '../files/mode-file.js';
 import {
   CHANGE_HISTORY_MS_MAX,
   type OpenOptions,

@@ -1,6 +1,6 @@
 /** Regions get back what they have lost: replicas on stores that died, that never got their copy, or that somebody took away. */
 import { placeFor, takeFrom } from './place.js';
-import { SILENT_MS } from './picture.js';
+import { SILENT_MS } from './snapshot.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 
 /**

@@ -1,7 +1,7 @@
 /** Where a replica goes: to another machine than the others, if there is one; and there to the store with the least. */
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
-import type { PicturedStore } from './picture.js';
+import type { PicturedStore } from './snapshot.js';
 import { COPIES_MAX } from './plan.js';
 
 /** A store keeps so much of its disk free, beside twice the region. */

@@ -9,7 +9,7 @@ import {
   type PicturedStore,
   type ScheduleOptions,
   weightOf,
-} from './picture.js';
+} from './snapshot.js';
 
 /** Replicas that come to a store, or are sent by it, at a time. */
 export const COPIES_MAX = 2;

@@ -1,11 +1,11 @@
 /** What should be done for a cluster now: first what keeps data safe, then what an operator wants, then what shares the work. Pure. */
 import { drainStores } from './drained-stores.js';
-import { evenLeaders } from './even-leaders.js';
-import { evenSizes } from './even-sizes.js';
-import { evenTraffic } from './even-traffic.js';
+import { evenLeaders } from './balance-leaders.js';
+import { evenSizes } from './balance-sizes.js';
+import { evenTraffic } from './balance-traffic.js';
 import { repairRegions } from './lost-replicas.js';
 import type { Operator } from './operator.js';
-import type { Picture, ScheduleOptions } from './picture.js';
+import type { Picture, ScheduleOptions } from './snapshot.js';
 import { Plan } from './plan.js';
 import { separateHosts } from './separate-hosts.js';
 import { joinNeighbours } from './small-neighbours.js';

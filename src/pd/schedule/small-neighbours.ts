@@ -3,7 +3,7 @@
  * empty. If they are on different stores, replicas of the one move to those of the other first.
  */
 import { MIB } from '../../base/limits.js';
-import { WHOLE_REGION } from '../../raft/region/first-region.js';
+import { WHOLE_REGION } from '../../raftstore/region/first-region.js';
 import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 

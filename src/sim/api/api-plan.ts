@@ -1,6 +1,6 @@
 /** The plan of a seed that drives the public API instead of registers and the bank. */
 import type { Prng } from '../../base/prng.js';
-import { API_CUTS, COUNTER_CUT } from '../keys.js';
+import { API_CUTS, COUNTER_CUT } from '../workloads/keys.js';
 import { pick, pickSome } from '../pick.js';
 import type { Plan } from '../plan.js';
 

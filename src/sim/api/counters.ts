@@ -5,7 +5,7 @@
 import { NokvError } from '../../base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { Counter } from '../check/counter.js';
-import { COUNTER_PRIMARIES, secondaryOf } from '../keys.js';
+import { COUNTER_PRIMARIES, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
 import { Violation } from '../violation.js';

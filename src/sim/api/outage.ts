@@ -1,6 +1,6 @@
 /** A commit across regions loses PD before it has a commitTs. Calls on single rows must go on, also on the rows that it locked. */
-import { ROWS } from '../keys.js';
-import { encodeValue } from '../nokv-rows.js';
+import { ROWS } from '../workloads/keys.js';
+import { encodeValue } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
 import { RowReader } from './row-reader.js';
 import { RowWriter } from './row-writer.js';

@@ -1,20 +1,20 @@
 /** A Redis gateway on the simulated cluster, and clients that count with INCR, MULTI and WATCH, and flush a database within MULTI. */
 import { assert } from '../../base/assert.js';
-import { reachCluster } from '../../client/reach-cluster.js';
-import type { ServerFacts } from '../../gateway/client.js';
-import { DATA_COMMANDS } from '../../gateway/commands/data-commands.js';
-import { GatewayConfig } from '../../gateway/config.js';
-import { Gateway } from '../../gateway/gateway.js';
-import { DATABASES } from '../../gateway/keyspace/row-keys.js';
-import { RedisError } from '../../gateway/reply.js';
-import { ClusterBackend } from '../../server/cluster-backend.js';
+import { reachCluster } from '../../client/routing/reach-cluster.js';
+import type { ServerFacts } from '../../redis/session/client.js';
+import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
+import { GatewayConfig } from '../../redis/config.js';
+import { Gateway } from '../../redis/gateway.js';
+import { DATABASES } from '../../redis/keyspace/row-keys.js';
+import { RedisError } from '../../redis/protocol/reply.js';
+import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
 import {
   type Answer,
   RedisConnection,
   type RedisServer,
-} from '../../server/redis-import/redis-connection.js';
+} from '../../tools/redis-import/redis-connection.js';
 import { Counter } from '../check/counter.js';
-import { REDIS_PREFIX, secondaryOf } from '../keys.js';
+import { REDIS_PREFIX, secondaryOf } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { commitMsOf } from '../plan.js';
 import { Violation } from '../violation.js';

@@ -3,11 +3,11 @@ import { hasCode } from '../../base/errors.js';
 import type { ClusterClient, ClusterTransaction, Row } from '../../client/index.js';
 import type { Value } from '../check/register.js';
 import { type Observed, PRESENT, type Span } from '../check/row-history.js';
-import { ROWS } from '../keys.js';
-import { decodeValue } from '../nokv-rows.js';
+import { ROWS } from '../workloads/keys.js';
+import { decodeValue } from '../nokv/rows.js';
 import { pick, pickSome } from '../pick.js';
 import { Violation } from '../violation.js';
-import { WORLD_START_MS } from '../world.js';
+import { WORLD_START_MS } from '../world/world.js';
 import type { Actor, Stage } from './stage.js';
 
 type Source = ClusterClient | ClusterTransaction;

@@ -1,5 +1,5 @@
 /** The clients of the shared rows: busy ones, and ones that stay connected and idle while the regions change. */
-import { ROWS } from '../keys.js';
+import { ROWS } from '../workloads/keys.js';
 import { pick } from '../pick.js';
 import { Violation } from '../violation.js';
 import { RowReader } from './row-reader.js';

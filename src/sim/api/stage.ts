@@ -7,10 +7,10 @@ import { RowHistory } from '../check/row-history.js';
 import type { Cluster } from '../cluster.js';
 import type { Counts } from '../counts.js';
 import { isExpected } from '../expected-errors.js';
-import { Machine } from '../machine.js';
+import { Machine } from '../world/machine.js';
 import type { Plan } from '../plan.js';
 import { Violation } from '../violation.js';
-import type { World } from '../world.js';
+import type { World } from '../world/world.js';
 
 export interface StageHost {
   readonly world: World;

@@ -2,8 +2,8 @@
 import { hasCode } from '../../base/errors.js';
 import type { ClusterWatch, DeleteChange, PutChange } from '../../client/index.js';
 import type { RowWrite } from '../check/row-history.js';
-import { ROWS } from '../keys.js';
-import { decodeValue } from '../nokv-rows.js';
+import { ROWS } from '../workloads/keys.js';
+import { decodeValue } from '../nokv/rows.js';
 import { Violation } from '../violation.js';
 import { boundsOf } from './row-reader.js';
 import { type Actor, PATIENT_MS, type Stage } from './stage.js';

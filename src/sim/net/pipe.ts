@@ -7,9 +7,9 @@
  */
 import { crc32Of } from '../../base/crc32.js';
 import type { Prng } from '../../base/prng.js';
-import { EVENT_KINDS } from '../event-kind.js';
-import type { SimProcess } from '../process.js';
-import type { World } from '../world.js';
+import { EVENT_KINDS } from '../world/event-kind.js';
+import type { SimProcess } from '../world/process.js';
+import type { World } from '../world/world.js';
 import type { Link } from './link.js';
 
 /** The end that reads. */

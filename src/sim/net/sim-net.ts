@@ -13,9 +13,9 @@ import type {
 } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
-import { EVENT_KINDS } from '../event-kind.js';
-import type { SimProcess } from '../process.js';
-import type { World } from '../world.js';
+import { EVENT_KINDS } from '../world/event-kind.js';
+import type { SimProcess } from '../world/process.js';
+import type { World } from '../world/world.js';
 import { Link, type LinkOptions } from './link.js';
 import { Pipe } from './pipe.js';
 import { SimSocket } from './socket.js';

@@ -4,8 +4,8 @@
  */
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import { EVENT_KINDS } from '../event-kind.js';
-import type { SimProcess } from '../process.js';
+import { EVENT_KINDS } from '../world/event-kind.js';
+import type { SimProcess } from '../world/process.js';
 import type { Pipe, PipeReader, PipeWriter } from './pipe.js';
 
 export interface SocketPipes {

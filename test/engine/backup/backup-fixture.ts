@@ -4,9 +4,9 @@ import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { StepPolicy } from '../../../src/env/inline-executor.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import type { StepPolicy } from '../../../src/sim/env/inline-executor.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { SMALL } from '../../crash/simulation.js';
 
 export const BACKUPS = '/backups';

@@ -4,8 +4,8 @@ import { openDb } from '../../../src/api/open.js';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
 import { listWith, pruneWith, verifyWith } from '../../../src/engine/backup/list-backups.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
-import { writeMode } from '../../../src/engine/mode-file.js';
-import { randomSteps } from '../../../src/env/inline-executor.js';
+import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { randomSteps } from '../../../src/sim/env/inline-executor.js';
 import { SMALL } from '../../crash/simulation.js';
 import { BACKUPS, envOn, flip, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 

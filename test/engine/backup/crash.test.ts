@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest';
 import { BackupDirectory } from '../../../src/engine/backup/backup-directory.js';
 import { verifyWith } from '../../../src/engine/backup/list-backups.js';
-import { LOSE_UNSYNCED } from '../../../src/env/mem-crash.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
+import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { filesBelow, fingerprint } from '../../crash/simulation.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 

@@ -6,7 +6,7 @@ import { listWith, pruneWith } from '../../../src/engine/backup/list-backups.js'
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
 import { snapshotEdit } from '../../../src/engine/manifest/version.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv } from '../../../src/env/sim-env.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { BACKUPS, envOn, restoredRows } from './backup-fixture.js';
 
 class Host {

@@ -9,7 +9,7 @@ import type {
 } from '../../../src/engine/compaction/table-access.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import type { EntryCursor } from '../../../src/engine/iterators/entry-cursor.js';
-import { ForecastBuilder } from '../../../src/engine/garbage-forecast.js';
+import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';

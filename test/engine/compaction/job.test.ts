@@ -11,7 +11,7 @@ import { runCompaction } from '../../../src/engine/compaction/job.js';
 import type { CompactionJob } from '../../../src/engine/compaction/job-spec.js';
 import { joinRanges } from '../../../src/engine/compaction/picker.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
-import { dueOf, HALF, QUARTER } from '../../../src/engine/garbage-forecast.js';
+import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
 import {
   compareEntries,

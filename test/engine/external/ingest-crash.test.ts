@@ -7,9 +7,9 @@ import { IoError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/env/mem-crash.js';
-import { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { filesBelow, namedFiles } from '../../crash/simulation.js';
 import { rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 

@@ -6,7 +6,7 @@ import { SILENT_LOG, type Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { InlineExecutor } from '../../../src/env/inline-executor.js';
+import { InlineExecutor } from '../../../src/sim/env/inline-executor.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { rowsOf } from '../db-fixture.js';

@@ -7,7 +7,7 @@ import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
 import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
-import { RUN_MANUALLY } from '../../../src/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
 
 /** Builds `key=value` rows; a key without a value is a delete, `a..b` a range delete. */

@@ -8,10 +8,10 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { Snapshot } from '../../../src/engine/snapshot.js';
-import { randomSteps } from '../../../src/env/inline-executor.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import type { Snapshot } from '../../../src/engine/read/snapshot.js';
+import { randomSteps } from '../../../src/sim/env/inline-executor.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const SEEDS = 12;

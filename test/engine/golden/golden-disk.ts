@@ -1,7 +1,7 @@
 /** A disk with the files of a golden workdir: paths and base64. */
 import { readFileSync } from 'node:fs';
 import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 
 export function diskOf(name: string): SimEnv {
   const env = createSimEnv(1, undefined, { startJob });

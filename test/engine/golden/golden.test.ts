@@ -5,7 +5,7 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { FORMAT_VERSION, FORMAT_VERSION_WRITTEN_MIN } from '../../../src/log/format-version.js';
 import { FOOTER_BYTES } from '../../../src/engine/sst/format.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { rowsOf, text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

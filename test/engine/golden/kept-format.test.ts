@@ -2,15 +2,15 @@
 import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../../src/api/open.js';
 import { restoreWith } from '../../../src/engine/backup/restore-backup.js';
-import { openClusterDb } from '../../../src/engine/cluster-db.js';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { openDb as openEngine } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import { CLUSTER, writeMode } from '../../../src/engine/mode-file.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
-import { encodeHead } from '../../../src/gateway/keyspace/head.js';
-import { rowKeyOf } from '../../../src/gateway/keyspace/row-keys.js';
-import { openEmbeddedBackend } from '../../../src/server/embedded-backend.js';
+import { CLUSTER, writeMode } from '../../../src/engine/files/mode-file.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { encodeHead } from '../../../src/redis/keyspace/head.js';
+import { rowKeyOf } from '../../../src/redis/keyspace/row-keys.js';
+import { openEmbeddedBackend } from '../../../src/redis/backend/embedded/embedded-backend.js';
 import { text, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './golden-disk.js';
 

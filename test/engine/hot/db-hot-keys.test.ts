@@ -4,7 +4,7 @@ import { BusyError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
 import { statsLines } from '../../../src/cli/stats-text.js';
-import { prometheusText } from '../../../src/server/prometheus.js';
+import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 
 const EVERY = { ...TINY, hotKeySampling: 1, hotKeyWindowMs: 8000 };

@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { openDb } from '../../../src/engine/db.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv } from '../../../src/env/sim-env.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 

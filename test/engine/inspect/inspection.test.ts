@@ -11,8 +11,8 @@ import { checkWalFile, dumpWals } from '../../../src/engine/inspect/wal-report.j
 import { workdirStats } from '../../../src/engine/inspect/workdir-stats.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../../src/engine/key.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv } from '../../../src/env/sim-env.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { openSim, type OpenedDb, text, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 

@@ -5,8 +5,8 @@ import { KeyFinder, type KeyHistory } from '../../../src/engine/inspect/key-hist
 import { openInspection } from '../../../src/engine/inspect/open-inspection.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { openSim, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 

@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { RUN_MANUALLY } from '../../../src/env/inline-executor.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { openSim, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 

@@ -10,7 +10,7 @@ import { startJob } from '../../../src/engine/jobs.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 
 const ROWS = 3000;
 const keyOf = (i: number): string => `k${String(i).padStart(5, '0')}`;

@@ -12,7 +12,7 @@ import {
   RangeTombstones,
   type TombstoneSet,
 } from '../../../src/engine/range-tombstones.js';
-import { ValueMemory } from '../../../src/engine/value-memory.js';
+import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import {
   compareEntries,
   entryAt,

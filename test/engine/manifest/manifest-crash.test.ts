@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { forEachCrash } from '../../../src/env/mem-crash.js';
-import { MemFs } from '../../../src/env/mem-fs.js';
+import { forEachCrash } from '../../../src/sim/env/mem-crash.js';
+import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';

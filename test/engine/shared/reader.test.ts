@@ -8,7 +8,7 @@ import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
-import { createSimEnv, type SimEnv } from '../../../src/env/sim-env.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from './thread-hub.js';
 

@@ -6,7 +6,7 @@ import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { RowBatch } from '../../../src/engine/iterators/row-batch.js';
 import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
 import type { TableCursor } from '../../../src/engine/sst/table-cursor.js';
-import { ValueMemory } from '../../../src/engine/value-memory.js';
+import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import { build, entryOf, type ModelEntry, openBuilt, put, randomEntries } from './table-model.js';
 
 const MAX = Number.MAX_SAFE_INTEGER;

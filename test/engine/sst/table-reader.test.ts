@@ -9,7 +9,7 @@ import { JS_LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { ValueMemory } from '../../../src/engine/value-memory.js';
+import { ValueMemory } from '../../../src/engine/read/value-memory.js';
 import {
   build,
   entryOf,

@@ -3,8 +3,8 @@ import { type Db, openDb } from '../../../src/api/open.js';
 import type { Change, Watch } from '../../../src/base/change.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
-import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../../src/env/sim-env.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
+import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../../src/sim/env/sim-env.js';
 import { text, TINY, WORKDIR } from '../db-fixture.js';
 
 export interface Watched {

@@ -16,7 +16,7 @@ import {
   type PicturedRegion,
   type PicturedStore,
   SILENT_MS,
-} from '../../../src/pd/schedule/picture.js';
+} from '../../../src/pd/schedule/snapshot.js';
 
 const LONG_MS = 3_600_000;
 const UNITS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000 };

@@ -7,7 +7,7 @@ import {
   type Picture,
   type PicturedRegion,
   weightOf,
-} from '../../../src/pd/schedule/picture.js';
+} from '../../../src/pd/schedule/snapshot.js';
 import { schedule } from '../../../src/pd/schedule/schedule.js';
 import { runDataDriven } from '../../datadriven.js';
 import { operatorText, readDrawing, readMs, refusalText } from './drawing.js';

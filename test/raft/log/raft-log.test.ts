@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { createSimEnv } from '../../../src/env/sim-env.js';
-import type { MemFs } from '../../../src/env/mem-fs.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';

@@ -2,10 +2,10 @@
 import { expect, it } from 'vitest';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { ClusterScan } from '../../../src/client/cluster-scan.js';
-import { ClusterWatch } from '../../../src/client/cluster-watch.js';
-import { ClusterTransaction } from '../../../src/client/transaction.js';
-import { TransactionScan } from '../../../src/client/transaction-scan.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
+import { ClusterWatch } from '../../../src/client/watch/cluster-watch.js';
+import { ClusterTransaction } from '../../../src/client/txn/transaction.js';
+import { TransactionScan } from '../../../src/client/txn/transaction-scan.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 
 const CLASSES = [ClusterClient, ClusterTransaction, ClusterScan, TransactionScan, ClusterWatch];

@@ -1,6 +1,6 @@
 /** The product in simulated clusters; `nokv sim --seeds 100` runs more of them. */
 import { describe, expect, it } from 'vitest';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { CLIENT_KINDS, FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';

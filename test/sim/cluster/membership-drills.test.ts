@@ -1,10 +1,10 @@
 /** The membership drills alone; every seed of `nokv sim` that has one runs it after its storm. */
 import { describe, expect, it } from 'vitest';
-import { ChangeGuard } from '../../../src/raft/store/change-guard.js';
-import { runMembershipDrill } from '../../../src/sim/membership-drills.js';
-import { NOKV_PROGRAM } from '../../../src/sim/nokv-program.js';
+import { ChangeGuard } from '../../../src/raftstore/admin/change-guard.js';
+import { runMembershipDrill } from '../../../src/sim/faults/membership-drills.js';
+import { NOKV_PROGRAM } from '../../../src/sim/nokv/program.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
-import { World } from '../../../src/sim/world.js';
+import { World } from '../../../src/sim/world/world.js';
 import { patch } from '../../patch.js';
 
 const drill = (seed: number): Promise<void> =>

@@ -6,16 +6,16 @@ import { Core } from '../../../src/engine/core.js';
 import { Db } from '../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../src/raft/core/log.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
-import { TIMESTAMP_MIN } from '../../../src/raft/region/timestamp.js';
-import { KnownCommands } from '../../../src/raft/store/known-commands.js';
-import { Proposals } from '../../../src/raft/store/proposals.js';
-import { RegionReader } from '../../../src/raft/store/region-reader.js';
-import { Regions } from '../../../src/raft/store/regions.js';
+import { TIMESTAMP_MIN } from '../../../src/raftstore/region/timestamp.js';
+import { KnownCommands } from '../../../src/raftstore/write/deduplication.js';
+import { Proposals } from '../../../src/raftstore/write/proposals.js';
+import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
+import { Regions } from '../../../src/raftstore/regions.js';
 import type { FaultKind } from '../../../src/sim/plan.js';
 import { all, patch, type Undo } from '../../patch.js';
 import { PLANTED_BUGS as CORE_BUGS } from '../../raft/sim/planted-bugs.js';
-import { countAllAsReady, giveUpAlone } from '../../raft/store/merge-rules.js';
-import { RULES } from '../../raft/store/transaction-rules.js';
+import { countAllAsReady, giveUpAlone } from '../../raftstore/admin/merge-rules.js';
+import { RULES } from '../../raftstore/txn/transaction-rules.js';
 
 export interface PlantedBug {
   readonly name: string;

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, ConnectionHandler, Env } from '../../../src/base/env.js';
-import { Machine } from '../../../src/sim/machine.js';
+import { Machine } from '../../../src/sim/world/machine.js';
 import { SimNet } from '../../../src/sim/net/sim-net.js';
-import { World } from '../../../src/sim/world.js';
-import { LOSE_UNSYNCED } from '../../../src/env/mem-crash.js';
+import { World } from '../../../src/sim/world/world.js';
+import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 
 const LINK = { delayUs: 100, jitterUs: 400, bytesPerUs: 100, lossPerMille: 10 };
 const PORT = 7000;

@@ -1,0 +1,193 @@
+/** Gets out of a damaged workdir what can be read: as rows, or as a new database. The old one is only read. */
+import type { Env } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { MIB } from '../base/limits.js';
+import { type Db, openDb } from '../engine/db.js';
+import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
+import { mustHoldFiles } from '../engine/inspect/check-workdir.js';
+import type { Finding } from '../engine/inspect/findings.js';
+import { withBadSectors } from '../engine/inspect/bad-sectors.js';
+import { openInspection } from '../engine/inspect/open-inspection.js';
+import { Salvage, type SalvagedRow } from '../engine/inspect/salvage.js';
+import { readMode, STANDALONE, wrongMode } from '../engine/files/mode-file.js';
+import type { FamilyName } from '../engine/options.js';
+import { type BatchInput, familyOf, rangeOf, SYSTEM_FAMILY } from '../engine/requests.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
+import type { RowRange, StoredRow } from './row-store.js';
+
+/** What could not be read, and what that means for the rest. */
+export interface SalvageReport {
+  /** Rows in whose place a newer value, or a delete, may be lost. */
+  readonly doubtful_rows: number;
+  /** Rows whose value cannot be read. */
+  readonly lost_values: number;
+  readonly findings: readonly Finding[];
+}
+
+export interface SalvagedRows {
+  readonly pages: Iterable<readonly StoredRow[]>;
+  /** Whole when the pages have been taken. */
+  report(): SalvageReport;
+  close(): void;
+}
+
+export interface RepairReport extends SalvageReport {
+  readonly workdir: string;
+  readonly out: string;
+  readonly rows: number;
+}
+
+export interface RepairOptions {
+  /** Keep rows in doubt. */
+  readonly keepDoubtful: boolean;
+  readonly signal: AbortSignal;
+  readonly onProgress: (rows: number) => void;
+  /** Removes `out`, of which only a part was written. */
+  readonly onFailure: () => Promise<void>;
+}
+
+const PAGE_ROWS = 256;
+const PAGE_BYTES = MIB;
+const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
+
+/** The rows of a range; `keepDoubtful` as in RepairOptions. Ascending only. @throws NokvError NOKV_NOT_FOUND, ModeError */
+export function salvageRows(workdir: string, range: RowRange, keepDoubtful: boolean): SalvagedRows {
+  const opened = openSalvage(workdir, keepDoubtful);
+  const { limit = Infinity } = range;
+  return {
+    pages: pagesOf(exportedRows(opened.salvage, range), limit),
+    report: () => reportOf(opened.salvage),
+    close: opened.close,
+  };
+}
+
+function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow> {
+  if (coversEmptyKey(range)) yield* redisEmptyKey(salvage).map(asRedisRow);
+  yield* salvage.read(rangeOf(familyOf(range), range));
+}
+
+/** One row, or none. */
+function redisEmptyKey(salvage: Salvage): SalvagedRow[] {
+  const family = familyOf({ columnFamily: SYSTEM_FAMILY });
+  return [...salvage.read(rangeOf(family, { gte: REDIS_EMPTY_KEY, lte: REDIS_EMPTY_KEY }))];
+}
+
+/**
+ * Writes what can be read into a new database.
+ * @throws as salvageRows; NokvError NOKV_INVALID when `out` is there and not empty
+ */
+export async function repairWorkdir(
+  workdir: string,
+  out: string,
+  options: RepairOptions,
+): Promise<RepairReport> {
+  const env = createNodeEnv();
+  const { salvage, close } = openSalvage(workdir, options.keepDoubtful);
+  try {
+    mustBeEmpty(env, out);
+    try {
+      const db = await openDb(env, out, { errorIfExists: true });
+      await writeRows(salvage, db, options).finally(() => db.close());
+    } catch (error) {
+      await options.onFailure();
+      throw error;
+    }
+    return { workdir, out, rows: salvage.rows, ...reportOf(salvage) };
+  } finally {
+    close();
+  }
+}
+
+async function writeRows(
+  salvage: Salvage,
+  db: Db,
+  { signal, onProgress }: RepairOptions,
+): Promise<void> {
+  for (const columnFamily of FAMILIES) {
+    const rows = salvage.read(rangeOf(familyOf({ columnFamily }), {}));
+    for (const page of pagesOf(rows, Infinity)) {
+      signal.throwIfAborted();
+      await db.batch(page.map((row) => putOf(row, columnFamily)));
+      onProgress(salvage.rows);
+    }
+  }
+  for (const row of redisEmptyKey(salvage)) await db.batch([putOf(row, SYSTEM_FAMILY)]);
+  await db.flush();
+}
+
+function openSalvage(
+  workdir: string,
+  keepDoubtful: boolean,
+): { readonly salvage: Salvage; readonly close: () => void } {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const readable = { ...env, fs: withBadSectors(env.fs) };
+  const inspection = openInspection(readable, workdir, { withoutCurrent: true });
+  try {
+    mustHoldFiles(inspection, 'read');
+    inspection.findings.attempt(() => mustBeStandalone(readable, workdir));
+    const salvage = new Salvage(inspection, keepDoubtful);
+    const close = (): void => {
+      salvage.close();
+      inspection.close();
+    };
+    return { salvage, close };
+  } catch (error) {
+    inspection.close();
+    throw error;
+  }
+}
+
+/** A store of a cluster is replaced by its other replicas: what it holds alone is no database. */
+function mustBeStandalone({ fs }: Env, workdir: string): void {
+  const found = readMode(fs, workdir);
+  if (found.mode !== STANDALONE) throw wrongMode(workdir, found, [STANDALONE]);
+}
+
+function mustBeEmpty({ fs }: Env, out: string): void {
+  const stat = fs.stat(out);
+  if (stat === undefined || (stat.isDirectory && fs.list(out).length === 0)) return;
+  throw new NokvError('NOKV_INVALID', `Cannot repair into ${out}: it is not empty`, {
+    hint: 'Name a directory that is not there',
+    details: { path: out },
+  });
+}
+
+function reportOf({ doubtfulRows, lostValues, findings }: Salvage): SalvageReport {
+  return { doubtful_rows: doubtfulRows, lost_values: lostValues, findings };
+}
+
+function* pagesOf(
+  rows: Iterable<SalvagedRow>,
+  limit: number,
+): Generator<readonly SalvagedRow[], void, void> {
+  let page: SalvagedRow[] = [];
+  let bytes = 0;
+  let left = limit;
+  if (left === 0) return;
+  for (const row of rows) {
+    page.push(row);
+    bytes += row.key.length + row.value.length;
+    left--;
+    if (left > 0 && page.length < PAGE_ROWS && bytes < PAGE_BYTES) continue;
+    yield page;
+    if (left === 0) return;
+    page = [];
+    bytes = 0;
+  }
+  if (page.length > 0) yield page;
+}
+
+function putOf(
+  { key, value, expiresAt, version }: SalvagedRow,
+  columnFamily: FamilyName,
+): BatchInput {
+  return {
+    type: 'put',
+    key,
+    value,
+    columnFamily,
+    ...(expiresAt > 0 ? { expiresAt } : {}),
+    ...(version === undefined ? {} : { version }),
+  };
+}

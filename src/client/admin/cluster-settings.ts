@@ -1,0 +1,231 @@
+/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade` and `isolation`. */
+import { hasCode, NokvError } from '../../base/errors.js';
+import type { ControlPlaneMember } from '../../base/survey.js';
+import { isPdStore, MEMBERS_VIEW, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
+import type { NodeStatus, StoreAddress } from '../../rpc/messages/calls.js';
+import {
+  BLANK_RECORD,
+  CLUSTER_VERSION_MAX,
+  CLUSTER_VERSION_MIN,
+  type ClusterRecord,
+  type DefaultIsolation,
+  LEGACY_RECORD,
+  mergeRecords,
+} from '../../rpc/messages/cluster-record.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { askCluster, askFor, type Asking, askNode, withinOneCluster } from './ask-node.js';
+import { askStores, LOOK } from './ask-stores.js';
+
+/** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
+const IDENTITY_MS = 10_000;
+const PAUSE_MS = 200;
+
+/** A store or a PD member, and its answer. */
+export interface NodeVersion extends StoreAddress {
+  /** Such as "store 3" or "pd 1". */
+  readonly name: string;
+  /** The newest cluster version that the node supports; 0 if it could not be asked. */
+  readonly versionMax: number;
+  /** Undefined if the node could not be asked, or is too old to have one. */
+  readonly record: ClusterRecord | undefined;
+  /** Why the node could not be asked, or ''. */
+  readonly problem: string;
+}
+
+export interface ClusterSettings {
+  /** The cluster id. */
+  readonly name: string;
+  /** The merged records of all nodes that answered. */
+  readonly record: ClusterRecord;
+  readonly nodes: readonly NodeVersion[];
+  /** Why PD could not list its members and the stores, or ''. If it is set, `nodes` may be incomplete. */
+  readonly pdProblem: string;
+}
+
+/** Asks every node that the stores or PD know. @throws as askCluster */
+export async function readSettings(
+  addresses: readonly string[],
+  given: Asking,
+): Promise<ClusterSettings> {
+  const asking = withinOneCluster(given);
+  const statuses = await askCluster(addresses, asking);
+  const answered = [...statuses].filter((one): one is [string, NodeStatus] => one[1] !== undefined);
+  const relays = [...addresses, ...answered.map(([address]) => address)];
+  const pd = await listOfPd(relays, asking);
+  const places = new Map<number, string>();
+  for (const [, { regions, stores }] of answered) {
+    // A member counts even if no store knows its address.
+    for (const { storeId } of regions.flatMap(({ members }) => members)) {
+      if (!places.has(storeId)) places.set(storeId, '');
+    }
+    for (const { storeId, address } of stores) places.set(storeId, address);
+  }
+  for (const { storeId, address } of pd.nodes) places.set(storeId, address);
+  for (const [address, { storeId }] of answered) places.set(storeId, address);
+  const sorted = [...places].sort(([a], [b]) => a - b);
+  const asked = await Promise.all(
+    sorted.map(([storeId, address]) => askRecord({ storeId, address }, asking, undefined)),
+  );
+  const { clusterId: name } = answered[0]?.[1] ?? (await askNode(relays[0] ?? '', asking));
+  return { name, ...merged(asked), pdProblem: pd.problem };
+}
+
+/**
+ * Raises the cluster version to the newest one of this build. Returns the settings from before and after.
+ * @throws NokvError NOKV_REFUSED while a known node is older or cannot be asked; as readSettings
+ */
+export async function raiseVersion(
+  addresses: readonly string[],
+  asking: Asking,
+): Promise<{ readonly before: ClusterSettings; readonly after: ClusterSettings }> {
+  const what = 'raise the cluster version';
+  const before = await readWithIdentity(addresses, asking, ({ nodes, pdProblem }) => {
+    const blockers = nodes.filter(({ versionMax }) => versionMax < CLUSTER_VERSION_MAX);
+    const reasons = blockers.map(reasonOf);
+    if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
+    if (reasons.length === 0) return;
+    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
+      hint: 'Upgrade and start these nodes, or remove those that are gone for good. See docs/operations/upgrading.md',
+      details: { nodes: blockers.map(({ name }) => name).join(', ') },
+    });
+  });
+  const record = mergeRecords(before.record, { ...before.record, version: CLUSTER_VERSION_MAX });
+  return { before, after: await write(what, before, record, asking) };
+}
+
+/**
+ * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The other nodes
+ * learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is older; as readSettings
+ */
+export async function setIsolation(
+  addresses: readonly string[],
+  asking: Asking,
+  isolation: DefaultIsolation,
+): Promise<ClusterSettings> {
+  const what = 'change the default isolation';
+  const before = await readWithIdentity(addresses, asking, ({ nodes }) => {
+    // The clients of an older node would not learn of the change.
+    const older = nodes.filter(({ record, problem }) => record === undefined && problem === '');
+    const silent = hasMajority(nodes) ? [] : nodes.filter(({ problem }) => problem !== '');
+    if (older.length + silent.length === 0) return;
+    const reasons = [...older, ...silent].map(reasonOf).join('; ');
+    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons}`, {
+      hint: 'Upgrade and start these nodes first',
+    });
+  });
+  const record = { ...before.record, isolation, revision: before.record.revision + 1 };
+  return write(what, before, record, asking);
+}
+
+/** Reads the settings until every node that answers knows the identity. `check` throws to stop. */
+async function readWithIdentity(
+  addresses: readonly string[],
+  asking: Asking,
+  check: (settings: ClusterSettings) => void,
+): Promise<ClusterSettings> {
+  const { clock } = asking.env ?? createNodeEnv();
+  const endMs = clock.monotonicMs() + IDENTITY_MS;
+  for (;;) {
+    const settings = await readSettings(addresses, asking);
+    check(settings);
+    const waiting = settings.nodes.filter(({ record }) => record?.identity === 0);
+    if (waiting.length === 0) return settings;
+    if (clock.monotonicMs() > endMs) {
+      // A store that waits to be added to its first region gets the record when it is added.
+      if (settings.record.identity !== 0) return settings;
+      throw new NokvError('NOKV_TIMEOUT', 'Cannot change the cluster: it has no identity yet', {
+        hint: 'All members of the region with the first key must run, and reach each other',
+      });
+    }
+    await clock.sleep(PAUSE_MS);
+  }
+}
+
+/** Stores the record on all nodes that have answered. @throws NokvError NOKV_TIMEOUT unless a majority of the stores has it */
+async function write(
+  what: string,
+  before: ClusterSettings,
+  record: ClusterRecord,
+  asking: Asking,
+): Promise<ClusterSettings> {
+  const writes = before.nodes.map((node) =>
+    node.record?.identity === record.identity
+      ? askRecord(node, asking, record)
+      : Promise.resolve(node),
+  );
+  const after = { ...before, ...merged(await Promise.all(writes)) };
+  if (hasMajority(after.nodes)) return after;
+  const reasons = after.nodes.filter(({ problem }) => problem !== '').map(reasonOf);
+  throw new NokvError('NOKV_TIMEOUT', `Cannot ${what} on most stores: ${reasons.join('; ')}`, {
+    outcome: 'unknown',
+    hint: 'Nodes that have stored the change pass it on. Run the command again',
+  });
+}
+
+function hasMajority(nodes: readonly NodeVersion[]): boolean {
+  const stores = nodes.filter(({ storeId }) => !isPdStore(storeId));
+  return 2 * stores.filter(({ problem }) => problem === '').length > stores.length;
+}
+
+function reasonOf({ name, address, problem }: NodeVersion): string {
+  const node = address === '' ? name : `${name} at ${address}`;
+  return problem === '' ? `${node} runs an older version` : `${node} cannot be asked (${problem})`;
+}
+
+function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' | 'nodes'> {
+  const answered = nodes.filter(({ problem }) => problem === '');
+  const records = answered.map(({ record }) => record ?? LEGACY_RECORD);
+  return { record: records.reduce(mergeRecords, BLANK_RECORD), nodes };
+}
+
+/** Never rejects. */
+async function askRecord(
+  { storeId, address }: StoreAddress,
+  asking: Asking,
+  merge: ClusterRecord | undefined,
+): Promise<NodeVersion> {
+  const name = isPdStore(storeId) ? `pd ${pdMemberOf(storeId)}` : `store ${storeId}`;
+  const node = { storeId, address, name, versionMax: 0, record: undefined, problem: '' };
+  if (address === '') return { ...node, problem: 'its address is not known' };
+  try {
+    const question = {
+      call: { kind: 'record', merge },
+      wanted: { clusterId: '', storeId },
+    } as const;
+    const { record, versionMax } = await askFor('record', address, asking, question);
+    return { ...node, record, versionMax };
+  } catch (error) {
+    const isOlder = error instanceof NokvError && error.details['protocol'] !== undefined;
+    return isOlder
+      ? { ...node, versionMax: CLUSTER_VERSION_MIN }
+      : { ...node, problem: messageOf(error) };
+  }
+}
+
+/** The members of PD and the stores that it knows. A cluster without PD has none, and that is no problem. */
+async function listOfPd(
+  relays: readonly string[],
+  asking: Asking,
+): Promise<{ readonly nodes: readonly StoreAddress[]; readonly problem: string }> {
+  const call = { kind: 'view', name: MEMBERS_VIEW } as const;
+  let problem = '';
+  for (const relay of new Set(relays)) {
+    try {
+      const { json } = await askFor('view', relay, asking, { call });
+      const members = (JSON.parse(json) as ControlPlaneMember[]).map(({ id, address }) => ({
+        storeId: pdStoreId(id),
+        address,
+      }));
+      const { stores } = await askStores([relay], asking, LOOK, 0);
+      return { nodes: [...members, ...stores], problem: '' };
+    } catch (error) {
+      // A store without PD answers NOKV_INVALID. A store that is down is reported by its own name.
+      const isAboutPd = !hasCode(error, 'NOKV_INVALID') && !hasCode(error, 'NOKV_IO');
+      if (isAboutPd && error instanceof NokvError && error.retryable) problem = error.message;
+    }
+  }
+  return { nodes: [], problem };
+}
+
+const messageOf = (error: unknown): string =>
+  error instanceof Error ? error.message : String(error);

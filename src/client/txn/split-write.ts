@@ -1,0 +1,79 @@
+/** A write cut into what each region has of it. Pure. */
+import { compareArrays } from '../../base/bytes.js';
+import type {
+  Condition,
+  KeyOrRange,
+  RowOperation,
+  RowRange,
+  Unchanged,
+  WriteCall,
+} from '../../rpc/messages/calls.js';
+import type { Route, Routes } from '../routing/routes.js';
+
+export type Write = Omit<WriteCall, 'kind'>;
+
+export interface WritePart {
+  readonly route: Route;
+  readonly conditions: Condition[];
+  readonly unchanged: Unchanged[];
+  readonly clears: RowRange[];
+  readonly operations: RowOperation[];
+  /** Where its conditions and reads, in this order, stand among those of the whole write. */
+  readonly places: number[];
+}
+
+/** undefined: the region of some row is not known. */
+export function splitWrite(routes: Routes, write: Write): readonly WritePart[] | undefined {
+  const parts = new Map<number, WritePart>();
+  let isWhole = true;
+  const partOf = (route: Route | undefined): WritePart | undefined => {
+    if (route === undefined) {
+      isWhole = false;
+      return undefined;
+    }
+    const known = parts.get(route.regionId);
+    if (known !== undefined) return known;
+    const lists = { conditions: [], unchanged: [], clears: [], operations: [], places: [] };
+    const part: WritePart = { route, ...lists };
+    parts.set(route.regionId, part);
+    return part;
+  };
+  write.conditions.forEach((condition, i) => {
+    const part = partOf(routes.find(condition.key));
+    part?.conditions.push(condition);
+    part?.places.push(i);
+  });
+  (write.unchanged ?? []).forEach((read, i) => {
+    for (const [route, rows] of piecesOf(routes, read.rows)) {
+      const part = partOf(route);
+      part?.unchanged.push({ ...read, rows });
+      part?.places.push(write.conditions.length + i);
+    }
+  });
+  for (const range of write.clears ?? []) {
+    for (const [route, rows] of piecesOf(routes, range)) {
+      if ('start' in rows) partOf(route)?.clears.push({ family: range.family, ...rows });
+    }
+  }
+  for (const operation of write.operations) {
+    partOf(routes.find(operation.key))?.operations.push(operation);
+  }
+  return isWhole ? [...parts.values()] : undefined;
+}
+
+/** Of a range what each region has of it. */
+function piecesOf(routes: Routes, rows: KeyOrRange): readonly [Route | undefined, KeyOrRange][] {
+  if ('key' in rows) return [[routes.find(rows.key), rows]];
+  const { end } = rows;
+  const pieces: [Route | undefined, KeyOrRange][] = [];
+  for (let start = rows.start; ;) {
+    if (start !== undefined && end !== undefined && compareArrays(start, end) >= 0) break;
+    const route = routes.find(start);
+    const isLast =
+      route?.end === undefined || (end !== undefined && compareArrays(end, route.end) <= 0);
+    pieces.push([route, { start, end: isLast ? end : route.end }]);
+    if (isLast) break;
+    start = route.end;
+  }
+  return pieces;
+}

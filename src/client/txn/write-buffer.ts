@@ -1,0 +1,105 @@
+/** What a transaction will write: the last write of each key, and what savepoints need to take later ones back. */
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
+import {
+  type RowOperation,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+} from '../../rpc/messages/calls.js';
+import type { KeyRange } from '../../engine/key-range.js';
+
+interface Undo {
+  readonly name: string;
+  readonly before: RowOperation | undefined;
+}
+
+/** Made by `ClusterTransaction.savepoint()`. */
+export interface ClusterSavepoint {
+  readonly id: number;
+}
+
+export class OwnWrites {
+  readonly #writes: Map<string, RowOperation>;
+  /** Since the first savepoint. */
+  readonly #undo: Undo[];
+  readonly #savepoints: { readonly savepoint: ClusterSavepoint; readonly undoLength: number }[];
+  #lastSavepoint: number;
+  #bytes: number;
+
+  constructor() {
+    this.#writes = new Map();
+    this.#undo = [];
+    this.#savepoints = [];
+    this.#lastSavepoint = 0;
+    this.#bytes = 0;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  get operations(): RowOperation[] {
+    return [...this.#writes.values()];
+  }
+
+  find(family: number, key: Uint8Array): RowOperation | undefined {
+    return this.#writes.size === 0 ? undefined : this.#writes.get(rowName(family, key));
+  }
+
+  /** @throws TransactionTooLargeError: it stays as it was */
+  add(operation: RowOperation): void {
+    const name = rowName(operation.family, operation.key);
+    const before = this.#writes.get(name);
+    const bytes = this.#bytes + sizeOf(operation) - (before === undefined ? 0 : sizeOf(before));
+    const operations = this.#writes.size + (before === undefined ? 1 : 0);
+    if (bytes > WRITE_BYTES_MAX || operations > WRITE_OPERATIONS_MAX) {
+      throw new TransactionTooLargeError({ bytes, operations });
+    }
+    if (this.#savepoints.length > 0) this.#undo.push({ name, before });
+    this.#writes.set(name, operation);
+    this.#bytes = bytes;
+  }
+
+  /** Of a family, in the order of keys. */
+  within(family: number, { start, end }: KeyRange): RowOperation[] {
+    const isIn = (one: RowOperation): boolean =>
+      one.family === family &&
+      (start === undefined || compareArrays(one.key, start) >= 0) &&
+      (end === undefined || compareArrays(one.key, end) < 0);
+    return this.operations.filter(isIn).sort((a, b) => compareArrays(a.key, b.key));
+  }
+
+  savepoint(): ClusterSavepoint {
+    const savepoint = { id: ++this.#lastSavepoint };
+    this.#savepoints.push({ savepoint, undoLength: this.#undo.length });
+    return savepoint;
+  }
+
+  /** The savepoint stays, later ones are gone. @throws NokvError NOKV_INVALID when there is no such savepoint */
+  rollbackTo(wanted: ClusterSavepoint): void {
+    const at = this.#savepoints.findIndex(({ savepoint }) => savepoint === wanted);
+    const found = this.#savepoints[at];
+    if (found === undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot roll back: there is no such savepoint');
+    }
+    this.#savepoints.length = at + 1;
+    for (const { name, before } of this.#undo.splice(found.undoLength).reverse()) {
+      const now = this.#writes.get(name);
+      this.#bytes -= now === undefined ? 0 : sizeOf(now);
+      if (before === undefined) this.#writes.delete(name);
+      else {
+        this.#writes.set(name, before);
+        this.#bytes += sizeOf(before);
+      }
+    }
+  }
+}
+
+/** Of a row, as the key of a map. */
+export function rowName(family: number, key: Uint8Array): string {
+  return String.fromCharCode(family) + Buffer.from(key).toString('latin1');
+}
+
+function sizeOf(operation: RowOperation): number {
+  return operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
+}

@@ -1,0 +1,156 @@
+/**
+ * The client of a cluster with encodings, and its collections. Rows have the same bytes as in the embedded database, so a
+ * program reads after a migration what it wrote before. Each call is that of ClusterClient.
+ */
+import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
+import {
+  collectionFormat,
+  ENCODING_NAMES,
+  rangeOptions,
+  storedOperations,
+  writeOptions,
+} from '../../encoding/call-options.js';
+import { DecodedWatch } from '../../encoding/decoded-watch.js';
+import type { Given } from '../../encoding/encoding.js';
+import type { EncodingOptions } from '../../encoding/row-format.js';
+import type { As, Asked, CallEncodings, Range, TypedEncodings } from '../../encoding/types.js';
+import { mustBeMeant } from '../../engine/key-range.js';
+import { checkNames, type WriteOptions } from '../../engine/requests.js';
+import { checkBody } from '../../engine/txn/attempts.js';
+import type { NodeStatus } from '../../rpc/messages/calls.js';
+import type { RangeEstimate } from '../../rpc/messages/estimate.js';
+import type { ClusterClient, ClusterTransactionOptions } from '../cluster-client.js';
+import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
+import type {
+  ClusterBatchInput,
+  ClusterCountOptions,
+  ClusterCountRange,
+  ClusterDeleteOptions,
+  ClusterPutOptions,
+  ClusterRange,
+} from '../options.js';
+import type { ClusterBeginOptions, ClusterTransaction } from '../txn/transaction.js';
+import { TypedReads, withoutEncodings } from './typed-reads.js';
+import { TypedTransaction } from './typed-transaction.js';
+
+type WithKeys<O, K> = Omit<O, keyof Range> & Range<K>;
+type WithValue<O, V> = Omit<O, 'ifValue'> & { readonly ifValue?: Given<V> | undefined };
+type Operation<K, V> = { readonly key: Given<K> } & (
+  | ({ readonly type: 'put'; readonly value: Given<V> } & Omit<
+      WithValue<ClusterPutOptions, V>,
+      'durability'
+    >)
+  | ({ readonly type: 'del' } & Omit<WithValue<ClusterDeleteOptions, V>, 'durability'>)
+);
+/** With `in` it belongs to that collection, and nobody checks the types of key and value. */
+export type TypedBatchInput<K, V> =
+  | (Operation<K, V> & { readonly in?: undefined })
+  | (Operation<unknown, unknown> & { readonly in: object });
+
+type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
+type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
+
+export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
+  async put(
+    key: Given<K>,
+    value: Given<V>,
+    options: WithValue<ClusterPutOptions, V> = {},
+  ): Promise<void> {
+    const { format } = this;
+    const plain = writeOptions(format, key, withoutEncodings(options));
+    await this.rows.put(format.keyOf(key), format.valueOf(value, key), plain);
+  }
+
+  async del(key: Given<K>, options: WithValue<ClusterDeleteOptions, V> = {}): Promise<void> {
+    const plain = writeOptions(this.format, key, withoutEncodings(options));
+    await this.rows.del(this.format.keyOf(key), plain);
+  }
+
+  async batch(operations: readonly TypedBatchInput<K, V>[], options?: WriteOptions): Promise<void> {
+    const stored = storedOperations(operations, this.format, (place) => this.formatIn(place));
+    await this.rows.batch(stored as ClusterBatchInput[], options);
+  }
+
+  async count(
+    range: WithKeys<ClusterCountRange, K> = {},
+    options?: ClusterCountOptions,
+  ): Promise<number> {
+    return this.rows.count(this.#stored(range), options);
+  }
+
+  async estimate(range: WithKeys<ClusterRange, K> = {}): Promise<RangeEstimate> {
+    return this.rows.estimate(this.#stored(range));
+  }
+
+  async clear(range: WithKeys<ClusterRange, K> = {}, options?: WriteOptions): Promise<void> {
+    mustBeMeant(range);
+    await this.rows.clear(this.#stored(range), options);
+  }
+
+  #stored(range: object): object {
+    return rangeOptions(this.format, withoutEncodings(range));
+  }
+
+  watch(options: WithKeys<ClusterWatchOptions, K> = {}): Watch<RowChange<K, V>> {
+    const watch = this.rows.watch(this.#stored(options));
+    return new DecodedWatch(watch, this.format) as Watch<RowChange<K, V>>;
+  }
+
+  begin(options?: ClusterBeginOptions): TypedTransaction<K, V> {
+    return new TypedTransaction(this.client, this.rows.begin(options), this.format);
+  }
+
+  async transaction<T>(fn: Body<K, V, T>, options?: ClusterTransactionOptions): Promise<T> {
+    return this.rows.transaction(this.#bodyOf(fn), options);
+  }
+
+  async update<T>(
+    fn: Body<K, V, T>,
+    options?: Omit<ClusterTransactionOptions, 'retries'>,
+  ): Promise<T> {
+    return this.rows.update(this.#bodyOf(fn), options);
+  }
+
+  async view<T>(fn: Body<K, V, T>): Promise<T> {
+    return this.rows.view(this.#bodyOf(fn));
+  }
+
+  #bodyOf<T>(fn: Body<K, V, T>): (transaction: ClusterTransaction) => T | Promise<T> {
+    checkBody(fn);
+    return (transaction) => fn(new TypedTransaction(this.client, transaction, this.format));
+  }
+
+  /** A named part of the rows. docs/guides/encodings.md @throws TypeError, RangeError for a bad name or encoding */
+  collection<KE extends Asked = undefined, VE extends Asked = undefined>(
+    name: string,
+    options?: CallEncodings<KE, VE>,
+  ): ClusterCollection<As<K, KE>, As<V, VE>>;
+  collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ClusterCollection<CK, CV>;
+  collection(name: string, options: EncodingOptions = {}): unknown {
+    checkNames(options, ENCODING_NAMES);
+    return new ClusterCollection(
+      this.client,
+      this.rows,
+      collectionFormat(this.format, name, options),
+    );
+  }
+}
+
+/** What `connect` gives when it is asked for encodings. */
+export class TypedClient<K, V> extends ClusterCollection<K, V> {
+  get isClosed(): boolean {
+    return this.client.isClosed;
+  }
+
+  status(): Promise<NodeStatus> {
+    return this.client.status();
+  }
+
+  close(): Promise<void> {
+    return this.client.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

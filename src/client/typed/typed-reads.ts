@@ -1,0 +1,64 @@
+/** Reads of a cluster, or of a transaction in it, with encodings. Each is the call of bytes, and throws as that does. */
+import { isEncoded, rangeOptions } from '../../encoding/call-options.js';
+import type { Given } from '../../encoding/encoding.js';
+import type { RowFormat } from '../../encoding/row-format.js';
+import type { Range } from '../../encoding/types.js';
+import { checkKeys, type Key } from '../../engine/requests.js';
+import type { ClusterClient } from '../cluster-client.js';
+import type { ClusterReadOptions, ClusterScanOptions } from '../options.js';
+import type { ClusterTransaction } from '../txn/transaction.js';
+import { TypedScan } from './typed-scan.js';
+
+export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
+  protected readonly client: ClusterClient;
+  protected readonly rows: R;
+  protected readonly format: RowFormat;
+
+  constructor(client: ClusterClient, rows: R, format: RowFormat) {
+    this.client = client;
+    this.rows = rows;
+    this.format = format;
+  }
+
+  async get(key: Given<K>, options?: ClusterReadOptions): Promise<V | undefined> {
+    return this.#decode(await this.rows.get(this.format.keyOf(key), options), key);
+  }
+
+  async getMany(
+    keys: readonly Given<K>[],
+    options?: ClusterReadOptions,
+  ): Promise<(V | undefined)[]> {
+    const stored = checkKeys(keys as readonly Key[]).map((key) => this.format.keyOf(key));
+    return (await this.rows.getMany(stored, options)).map((found, i) =>
+      this.#decode(found, keys[i]),
+    );
+  }
+
+  async has(key: Given<K>, options?: ClusterReadOptions): Promise<boolean> {
+    return this.rows.has(this.format.keyOf(key), options);
+  }
+
+  scan(options: Omit<ClusterScanOptions, keyof Range> & Range<K> = {}): TypedScan<K, V> {
+    const scan = this.rows.scan(rangeOptions(this.format, withoutEncodings(options)));
+    return new TypedScan(scan, this.format, options.keysOnly === true);
+  }
+
+  #decode(found: Uint8Array | undefined, key: unknown): V | undefined {
+    return found === undefined ? undefined : (this.format.valueFrom(found, key) as V);
+  }
+
+  /** The format of a collection. @throws TypeError, RangeError when it is none of this client */
+  protected formatIn(place: unknown): RowFormat {
+    if (!(place instanceof TypedReads)) throw new TypeError('Cannot use collection: it is none');
+    if (place.client === this.client) return place.format;
+    throw new RangeError('Cannot use collection: it is one of another client');
+  }
+}
+
+/** @throws TypeError when the options of a call name encodings */
+export function withoutEncodings(options: object): object {
+  if (!isEncoded(options)) return options;
+  throw new TypeError(
+    'Cannot use encodings in a call of a cluster: give them to connect or to collection',
+  );
+}

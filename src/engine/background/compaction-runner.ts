@@ -1,0 +1,422 @@
+/**
+ * Turns the picker's plans into jobs and their results into version edits. One compaction runs at a
+ * time; its inputs are claimed from the moment it is picked until its edit is installed.
+ */
+import type { Env } from '../../base/env.js';
+import { LEVEL_COUNT } from '../../base/limits.js';
+import { Claims } from '../compaction/claims.js';
+import type { KeyRange } from '../compaction/drop-rules.js';
+import { GarbageJudge } from '../compaction/garbage.js';
+import {
+  ALL_KEYS,
+  type CompactionJob,
+  type CompactionResult,
+  type ValueLogSource,
+  type ValueLogTarget,
+} from '../compaction/job-spec.js';
+import {
+  type CompactionPick,
+  pickCompaction,
+  type PickContext,
+  pickHiding,
+  pickManual,
+  type PickOptions,
+} from '../compaction/picker.js';
+import { treeShape, type TreeShape } from '../compaction/score.js';
+import type { Core } from '../core.js';
+import { freeBytes } from '../write/free-bytes.js';
+import { bucketName, VALUE_LOG_DIRECTORY } from '../files/file-names.js';
+import { HiddenBytes } from './hidden-bytes.js';
+import type { VersionEdit } from '../manifest/version-edit.js';
+import type { Memtable } from '../memtable/memtable.js';
+import type { Options } from '../options.js';
+import { prefixRulesFor } from '../read/prefix-filters.js';
+import { RangeCutter } from '../region/range-cut.js';
+import type { RetentionSource } from './retention.js';
+import { newIdentity } from '../files/unique-identity.js';
+import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
+
+/** Garbage worth collecting when there is nothing else to do. */
+const IDLE_GC_RATIO = 0.25;
+
+export const COMPACTION_LANE = 'compaction';
+
+export type CompactionPlan = CompactionPick;
+
+export interface CompactionHost {
+  readonly retention: RetentionSource;
+  /** Lowest value-log file that an unflushed memtable may point into. */
+  minValueLogInMemory(): number;
+}
+
+export interface CompactionCounters {
+  bytesRead: number;
+  bytesWritten: number;
+  /** Table bytes by the level they were written to. */
+  readonly bytesWrittenByLevel: number[];
+  valueLogBytesWritten: number;
+  entriesIn: number;
+  entriesOut: number;
+  droppedShadowed: number;
+  droppedCovered: number;
+  droppedExpired: number;
+  droppedTombstones: number;
+  moves: number;
+  /** Runs by reason (CompactionReason). */
+  byReason: Record<string, number>;
+  gcRuns: number;
+  gcSegmentsRemoved: number;
+}
+
+export class CompactionRunner {
+  readonly counters: CompactionCounters;
+  readonly #env: Env;
+  readonly #options: Options;
+  readonly #core: Core;
+  readonly #host: CompactionHost;
+  /** What running jobs hold; an ingest takes its place among them. */
+  readonly claims: Claims;
+  readonly #cancel: SharedArrayBuffer;
+  /** The highest version in a memtable when it was first looked at. */
+  readonly #began: WeakMap<Memtable, number>;
+  readonly #hidden: HiddenBytes;
+
+  constructor(env: Env, options: Options, core: Core, host: CompactionHost) {
+    this.#env = env;
+    this.#options = options;
+    this.#core = core;
+    this.#host = host;
+    this.claims = new Claims();
+    this.#cancel = new SharedArrayBuffer(4);
+    this.#began = new WeakMap();
+    this.#hidden = new HiddenBytes();
+    this.counters = {
+      bytesRead: 0,
+      bytesWritten: 0,
+      bytesWrittenByLevel: new Array<number>(LEVEL_COUNT).fill(0),
+      valueLogBytesWritten: 0,
+      entriesIn: 0,
+      entriesOut: 0,
+      droppedShadowed: 0,
+      droppedCovered: 0,
+      droppedExpired: 0,
+      droppedTombstones: 0,
+      moves: 0,
+      byReason: {},
+      gcRuns: 0,
+      gcSegmentsRemoved: 0,
+    };
+  }
+
+  /** The most useful compaction now, or undefined. `isIdle`: nobody writes, so space alone is worth one. */
+  pick(isIdle: boolean): CompactionPlan | undefined {
+    const options = this.#pickOptions();
+    const context = this.#pickContext(this.#garbageToCollect(isIdle), isIdle);
+    const plan = pickCompaction(this.#version(), options, context);
+    const isCrowded = this.#core.tree.current.runs.length >= this.#options.l0SlowdownTrigger;
+    if (plan !== undefined || !isCrowded) return plan;
+    // A policy may wait for more runs than there will ever be, because writers wait for fewer.
+    return pickCompaction(this.#version(), { ...options, compactionPolicy: 'leveled' }, context);
+  }
+
+  /** Next step of freeing what range deletes hide. `isPinned`: a snapshot holds some of it. @throws CorruptionError, IoError */
+  pickHiding(): { plan: CompactionPlan | undefined; isPinned: boolean } {
+    const context = this.#pickContext(new Set(), false);
+    const { bytes, isPinned } = this.#hidden.ofTables(this.#core.tree.current, context.retention);
+    return { plan: pickHiding(this.#version(), this.#pickOptions(), context, bytes), isPinned };
+  }
+
+  /** Next step of a full compaction by hand; undefined when it is done. */
+  pickFull(seqMax: number): CompactionPlan | undefined {
+    return pickManual(
+      this.#version(),
+      this.#pickOptions(),
+      this.#pickContext(new Set(), false),
+      ALL_KEYS,
+      seqMax,
+    );
+  }
+
+  /** Next step of emptying every segment with at least this share of garbage; undefined when done. */
+  pickCollection(ratio: number): CompactionPlan | undefined {
+    const wanted = this.#segmentsToCollect(ratio);
+    if (wanted.size === 0) return undefined;
+    const plan = pickCompaction(
+      this.#version(),
+      this.#pickOptions(),
+      this.#pickContext(wanted, false),
+    );
+    return plan;
+  }
+
+  /** Every value-log segment with its garbage, and what collection at this ratio would do. */
+  report(ratio: number): SegmentReport[] {
+    return valueLogGarbage({
+      // Segments and tables of one version, the one that the next edit follows: an edit that waits for its
+      // sync may have added a segment together with the tables that point into it.
+      version: this.#core.tree.manifest.version,
+      activeNumber: this.#core.valueLog.activeNumber,
+      activeBytes: this.#core.valueLog.activeBytes,
+      minInMemory: this.#host.minValueLogInMemory(),
+      minWatched: this.#core.history.minValueLog,
+      ratio,
+    });
+  }
+
+  /** Of the segment being written; what memtables point to counts as garbage. */
+  activeGarbageRatio(): number {
+    return this.report(1).find(({ verdict }) => verdict === 'active')?.garbageRatio ?? 0;
+  }
+
+  /** What is kept for readers moves on, and leaves garbage behind. */
+  get movesOn(): boolean {
+    return this.#core.snapshots.history !== undefined;
+  }
+
+  /** Calls `listener` whenever it does. */
+  onMove(listener: () => void): void {
+    this.#core.snapshots.onHistory = listener;
+  }
+
+  /** Nobody writes: does this memtable hide much of what lies in tables? */
+  isFlushWorth(memtable: Memtable): boolean {
+    const figures = memtable.figures();
+    // Rows of the system alone hide nothing.
+    if (figures.maxVersion <= figures.maxSeq) return false;
+    // What comes later must not put it off for ever.
+    const began = this.#began.get(memtable) ?? figures.maxVersion;
+    this.#began.set(memtable, began);
+    const garbage = new GarbageJudge(this.#host.retention.current(), true);
+    return garbage.isMemoryWorth(this.#version(), figures, began);
+  }
+
+  shape(): TreeShape {
+    return treeShape(this.#version(), this.#pickOptions(), this.claims);
+  }
+
+  /** Runs a plan to its end: job, edit, installation. Changes nothing when it fails. @throws NokvError */
+  async run(plan: CompactionPlan): Promise<void> {
+    const claim = this.claims.claim(plan);
+    try {
+      if (plan.isMove) await this.#move(plan);
+      else await this.#rewrite(plan);
+      this.counters.byReason[plan.reason] = (this.counters.byReason[plan.reason] ?? 0) + 1;
+    } finally {
+      this.claims.release(claim);
+    }
+    await this.dropEmptySegments();
+  }
+
+  /** For who takes a range away. Requires that no compaction runs. */
+  cutterOf(ranges: readonly KeyRange[]): RangeCutter {
+    const parts = {
+      env: this.#env,
+      tree: this.#core.tree,
+      claims: this.claims,
+      retention: this.#host.retention,
+      table: tableSettings(this.#options),
+      lane: COMPACTION_LANE,
+      identitySeed: () => identitySeed(this.#env),
+    };
+    return new RangeCutter(parts, ranges);
+  }
+
+  /** Asks a running job to stop. */
+  cancel(): void {
+    Atomics.store(new Int32Array(this.#cancel), 0, 1);
+  }
+
+  #version(): Core['tree']['current']['version'] {
+    return this.#core.tree.current.version;
+  }
+
+  #pickOptions(): PickOptions {
+    const { l0CompactionTrigger, baseLevelBytes, compactionPolicy, tableBytes } = this.#options;
+    return { l0CompactionTrigger, baseLevelBytes, compactionPolicy, tableBytes };
+  }
+
+  #pickContext(valueLogsToEmpty: ReadonlySet<number>, isIdle: boolean): PickContext {
+    return {
+      claims: this.claims,
+      retention: this.#host.retention.current(),
+      valueLogsToEmpty,
+      isIdle,
+    };
+  }
+
+  #garbageToCollect(isIdle: boolean): ReadonlySet<number> {
+    if (!this.#options.valueLogGc) return new Set();
+    const { valueLogGcRatio } = this.#options;
+    return this.#segmentsToCollect(
+      isIdle ? Math.min(valueLogGcRatio, IDLE_GC_RATIO) : valueLogGcRatio,
+    );
+  }
+
+  /** Those worth it whose live values the disk has room for beside them, the smallest first; one of them at least. */
+  #segmentsToCollect(ratio: number): ReadonlySet<number> {
+    const segments = this.report(ratio).filter(({ verdict }) => verdict === 'collect');
+    const chosen = new Set<number>();
+    if (segments.length === 0) return chosen;
+    let free = freeBytes(this.#env, this.#core.workdir);
+    for (const { fileNumber, liveBytes } of segments.sort((a, b) => a.liveBytes - b.liveBytes)) {
+      free -= liveBytes;
+      if (free >= 0 || chosen.size === 0) chosen.add(fileNumber);
+    }
+    return chosen;
+  }
+
+  async #move(plan: CompactionPlan): Promise<void> {
+    await this.#core.tree.apply({
+      timeMs: this.#env.clock.nowMs(),
+      reason: `move ${plan.reason}`,
+      removeTables: plan.inputs.map(({ level, meta }) => ({ level, fileNumber: meta.fileNumber })),
+      addTables: plan.inputs.map(({ meta }) => ({ level: plan.outputLevel, meta })),
+    });
+    this.counters.moves++;
+  }
+
+  async #rewrite(plan: CompactionPlan): Promise<void> {
+    const { tree } = this.#core;
+    tree.mustTakeEdits();
+    const result = await tree.runJob(() => this.#build(plan));
+    const { newValueLog } = result;
+    const edit: VersionEdit = {
+      timeMs: this.#env.clock.nowMs(),
+      reason: `compaction ${plan.reason}`,
+      removeTables: plan.inputs.map(({ level, meta }) => ({ level, fileNumber: meta.fileNumber })),
+      addTables: result.outputs.map((meta) => ({ level: plan.outputLevel, meta })),
+      discard: result.discard,
+      ...(newValueLog === undefined
+        ? {}
+        : {
+            addValueLog: [newValueLog],
+            sealValueLog: [{ fileNumber: newValueLog.fileNumber, bytes: newValueLog.bytes }],
+          }),
+    };
+    try {
+      await tree.apply(edit);
+    } catch (error) {
+      tree.abandon(result.outputs.map(({ fileNumber }) => tree.tablePath(fileNumber)));
+      if (newValueLog !== undefined)
+        tree.abandon([tree.segmentPath(newValueLog.fileNumber, newValueLog.bucket)]);
+      throw error;
+    }
+    this.#count(result, plan.outputLevel);
+  }
+
+  async #build(plan: CompactionPlan): Promise<CompactionResult> {
+    const job = this.#job(plan);
+    try {
+      return (await this.#env.executor.run(COMPACTION_LANE, job)) as CompactionResult;
+    } catch (error) {
+      const { tree } = this.#core;
+      tree.abandonTables(job.fileNumbers.first, job.fileNumbers.count);
+      const target = job.valueLog?.target;
+      if (target !== undefined)
+        tree.abandonFile(tree.segmentPath(target.fileNumber, target.bucket));
+      throw error;
+    }
+  }
+
+  #job(plan: CompactionPlan): CompactionJob {
+    const { tree } = this.#core;
+    const first = tree.reserveFileNumbers(plan.outputsMax);
+    const valueLog = this.#relocation(plan);
+    return {
+      kind: 'compaction',
+      directory: this.#core.workdir,
+      identitySeed: identitySeed(this.#env),
+      table: tableSettings(this.#options),
+      retention: this.#host.retention.current(),
+      cancel: this.#cancel,
+      inputs: plan.inputs.map(({ level, meta }) => ({
+        level,
+        meta,
+        path: tree.tablePath(meta.fileNumber),
+      })),
+      outputLevel: plan.outputLevel,
+      targetTableBytes: plan.targetTableBytes,
+      fileNumbers: { first, count: plan.outputsMax },
+      olderRanges: plan.olderRanges,
+      ...(valueLog === undefined ? {} : { valueLog }),
+    };
+  }
+
+  /** Segments worth emptying that the inputs point into, and where their live values go. */
+  #relocation(
+    plan: CompactionPlan,
+  ): { sources: ValueLogSource[]; target: ValueLogTarget } | undefined {
+    if (plan.valueLogsToEmpty.length === 0) return undefined;
+    const { tree, workdir } = this.#core;
+    const sources: ValueLogSource[] = [];
+    let bucket = 0;
+    for (const fileNumber of plan.valueLogsToEmpty) {
+      const state = this.#version().valueLog.get(fileNumber);
+      if (state === undefined) continue;
+      bucket = Math.max(bucket, state.bucket);
+      sources.push({
+        fileNumber,
+        path: tree.segmentPath(fileNumber, state.bucket),
+        identity: state.identity,
+      });
+    }
+    if (sources.length === 0) return undefined;
+    const { fs } = this.#env;
+    const targetBucket = Math.min(bucket + 1, this.#options.valueLogBuckets - 1);
+    const directory = fs.join(workdir, VALUE_LOG_DIRECTORY, bucketName(targetBucket));
+    fs.makeDirectory(directory);
+    fs.syncDirectory(fs.join(workdir, VALUE_LOG_DIRECTORY));
+    this.counters.gcRuns++;
+    return {
+      sources,
+      target: {
+        fileNumber: tree.nextFileNumber(),
+        directory,
+        bucket: targetBucket,
+        identity: newIdentity(this.#env.random),
+        bytesMax: this.#options.valueLogFileBytes,
+      },
+    };
+  }
+
+  /** Segments that nothing points into any more leave the version; their files go with the last reader. */
+  async dropEmptySegments(): Promise<void> {
+    const empty = this.report(this.#options.valueLogGcRatio)
+      .filter((segment) => segment.verdict === 'remove')
+      .map((segment) => segment.fileNumber);
+    if (empty.length === 0) return;
+    await this.#core.tree.apply({
+      timeMs: this.#env.clock.nowMs(),
+      reason: 'value-log collection',
+      removeValueLog: empty,
+    });
+    this.counters.gcSegmentsRemoved += empty.length;
+  }
+
+  #count(result: CompactionResult, level: number): void {
+    const { counters } = this;
+    const { statistics } = result;
+    counters.bytesRead += statistics.bytesRead;
+    counters.bytesWritten += statistics.bytesWritten;
+    const written = counters.bytesWrittenByLevel;
+    written[level] = (written[level] ?? 0) + statistics.bytesWritten;
+    counters.valueLogBytesWritten += statistics.valueLogBytesWritten;
+    counters.entriesIn += statistics.entriesIn;
+    counters.entriesOut += statistics.entriesOut;
+    counters.droppedShadowed += statistics.droppedShadowed;
+    counters.droppedCovered += statistics.droppedCovered;
+    counters.droppedExpired += statistics.droppedExpired;
+    counters.droppedTombstones += statistics.droppedTombstones;
+  }
+}
+
+/** A random safe integer for a job's identities. */
+export function identitySeed(env: Env): number {
+  return env.random.u32() * 0x10_0000 + (env.random.u32() & 0xf_ffff);
+}
+
+export function tableSettings(options: Options): CompactionJob['table'] {
+  const { blockBytes, filterBitsPerKey, compression } = options;
+  const { plain } = prefixRulesFor(options.prefixFilters);
+  return { blockBytes, filterBitsPerKey, compression, prefixRules: plain };
+}

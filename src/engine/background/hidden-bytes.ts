@@ -1,0 +1,83 @@
+/**
+ * Estimates how many bytes range deletes hide in older tables, values in the value log included. A range delete is one small
+ * entry, so no size or count of its memtable or table shows what a compaction would free. Only indexes are read.
+ * Policy: docs/internals/compaction.md.
+ */
+import { MIB } from '../../base/limits.js';
+import type { KeyRange, Retention } from '../compaction/drop-rules.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
+import { estimateTableBytes } from '../read/range-estimate.js';
+import type { TombstoneSet } from '../range-tombstones.js';
+import { valueLogBytes } from '../table-meta.js';
+import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
+
+/** Less is not worth a flush or a compaction of its own. */
+const HIDDEN_BYTES_MIN = 8 * MIB;
+/** Ranges of one memtable or table that are weighed: this runs on the thread of the user. */
+const FRAGMENTS_MAX = 2048;
+
+type Tables = Pick<TreeVersion, 'runs' | 'levels'>;
+
+/** A quick check: is there a range delete, and enough data that it could hide? */
+export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
+  if (tree.tombstones.length === 0 && active.memtable.rangeTombstones.length === 0) return false;
+  let bytes = 0;
+  for (const { meta } of tree.tables()) bytes += meta.rawBytes + valueLogBytes(meta);
+  return bytes >= HIDDEN_BYTES_MIN;
+}
+
+/** Does a memtable hide much that no table hides yet? @throws CorruptionError, IoError */
+export function hidesMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
+  return hiddenBy(active.rangeTombstones(), tree, tree.tombstones) >= HIDDEN_BYTES_MIN;
+}
+
+export interface HidingTables {
+  /** By file number, of the tables that hide much which no reader needs. */
+  readonly bytes: ReadonlyMap<number, number>;
+  /** There will be more when a snapshot is closed. */
+  readonly isPinned: boolean;
+}
+
+export class HiddenBytes {
+  /** Each table is weighed once. A figure that has become too high only sends it down early. */
+  readonly #known = new WeakMap<OpenTable, number>();
+
+  /** @throws CorruptionError, IoError */
+  ofTables(tree: TreeVersion, { pinnedSeqs, keepVersionsFrom }: Retention): HidingTables {
+    const bytes = new Map<number, number>();
+    let isPinned = false;
+    const weigh = (table: OpenTable, older: Tables): void => {
+      const { rangeTombstones, maxSeq, maxVersion } = table.meta;
+      if (rangeTombstones === 0 || maxVersion > Math.max(maxSeq, keepVersionsFrom)) return;
+      const hidden = this.#known.get(table) ?? hiddenBy(table.tombstones(), older, []);
+      this.#known.set(table, hidden);
+      if (hidden < HIDDEN_BYTES_MIN) return;
+      if (maxSeq > (pinnedSeqs[0] ?? 0)) isPinned = true;
+      else bytes.set(table.meta.fileNumber, hidden);
+    };
+    const { runs, levels } = tree;
+    for (const [i, run] of runs.entries()) weigh(run, { runs: runs.slice(i + 1), levels });
+    for (const [i, level] of levels.slice(0, -1).entries()) {
+      const older = { runs: [], levels: levels.slice(i + 1) };
+      for (const table of level.tables) weigh(table, older);
+    }
+    return { bytes, isPinned };
+  }
+}
+
+function hiddenBy(deletes: TombstoneSet, older: Tables, except: readonly TombstoneSet[]): number {
+  let bytes = 0;
+  let left = FRAGMENTS_MAX;
+  for (const range of deletes.clip(undefined, undefined)) {
+    const tables = [...older.runs, ...older.levels.flatMap((level) => tablesIn(level, range))];
+    for (const table of tables) bytes += estimateTableBytes(table, range, except);
+    if (--left === 0) break;
+  }
+  return bytes;
+}
+
+/** The last one may lie behind the range. */
+function tablesIn(level: Level, { lower, upper }: KeyRange): OpenTable[] {
+  const first = level.indexFor(lower, 0, lower.length);
+  return level.tables.slice(first, level.indexFor(upper, 0, upper.length) + 1);
+}

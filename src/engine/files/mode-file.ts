@@ -1,0 +1,136 @@
+/**
+ * MODE.json: which command a workdir belongs to. Written by a migration, or by the first start of a node; without it the workdir is
+ * standalone.
+ *
+ *   {"mode":"standalone"}                                                                    open() and the commands of rows
+ *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}        nokv migrate init is under way
+ *   {"mode":"seeded", ...}                                                                   a node that was never served
+ *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                                   a node of a cluster (nokv serve)
+ */
+import { TextDecoder } from 'node:util';
+import type { Fs } from '../../base/env.js';
+import { CorruptionError, ModeError } from '../../base/errors.js';
+import { shellWord } from '../../base/shell-word.js';
+import { writeWhole } from '../../log/write-whole.js';
+import { CURRENT_NAME, MODE_NAME } from './file-names.js';
+
+export const STANDALONE = 'standalone';
+export const PREPARING = 'preparing';
+export const SEEDED = 'seeded';
+export const CLUSTER = 'cluster';
+
+/** Of a replica, served or not yet. */
+export const MEMBER_MODES: readonly string[] = [SEEDED, CLUSTER];
+
+/** Of a workdir that a migration has begun to change, or has changed. */
+export const MIGRATED_MODES: readonly string[] = [PREPARING, SEEDED, CLUSTER];
+
+/** In the place of MODE.json until that is whole: what a start leaves that was killed. */
+export const MODE_TEMP_NAME = `${MODE_NAME}.tmp`;
+
+/** As it is written. Fields that are missing, or of another type, are undefined. */
+export interface Mode {
+  readonly mode: string;
+  readonly clusterId: string | undefined;
+  readonly storeId: number | undefined;
+  readonly regionId: number | undefined;
+  readonly peerId: number | undefined;
+}
+
+export function hasMode(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boolean {
+  return fs.stat(fs.join(workdir, MODE_NAME)) !== undefined;
+}
+
+export function hasDatabase(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boolean {
+  return fs.stat(fs.join(workdir, CURRENT_NAME)) !== undefined;
+}
+
+/** Makes the mode of a workdir durable, in one step. @throws IoError */
+export function writeMode(
+  fs: Fs,
+  workdir: string,
+  { mode, clusterId, storeId, regionId, peerId }: Partial<Mode>,
+): void {
+  const fields = {
+    mode,
+    cluster_id: clusterId,
+    store_id: storeId,
+    region_id: regionId,
+    peer_id: peerId,
+  };
+  replaceText(fs, workdir, MODE_NAME, `${JSON.stringify(fields)}\n`);
+}
+
+/** Puts a small file into a workdir, or in the place of an older one: durably, whole or not at all. @throws IoError */
+export function replaceText(fs: Fs, workdir: string, name: string, text: string): void {
+  const temp = fs.join(workdir, `${name}.tmp`);
+  if (fs.stat(temp) !== undefined) fs.remove(temp);
+  const bytes = new TextEncoder().encode(text);
+  const file = fs.open(temp, 'create');
+  try {
+    writeWhole(file, bytes, 0, bytes.length, 0);
+    file.syncBlocking();
+  } finally {
+    file.close();
+  }
+  fs.rename(temp, fs.join(workdir, name));
+  fs.syncDirectory(workdir);
+}
+
+/** @throws CorruptionError when the file is no JSON with a mode; IoError */
+export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: string): Mode {
+  const path = fs.join(workdir, MODE_NAME);
+  const fields = fs.stat(path) === undefined ? NO_FILE : parse(fs.readFile(path), path);
+  const numberOf = (name: string): number | undefined => {
+    const value = fields[name];
+    return Number.isSafeInteger(value) && (value as number) > 0 ? (value as number) : undefined;
+  };
+  const { mode, cluster_id: clusterId } = fields as { mode?: unknown; cluster_id?: unknown };
+  if (typeof mode !== 'string') {
+    throw new CorruptionError('mode file names no mode', { file: path, offset: 0 }, MODE_HINT);
+  }
+  return {
+    mode,
+    clusterId: typeof clusterId === 'string' ? clusterId : undefined,
+    storeId: numberOf('store_id'),
+    regionId: numberOf('region_id'),
+    peerId: numberOf('peer_id'),
+  };
+}
+
+const MODE_HINT = {
+  hint: 'Put back MODE.json as it was, in UTF-8; remove it when the directory was never migrated or served as a node',
+};
+
+type Fields = Readonly<Record<string, unknown>>;
+const NO_FILE: Fields = { mode: STANDALONE };
+
+function parse(bytes: Uint8Array, path: string): Fields {
+  try {
+    const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
+    return (value ?? {}) as Fields;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const where = { file: path, offset: 0 };
+    throw new CorruptionError('mode file is not JSON', where, { ...MODE_HINT, cause: error });
+  }
+}
+
+/** What an open in one of the modes `supported` says of a workdir in another: with the command that goes on from there. */
+export function wrongMode(workdir: string, found: Mode, supported: readonly string[]): ModeError {
+  const next = nextCommand(workdir, found, supported);
+  return new ModeError({ workdir, found: found.mode, supported: supported.join(', '), next });
+}
+
+/** '' when nobody knows. */
+function nextCommand(
+  workdir: string,
+  { mode, storeId }: Mode,
+  supported: readonly string[],
+): string {
+  const place = `--workdir ${shellWord(workdir)}`;
+  if (mode === STANDALONE) return `nokv migrate plan ${place}`;
+  if (mode === PREPARING) return `nokv migrate status ${place}`;
+  if (!MEMBER_MODES.includes(mode) || !supported.includes(STANDALONE)) return '';
+  return `nokv serve ${place} --store-id ${storeId ?? 1}`;
+}

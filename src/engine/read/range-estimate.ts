@@ -1,0 +1,222 @@
+/**
+ * About how many rows a range has, and how many bytes their keys and values are, from what is in memory: metadata and indexes of tables,
+ * memtables. No block of rows is read.
+ *
+ * A table that lies in the range counts whole, one at its ends by the blocks that lie in it. A memtable is looked through for a short
+ * range, else its samples tell. What a range delete has covered as a whole counts no more. Deletes are taken to be of rows that are there;
+ * a row that was written several times counts once for every table and memtable that has it.
+ */
+import { compareArrays, compareBytes } from '../../base/bytes.js';
+import {
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entrySeq,
+  entryValueLength,
+  entryValueStart,
+  entryVersion,
+  KIND_DELETE,
+  KIND_VALUE_POINTER,
+} from '../entry.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
+import type { TombstoneSet } from '../range-tombstones.js';
+import type { ReadState } from './read-view.js';
+import type { TableMeta } from '../table-meta.js';
+import type { OpenTable } from '../tree-version.js';
+import { type KeySpan, mergeSpans } from '../txn/key-spans.js';
+import { VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
+import { pointerLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
+
+export interface RangeEstimate {
+  readonly rows: number;
+  /** Of keys and values, those in the value log, too. */
+  readonly bytes: number;
+}
+
+/** Keys of a memtable that are looked at one by one: a tenth of a millisecond. */
+const WALK_KEYS = 1000;
+/** Range deletes that are looked at, of each source for each table. */
+const FRAGMENTS_MAX = 100;
+/** Family and terminator of an encoded key. */
+const KEY_ENDS_BYTES = 2;
+
+/** What a source has of the range. */
+class Sum {
+  puts = 0;
+  deletes = 0;
+  bytes = 0;
+
+  /** `weight`: entries that this one stands for. */
+  add(weight: number, isDelete: boolean, bytes: number): void {
+    if (isDelete) this.deletes += weight;
+    else {
+      this.puts += weight;
+      this.bytes += weight * bytes;
+    }
+  }
+
+  get estimate(): RangeEstimate {
+    const { puts, deletes, bytes } = this;
+    const rows = Math.max(0, puts - deletes);
+    return { rows: Math.round(rows), bytes: rows === 0 ? 0 : Math.round((bytes * rows) / puts) };
+  }
+}
+
+/** Of encoded keys [lower, upper). @throws CorruptionError, IoError when an index has to be read */
+export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
+  const sum = new Sum();
+  if (compareArrays(span.lower, span.upper) >= 0) return sum.estimate;
+  const tombstones = state.rangeTombstones();
+  for (const { memtable } of [state.active, ...state.sealed]) {
+    if (!walk(memtable, span, tombstones, sum)) sample(memtable, span, tombstones, sum);
+  }
+  for (const table of state.tree.tables()) addTable(table, span, tombstones, sum);
+  return sum.estimate;
+}
+
+/** Bytes that one table has in a range, without those that `tombstones` cover. @throws as estimateRange */
+export function estimateTableBytes(
+  table: OpenTable,
+  span: KeySpan,
+  tombstones: readonly TombstoneSet[],
+): number {
+  const sum = new Sum();
+  addTable(table, span, tombstones, sum);
+  return sum.bytes;
+}
+
+/** Adds what a memtable has of a short range; false when it is long, and nothing was added. */
+function walk(
+  memtable: Memtable,
+  { lower, upper }: KeySpan,
+  tombstones: readonly TombstoneSet[],
+  sum: Sum,
+): boolean {
+  const found: (readonly [isDelete: boolean, bytes: number])[] = [];
+  const cursor = memtable.openCursor();
+  try {
+    cursor.seek(lower, 0, lower.length);
+    for (let left = WALK_KEYS; isBefore(cursor, upper); left--) {
+      if (left === 0) return false;
+      const { keyBytes, keyStart, keyLength, version, seq, kind } = cursor;
+      if (!isCovered(tombstones, keyBytes, keyStart, keyLength, version, seq)) {
+        const { valueBytes, valueStart, valueLength } = cursor;
+        const bytes = rowBytes(keyLength, kind, valueBytes, valueStart, valueLength);
+        found.push([kind === KIND_DELETE, bytes]);
+      }
+      cursor.nextKey();
+    }
+  } finally {
+    cursor.close();
+  }
+  for (const [isDelete, bytes] of found) sum.add(1, isDelete, bytes);
+  return true;
+}
+
+function isBefore(cursor: EntryCursor, upper: Uint8Array): boolean {
+  if (!cursor.valid) return false;
+  const { keyBytes, keyStart, keyLength } = cursor;
+  return compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) < 0;
+}
+
+function sample(
+  { samples, data, view }: Memtable,
+  { lower, upper }: KeySpan,
+  tombstones: readonly TombstoneSet[],
+  sum: Sum,
+): void {
+  for (const at of samples) {
+    const start = entryKeyStart(view, at);
+    const length = entryKeyLength(view, at);
+    if (compareBytes(data, start, length, lower, 0, lower.length) < 0) continue;
+    if (compareBytes(data, start, length, upper, 0, upper.length) >= 0) continue;
+    if (isCovered(tombstones, data, start, length, entryVersion(view, at), entrySeq(view, at)))
+      continue;
+    const kind = entryKind(view, at);
+    const valueStart = entryValueStart(view, at);
+    const bytes = rowBytes(length, kind, data, valueStart, entryValueLength(view, at));
+    sum.add(SAMPLE_ENTRIES, kind === KIND_DELETE, bytes);
+  }
+}
+
+function isCovered(
+  tombstones: readonly TombstoneSet[],
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+  version: number,
+  seq: number,
+): boolean {
+  const newest = Number.MAX_SAFE_INTEGER;
+  return tombstones.some((set) => set.covers(bytes, start, length, version, seq, newest, newest));
+}
+
+function rowBytes(
+  keyLength: number,
+  kind: number,
+  valueBytes: Uint8Array,
+  valueStart: number,
+  valueLength: number,
+): number {
+  const keyBytes = keyLength - KEY_ENDS_BYTES;
+  if (kind !== KIND_VALUE_POINTER) return keyBytes + valueLength;
+  return keyBytes + pointerLength(valueBytes, valueStart) - VALUE_RECORD_HEADER_BYTES - keyLength;
+}
+
+function addTable(
+  table: OpenTable,
+  span: KeySpan,
+  tombstones: readonly TombstoneSet[],
+  sum: Sum,
+): void {
+  const { meta } = table;
+  const lower = compareArrays(span.lower, meta.lower) > 0 ? span.lower : meta.lower;
+  const upper = compareArrays(span.upper, meta.upper) < 0 ? span.upper : meta.upper;
+  if (meta.entries === 0 || compareArrays(lower, upper) >= 0) return;
+  let share = shareOf(table, { lower, upper });
+  for (const covered of coveredIn(meta, { lower, upper }, tombstones)) {
+    share -= shareOf(table, covered);
+  }
+  const puts = share * (meta.entries - meta.tombstones);
+  sum.puts += puts;
+  sum.deletes += share * meta.tombstones;
+  sum.bytes += share * bytesOf(meta);
+}
+
+/** The part of a table's data that lies within a part of its range. */
+function shareOf({ meta, reader }: OpenTable, { lower, upper }: KeySpan): number {
+  const before = compareArrays(lower, meta.lower) <= 0 ? 0 : reader.shareBefore(lower);
+  const until = compareArrays(upper, meta.upper) >= 0 ? 1 : reader.shareBefore(upper);
+  return Math.max(0, until - before);
+}
+
+/** Where a range delete is newer than all that the table has. */
+function coveredIn(
+  meta: TableMeta,
+  { lower, upper }: KeySpan,
+  tombstones: readonly TombstoneSet[],
+): KeySpan[] {
+  const spans: KeySpan[] = [];
+  for (const set of tombstones) {
+    let left = FRAGMENTS_MAX;
+    for (const fragment of set.clip(lower, upper)) {
+      const version = fragment.versions[0] ?? 0;
+      const isNewer =
+        version > meta.maxVersion ||
+        (version === meta.maxVersion && (fragment.seqs[0] ?? 0) > meta.maxSeq);
+      if (isNewer) spans.push({ lower: fragment.lower, upper: fragment.upper });
+      if (--left === 0) break;
+    }
+  }
+  return mergeSpans(spans);
+}
+
+/** Keys and values of all entries. */
+function bytesOf({ entries, rawBytes, valueLog }: TableMeta): number {
+  let bytes = rawBytes - KEY_ENDS_BYTES * entries;
+  // In the value log a key stands once more: nothing beside a value that is there.
+  for (const log of valueLog)
+    bytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
+  return Math.max(0, bytes);
+}

@@ -1,0 +1,128 @@
+/**
+ * About how many bytes lie between two user keys, and where their middle is: from samples of tables and memtables, each of which stands
+ * for a part of one.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import { KIB } from '../../base/limits.js';
+import { entryKeyLength, entryKeyStart } from '../entry.js';
+import { FAMILY_SYSTEM } from '../key.js';
+import type { Memtable } from '../memtable/memtable.js';
+import type { ReadState } from './read-view.js';
+import type { TableReader } from '../sst/table-reader.js';
+import { dataBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
+
+/** Of each table: a table of 64 MiB is known to 2 MiB. */
+const SAMPLES = 32;
+/** Of each memtable: for so many bytes one sample. */
+const SAMPLE_BYTES = 256 * KIB;
+
+interface Sample {
+  /** A user key, or the beginning of one. */
+  readonly key: Uint8Array;
+  readonly bytes: number;
+}
+
+/** Keeps what it has read of a table for as long as that is there. */
+export class RangeSizes {
+  readonly #known: WeakMap<TableReader, readonly Sample[]>;
+  /** In the order of keys. */
+  #samples: readonly Sample[];
+  /** Bytes of all samples before one, by its place; behind the last, of all. */
+  #sums: Float64Array;
+
+  constructor() {
+    this.#known = new WeakMap();
+    this.#samples = [];
+    this.#sums = new Float64Array(1);
+  }
+
+  /** Looks at the tables that there are now. @throws IoError */
+  refresh({ tree, active, sealed }: ReadState): void {
+    const tables = [...tree.runs, ...tree.levels.flatMap((level) => level.tables)];
+    const samples = tables.flatMap(({ meta, reader }) => {
+      const known = this.#known.get(reader) ?? samplesOf(meta, reader);
+      this.#known.set(reader, known);
+      return known;
+    });
+    for (const { memtable } of [active, ...sealed]) samples.push(...samplesIn(memtable));
+    this.#samples = samples.sort((a, b) => compareArrays(a.key, b.key));
+    this.#sums = new Float64Array(samples.length + 1);
+    samples.forEach(({ bytes }, i) => {
+      this.#sums[i + 1] = (this.#sums[i] as number) + bytes;
+    });
+  }
+
+  /** undefined: no bound. */
+  bytesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): number {
+    const [from, to] = this.#placesOf(start, end);
+    return (this.#sums[to] as number) - (this.#sums[from] as number);
+  }
+
+  /** A key with about as much below it as behind it; undefined: there is none within. */
+  middleOf(start: Uint8Array | undefined, end: Uint8Array | undefined): Uint8Array | undefined {
+    const within = this.#samples.slice(...this.#placesOf(start, end));
+    const half = this.bytesIn(start, end) / 2;
+    let sum = 0;
+    for (const { key, bytes } of within) {
+      const isInside = key.length > 0 && (start === undefined || compareArrays(key, start) > 0);
+      if (sum >= half && isInside) return key;
+      sum += bytes;
+    }
+    return undefined;
+  }
+
+  /** Of the first sample within, and of the first one behind. */
+  #placesOf(
+    start: Uint8Array | undefined,
+    end: Uint8Array | undefined,
+  ): readonly [from: number, to: number] {
+    const from = start === undefined ? 0 : this.#find(start);
+    return [from, end === undefined ? this.#samples.length : Math.max(from, this.#find(end))];
+  }
+
+  /** The place of the first sample that does not lie before the key. */
+  #find(key: Uint8Array): number {
+    let [low, high] = [0, this.#samples.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareArrays((this.#samples[middle] as Sample).key, key) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+}
+
+function samplesOf(meta: TableMeta, reader: TableReader): readonly Sample[] {
+  const all = dataBytes(meta) + valueLogBytes(meta);
+  const bytes = all / SAMPLES;
+  const samples: Sample[] = [];
+  for (let i = 0; i < SAMPLES; i++) {
+    const { lower } = reader.rangeAt(Math.floor((meta.bytes * i) / SAMPLES));
+    if ((lower[0] as number) < FAMILY_SYSTEM) samples.push({ key: userKeyIn(lower), bytes });
+  }
+  return samples;
+}
+
+function samplesIn({ samples, data, view }: Memtable): readonly Sample[] {
+  let next = SAMPLE_BYTES;
+  return samples.flatMap((at) => {
+    if (at < next) return [];
+    next += SAMPLE_BYTES;
+    const start = entryKeyStart(view, at);
+    const encoded = data.subarray(start, start + entryKeyLength(view, at));
+    const isOfUser = (encoded[0] as number) < FAMILY_SYSTEM;
+    return isOfUser ? [{ key: userKeyIn(encoded), bytes: SAMPLE_BYTES }] : [];
+  });
+}
+
+/** Of an encoded key, or of the beginning of one: zero and one stand for themselves behind a one (key.ts). */
+function userKeyIn(encoded: Uint8Array): Uint8Array {
+  const key: number[] = [];
+  for (let i = 1; i < encoded.length; i++) {
+    const byte = encoded[i] as number;
+    if (byte === 0) break;
+    if (byte !== 1) key.push(byte);
+    else if (i + 1 < encoded.length) key.push((encoded[++i] as number) - 1);
+  }
+  return Uint8Array.from(key);
+}

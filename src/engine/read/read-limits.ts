@@ -1,0 +1,22 @@
+/** What a point read may see, given its options. */
+import { SEQ_MAX } from '../../base/limits.js';
+import type { ReadLimits } from './read-view.js';
+import { checkVersion, type ReadOptions } from '../requests.js';
+import type { SnapshotRegistry } from './snapshot.js';
+
+/** `visibleSeq` applies when there is no snapshot. Throws for a bad version, and for a closed or foreign snapshot. */
+export function limitsOf(
+  { snapshot, version }: ReadOptions,
+  snapshots: SnapshotRegistry,
+  visibleSeq: number,
+): ReadLimits {
+  snapshots.check(snapshot);
+  const versionMax = checkVersion(version) ?? SEQ_MAX;
+  return {
+    seq: snapshot?.seq ?? visibleSeq,
+    versionMax,
+    atMs: snapshot?.createdMs ?? 0,
+    isNewest: snapshot === undefined && versionMax === SEQ_MAX,
+    pinned: snapshot?.state === undefined ? undefined : snapshot,
+  };
+}

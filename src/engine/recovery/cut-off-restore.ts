@@ -1,0 +1,20 @@
+/** A workdir that a restore has begun and not ended: it holds no database yet, and must not be taken for a new one. */
+import type { Fs } from '../../base/env.js';
+import { CorruptionError } from '../../base/errors.js';
+import { CURRENT_NAME, RESTORING_NAME } from '../files/file-names.js';
+
+export function isCutOffRestore(fs: Fs, workdir: string): boolean {
+  return (
+    fs.stat(fs.join(workdir, RESTORING_NAME)) !== undefined &&
+    fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined
+  );
+}
+
+/** What an open says of one; undefined when it is none. */
+export function cutOffRestore(fs: Fs, workdir: string): CorruptionError | undefined {
+  if (!isCutOffRestore(fs, workdir)) return undefined;
+  const where = { file: fs.join(workdir, CURRENT_NAME), offset: 0 };
+  return new CorruptionError('the restore of a backup into this directory was cut off', where, {
+    hint: 'Run "nokv backup restore" again: it begins anew here',
+  });
+}

@@ -1,0 +1,164 @@
+/** What a loss of unsynced data may have taken of the value log: for recovery and inspection. */
+import { equalBytes } from '../../base/bytes.js';
+import { getU64, viewOf } from '../../base/codec.js';
+import type { Env, Fs } from '../../base/env.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import { entryKeyLength, entryKeyStart, entrySeq, entryValueStart } from '../entry.js';
+import { segmentPath } from '../files/file-names.js';
+import { type FilePart, hasLoss } from '../../log/lost-blocks.js';
+import type { Version } from '../manifest/version.js';
+import type { TableMeta } from '../table-meta.js';
+import { VALUE_LOG_HEADER_BYTES, VALUE_RECORD_HEADER_BYTES } from '../vlog/format.js';
+import { checkRecord, ValueLogFile } from '../vlog/reader.js';
+import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
+
+/**
+ * Where a pointer leads. there: to the value of its entry. lost: to where that was written, and has not reached the disk.
+ * wrong: to anything else, damage included.
+ */
+export type ValueVerdict = 'there' | 'lost' | 'wrong';
+
+/** Pointers come in the order of their places, so that most are answered from the piece that was read for one before. */
+const WINDOW_BYTES = MIB;
+
+/** Follows the pointers of logs. Keeps one segment open. */
+export class ValueProbe {
+  readonly #fs: Fs;
+  readonly #workdir: string;
+  readonly #version: Pick<Version, 'valueLog'>;
+  #fileNumber: number;
+  /** What every pointer into the segment leads to when it can not be read at all. */
+  #verdict: ValueVerdict;
+  #segment: ValueLogFile | undefined;
+  /** Bytes [#windowStart, #windowStart + #windowLength) of the segment. */
+  #window: Uint8Array;
+  #windowView: DataView;
+  #windowStart: number;
+  #windowLength: number;
+
+  constructor(fs: Fs, workdir: string, version: Pick<Version, 'valueLog'>) {
+    this.#fs = fs;
+    this.#workdir = workdir;
+    this.#version = version;
+    this.#fileNumber = 0;
+    this.#verdict = 'wrong';
+    this.#segment = undefined;
+    this.#window = new Uint8Array(0);
+    this.#windowView = viewOf(this.#window);
+    this.#windowStart = 0;
+    this.#windowLength = 0;
+  }
+
+  /** For the entry at `at`, which holds a pointer. @throws IoError: a read that fails says nothing about what was lost */
+  judge(bytes: Uint8Array, view: DataView, at: number): ValueVerdict {
+    const pointerAt = entryValueStart(view, at);
+    const fileNumber = pointerFileNumber(bytes, pointerAt);
+    if (fileNumber !== this.#fileNumber) this.#open(fileNumber);
+    const segment = this.#segment;
+    if (segment === undefined) return this.#verdict;
+    const start = pointerStart(bytes, pointerAt);
+    const length = pointerLength(bytes, pointerAt);
+    this.#load(segment, start, length);
+    const base = start - this.#windowStart;
+    const end = base + length;
+    if (end > this.#windowLength) return 'lost';
+    try {
+      checkRecord(segment, this.#window, base, start, length);
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error;
+      return hasLoss(this.#windowPart(), base, end) ? 'lost' : 'wrong';
+    }
+    // The place may hold another entry: one that was taken back, so that its place was used again.
+    return this.#isOf(base, bytes, view, at) ? 'there' : 'lost';
+  }
+
+  close(): void {
+    this.#segment?.file.close();
+    this.#segment = undefined;
+    this.#fileNumber = 0;
+  }
+
+  #windowPart(): FilePart {
+    const limit = this.#windowLength;
+    const isEnd = limit < this.#window.length;
+    return { bytes: this.#window, origin: this.#windowStart, limit, isEnd };
+  }
+
+  #isOf(base: number, bytes: Uint8Array, view: DataView, at: number): boolean {
+    const keyLength = this.#windowView.getUint32(base + 8, true) & 0xff_ffff;
+    const keyStart = base + VALUE_RECORD_HEADER_BYTES;
+    return (
+      getU64(this.#windowView, base + 12) === entrySeq(view, at) &&
+      keyLength === entryKeyLength(view, at) &&
+      equalBytes(this.#window, keyStart, bytes, entryKeyStart(view, at), keyLength)
+    );
+  }
+
+  #open(fileNumber: number): void {
+    this.close();
+    this.#windowLength = 0;
+    this.#verdict = 'wrong';
+    const state = this.#version.valueLog.get(fileNumber);
+    if (state !== undefined) {
+      const path = segmentPath(this.#fs, this.#workdir, fileNumber, state.bucket);
+      try {
+        this.#segment = ValueLogFile.open(this.#fs, path, { fileNumber, identity: state.identity });
+      } catch (error) {
+        const isMissing = error instanceof IoError && error.errno === 'ENOENT';
+        if (!isMissing && !(error instanceof CorruptionError)) throw error;
+        if (!isMissing && lacksHeader(this.#fs, path)) this.#verdict = 'lost';
+      }
+    }
+    this.#fileNumber = fileNumber;
+  }
+
+  /** Has the window begin at or before the record, and hold all of it if the file does. */
+  #load(segment: ValueLogFile, start: number, length: number): void {
+    const isInside =
+      start >= this.#windowStart && start + length <= this.#windowStart + this.#windowLength;
+    if (isInside) return;
+    const wanted = Math.max(WINDOW_BYTES, length);
+    if (this.#window.length < wanted) {
+      this.#window = new Uint8Array(wanted);
+      this.#windowView = viewOf(this.#window);
+    }
+    this.#windowStart = start;
+    this.#windowLength = segment.file.read(this.#window, 0, this.#window.length, start);
+  }
+}
+
+function lacksHeader(fs: Fs, path: string): boolean {
+  const bytes = new Uint8Array(VALUE_LOG_HEADER_BYTES);
+  const file = fs.open(path, 'read');
+  try {
+    const length = file.read(bytes, 0, bytes.length, 0);
+    return length < bytes.length || bytes.every((byte) => byte === 0);
+  } finally {
+    file.close();
+  }
+}
+
+/** @throws IoError: a read that fails says nothing about what was lost */
+export function hasSegmentHeader(
+  env: Env,
+  path: string,
+  fileNumber: number,
+  identity: string,
+): boolean {
+  try {
+    ValueLogFile.open(env.fs, path, { fileNumber, identity }).file.close();
+    return true;
+  } catch (error) {
+    if (error instanceof CorruptionError) return false;
+    throw error;
+  }
+}
+
+/** A segment that is not sealed, and that no table points into, may be gone with the power. */
+export function mayBeLost(version: Version, fileNumber: number): boolean {
+  if (version.valueLog.get(fileNumber)?.sealedBytes !== undefined) return false;
+  const isNamedBy = (meta: TableMeta): boolean =>
+    meta.valueLog.some((reference) => reference.fileNumber === fileNumber);
+  return !version.levels.some((tables) => tables.some(isNamedBy));
+}

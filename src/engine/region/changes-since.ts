@@ -1,0 +1,184 @@
+/**
+ * What was written to a range behind a version, as tables and memtables keep it: every version of every key, deletes included.
+ * In steps that are short whatever lies there, and nothing is held between two of them: below a version at which nobody writes any more the
+ * same is found at any moment, as long as history is kept.
+ *
+ * Memory has a bound: when there is more, the walk ends at an earlier version, up to which it has all.
+ */
+import { compareArrays, compareBytes } from '../../base/bytes.js';
+import { KIB } from '../../base/limits.js';
+import type { KeyRange } from '../compaction/drop-rules.js';
+import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
+import type { EntryCursor } from '../iterators/entry-cursor.js';
+import { MergingCursor } from '../iterators/merging.js';
+import { RunCursor } from '../iterators/run-cursor.js';
+import { userKeyOf } from '../key.js';
+import type { ReadState } from '../read/read-view.js';
+import type { TableMeta } from '../table-meta.js';
+import type { OpenTable } from '../tree-version.js';
+import type { ValueLogReader } from '../vlog/reader.js';
+
+/** One version of a row; arrays are owned by the receiver. */
+export interface RowChange {
+  readonly version: number;
+  readonly key: Uint8Array;
+  /** undefined: it was deleted. */
+  readonly value: Uint8Array | undefined;
+  /** Wall milliseconds; 0: never. */
+  readonly expiresAt: number;
+}
+
+export interface ChangesHost {
+  readonly state: ReadState;
+  readonly valueLog: ValueLogReader;
+  /** Entries above are not there yet. */
+  readonly visibleSeq: number;
+}
+
+export interface ChangesPlan {
+  /** Encoded keys. */
+  readonly range: KeyRange;
+  readonly above: number;
+  /** Nobody writes at it any more. */
+  readonly upTo: number;
+  /** About so much is found at most, and at least all of one version. */
+  readonly bytesMax: number;
+}
+
+/** Between two steps. */
+const STEP_BYTES = 256 * KIB;
+const ENTRY_COST = 64;
+
+/** In the order of versions, then of keys. */
+export function compareChanges(a: RowChange, b: RowChange): number {
+  return a.version - b.version || compareArrays(a.key, b.key);
+}
+
+export class ChangesSince {
+  readonly #host: () => ChangesHost;
+  readonly #plan: ChangesPlan;
+  #changes: RowChange[];
+  #bytes: number;
+  #next: Uint8Array;
+  /** All changes up to this version are among the result. */
+  upTo: number;
+
+  /** `host`: asked anew at each step. */
+  constructor(host: () => ChangesHost, plan: ChangesPlan) {
+    this.#host = host;
+    this.#plan = plan;
+    this.#changes = [];
+    this.#bytes = 0;
+    this.#next = plan.range.lower;
+    this.upTo = plan.upTo;
+  }
+
+  /** False when that was all. @throws CorruptionError, IoError, ClosedError */
+  step(): boolean {
+    const host = this.#host();
+    const { upper } = this.#plan.range;
+    const sources = this.#sources(host.state);
+    if (sources.length === 0) return false;
+    const cursor = new MergingCursor(sources);
+    try {
+      let left = STEP_BYTES;
+      cursor.seek(this.#next, 0, this.#next.length);
+      while (cursor.valid && left > 0) {
+        const { keyBytes, keyStart, keyLength } = cursor;
+        if (compareBytes(keyBytes, keyStart, keyLength, upper, 0, upper.length) >= 0) return false;
+        // All versions of a key are taken in one step.
+        left -= this.#takeKey(cursor, host);
+      }
+      if (!cursor.valid) return false;
+      this.#next = cursor.keyBytes.slice(cursor.keyStart, cursor.keyStart + cursor.keyLength);
+      return true;
+    } finally {
+      cursor.close();
+    }
+  }
+
+  /** What was found, in order. */
+  get result(): readonly RowChange[] {
+    this.#cut(this.#plan.bytesMax);
+    return this.#changes;
+  }
+
+  /** Only those that may have something. */
+  #sources({ active, sealed, tree }: ReadState): EntryCursor[] {
+    const { above, range } = this.#plan;
+    const mayHold = ({ maxVersion, lower, upper }: TableMeta): boolean =>
+      maxVersion > above &&
+      compareArrays(lower, range.upper) < 0 &&
+      compareArrays(this.#next, upper) < 0;
+    const sources: EntryCursor[] = [active, ...sealed]
+      .filter(({ memtable }) => memtable.maxVersion() > above)
+      .map(({ memtable }) => memtable.newCursor());
+    for (const { meta, reader } of tree.runs) if (mayHold(meta)) sources.push(reader.newCursor());
+    for (const { tables } of tree.levels) {
+      const some = tables.filter(({ meta }) => mayHold(meta));
+      const metas = some.map(({ meta }) => meta);
+      const open = (index: number): EntryCursor => (some[index] as OpenTable).reader.newCursor();
+      if (some.length > 0) sources.push(new RunCursor(metas, open));
+    }
+    return sources;
+  }
+
+  /** Leaves the cursor at the next key. Returns what it cost. */
+  #takeKey(cursor: EntryCursor, host: ChangesHost): number {
+    const { keyBytes, keyStart, keyLength } = cursor;
+    const encoded = keyBytes.slice(keyStart, keyStart + keyLength);
+    let key: Uint8Array | undefined;
+    let last = -1;
+    let cost = ENTRY_COST;
+    for (; cursor.valid && isAt(cursor, encoded); cursor.next()) {
+      const { version, seq } = cursor;
+      if (version <= this.#plan.above) {
+        cursor.nextKey();
+        break;
+      }
+      cost += ENTRY_COST;
+      // Of several of one version the newest comes first, and alone was ever seen.
+      if (version > this.upTo || version === last || seq > host.visibleSeq) continue;
+      last = version;
+      key ??= userKeyOf(encoded);
+      cost += this.#add(cursor, key, host.valueLog);
+    }
+    return cost;
+  }
+
+  #add(cursor: EntryCursor, key: Uint8Array, valueLog: ValueLogReader): number {
+    const { version, kind, expiresAt, valueBytes, valueStart, valueLength } = cursor;
+    const value =
+      kind === KIND_DELETE
+        ? undefined
+        : kind === KIND_VALUE_POINTER
+          ? valueLog.read(valueBytes, valueStart)
+          : valueBytes.slice(valueStart, valueStart + valueLength);
+    this.#changes.push({ version, key, value, expiresAt });
+    const bytes = ENTRY_COST + key.length + (value?.length ?? 0);
+    this.#bytes += bytes;
+    if (this.#bytes > 2 * this.#plan.bytesMax) this.#cut(this.#plan.bytesMax);
+    return bytes;
+  }
+
+  /** Puts them in order, and gives up the latest versions of what is too much. */
+  #cut(bytesMax: number): void {
+    const changes = this.#changes.sort(compareChanges);
+    let [bytes, count] = [0, 0];
+    for (; count < changes.length; count++) {
+      const { version, key, value } = changes[count] as RowChange;
+      const before = changes[count - 1]?.version ?? version;
+      if (bytes > bytesMax && version > before) {
+        this.upTo = before;
+        break;
+      }
+      bytes += ENTRY_COST + key.length + (value?.length ?? 0);
+    }
+    changes.length = count;
+    this.#bytes = bytes;
+  }
+}
+
+function isAt({ keyBytes, keyStart, keyLength }: EntryCursor, encoded: Uint8Array): boolean {
+  return compareBytes(keyBytes, keyStart, keyLength, encoded, 0, encoded.length) === 0;
+}

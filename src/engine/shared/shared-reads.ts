@@ -1,0 +1,165 @@
+/**
+ * Readers in other threads, seen from the one that writes: it posts them each read state, and keeps a state that was replaced,
+ * with its files and memory, until no reader is in it. Costs nothing before the first reader comes, and after the last has gone.
+ *
+ * Owned by the thread of the database.
+ */
+import type { ThreadChannel, Timer } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { Core } from '../core.js';
+import type { LoggedMemtable } from '../write/logged-memtable.js';
+import type { ReadState } from '../read/read-view.js';
+import { newIdentity } from '../files/unique-identity.js';
+import type { WriteQueue } from '../write/write-queue.js';
+import { DESCRIPTORS_PER_READER } from './file-budget.js';
+import {
+  type DbHandle,
+  GREETING,
+  SHARED_FORMAT,
+  type SharedMemtable,
+  type StateMessage,
+} from './messages.js';
+import { WriteControl } from './write-control.js';
+
+/** Between two looks at which states are still read, and at readers that have ended without a word. */
+const LOOK_MS = 250;
+
+export class SharedReads {
+  readonly handle: DbHandle;
+  readonly #core: Core;
+  readonly #queue: WriteQueue;
+  readonly #state: () => ReadState | undefined;
+  readonly #control: WriteControl;
+  readonly #channel: ThreadChannel;
+  /** States that readers may be in, retained, oldest first; the last one is current. Empty: there are no readers. */
+  readonly #posted: { readonly epoch: number; readonly state: ReadState }[];
+  #epoch: number;
+  /** What readers know by its number: tables, and memtables by that of their log. */
+  #tables: Set<number>;
+  #memtables: Set<number>;
+  #timer: Timer | undefined;
+
+  /** `state` gives undefined once the database is closed. @throws NokvError NOKV_INVALID where there are no threads */
+  constructor(core: Core, queue: WriteQueue, state: () => ReadState | undefined) {
+    const { env, workdir } = core;
+    if (env.threads === undefined) {
+      throw new NokvError('NOKV_INVALID', 'Cannot share reads: this environment has no threads');
+    }
+    const channel = `nokv ${newIdentity(env.random)}`;
+    this.#core = core;
+    this.#queue = queue;
+    this.#state = state;
+    this.#control = new WriteControl();
+    this.#channel = env.threads.join(channel, (message) => this.#hear(message));
+    this.#posted = [];
+    this.#epoch = 0;
+    this.#tables = new Set();
+    this.#memtables = new Set();
+    this.#timer = undefined;
+    this.handle = {
+      nokv: SHARED_FORMAT,
+      workdir,
+      channel,
+      control: this.#control.memory,
+      thread: env.threads.current,
+      prefixFilters: core.options.prefixFilters,
+    };
+  }
+
+  /** Called with each state that takes the place of another. */
+  publish(state: ReadState): void {
+    if (this.#posted.length > 0) this.#post(state, false);
+  }
+
+  /** Readers are refused from now on. */
+  close(): void {
+    this.#control.close();
+    this.#end();
+    this.#channel.close();
+  }
+
+  #hear(message: unknown): void {
+    const state = this.#state();
+    if (message !== GREETING || state === undefined) return;
+    this.#makeRoomFor(this.#control.threads().length);
+    if (this.#posted.length === 0) {
+      this.#begin();
+      this.#post(state, true);
+    } else {
+      // Others have it.
+      this.#channel.post(this.#describe(this.#epoch, state, true));
+    }
+    this.#control.answer();
+  }
+
+  #makeRoomFor(readers: number): void {
+    this.#core.tree.setDescriptorsAside(readers * DESCRIPTORS_PER_READER);
+  }
+
+  #begin(): void {
+    const queue = this.#queue;
+    queue.shared = this.#control;
+    this.#core.snapshots.pinnedElsewhere = () => this.#control.pins();
+    this.#control.clearRows();
+    this.#control.show(queue.visibleSeq);
+    this.#lookLater();
+  }
+
+  #end(): void {
+    this.#queue.shared = undefined;
+    this.#core.snapshots.pinnedElsewhere = undefined;
+    this.#timer?.cancel();
+    for (const { state } of this.#posted.splice(0)) state.release();
+  }
+
+  #post(state: ReadState, isWhole: boolean): void {
+    state.retain();
+    const epoch = ++this.#epoch;
+    this.#posted.push({ epoch, state });
+    // The message first: who sees the number looks for it.
+    this.#channel.post(this.#describe(epoch, state, isWhole));
+    this.#control.epoch = epoch;
+    this.#releaseUnread();
+  }
+
+  #describe(epoch: number, state: ReadState, isWhole: boolean): StateMessage {
+    const { version } = state.tree;
+    const metas = version.levels.flat();
+    const memtables = [state.active, ...state.sealed];
+    const knownTables = isWhole ? new Set<number>() : this.#tables;
+    const knownMemtables = isWhole ? new Set<number>() : this.#memtables;
+    this.#tables = new Set(metas.map(({ fileNumber }) => fileNumber));
+    this.#memtables = new Set(memtables.map(({ logNumber }) => logNumber));
+    return {
+      epoch,
+      isWhole,
+      memtables: memtables.map((one) => describe(one, knownMemtables.has(one.logNumber))),
+      levels: version.levels.map((level) => level.map(({ fileNumber }) => fileNumber)),
+      metas: metas.filter(({ fileNumber }) => !knownTables.has(fileNumber)),
+      valueLog: version.valueLog,
+    };
+  }
+
+  #releaseUnread(): void {
+    const lowest = this.#control.lowestHeld(this.#epoch);
+    while ((this.#posted[0]?.epoch ?? lowest) < lowest) this.#posted.shift()?.state.release();
+  }
+
+  #lookLater(): void {
+    this.#timer = this.#core.env.clock.setTimer(LOOK_MS, () => {
+      const threads = this.#control.threads();
+      for (const thread of threads) {
+        if (this.#core.env.threads?.isAlive(thread) === false) this.#control.forget(thread);
+      }
+      this.#releaseUnread();
+      this.#makeRoomFor(threads.length);
+      if (threads.length === 0) this.#end();
+      else this.#lookLater();
+    });
+  }
+}
+
+function describe(table: LoggedMemtable, isKnown: boolean): SharedMemtable {
+  const { logNumber, minValueLog, memtable } = table;
+  return { logNumber, minValueLog, descriptor: isKnown ? undefined : memtable.descriptor() };
+}

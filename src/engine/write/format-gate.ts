@@ -1,0 +1,55 @@
+/**
+ * Decides which writes need a newer workdir format. A workdir keeps its format, so that its owner can go back to an older build, until
+ * the owner upgrades it or a write needs more. The gate then raises the format durably before the write reaches any file, so an older
+ * build refuses the workdir instead of reporting corruption. Page: docs/internals/formats/manifest.md.
+ */
+import { ENCODED_KEY_BYTES_MIN } from '../../base/limits.js';
+import type { BatchOperation } from '../batch.js';
+import { KIND_RANGE_DELETE } from '../entry.js';
+import type { KeyBuffer } from '../key.js';
+import { nothingWritten } from './nothing-written.js';
+import type { TableMeta } from '../table-meta.js';
+import type { Tree } from '../tree.js';
+
+/** The first format with empty keys, and with range deletes that reach the end of a column family. Cluster nodes use both. */
+export const FORMAT_OPEN_RANGES = 4;
+/** The first format with Redis collections and numbered databases, whose rows an older gateway would serve as strings. */
+export const FORMAT_REDIS_TYPES = 4;
+
+/** Every method throws IoError or ReadOnlyError when the format cannot be raised; the write has had no effect then. */
+export class FormatGate {
+  readonly #tree: Tree;
+
+  constructor(tree: Tree) {
+    this.#tree = tree;
+  }
+
+  admitKey(key: KeyBuffer): void {
+    if (key.length === ENCODED_KEY_BYTES_MIN) this.#raise();
+  }
+
+  admitBatch(operations: readonly BatchOperation[]): void {
+    if (this.#tree.manifest.formatVersion >= FORMAT_OPEN_RANGES) return;
+    for (const { kind, key, value } of operations) {
+      if (key.length === 0 || (kind === KIND_RANGE_DELETE && isFamilyEnd(value))) this.#raise();
+    }
+  }
+
+  /** For an ingest. The bounds of a table include its range deletes. */
+  admitTable({ lower, upper }: TableMeta): void {
+    if (lower.length <= ENCODED_KEY_BYTES_MIN || isFamilyEnd(upper)) this.#raise();
+  }
+
+  #raise(): void {
+    try {
+      this.#tree.requireFormat(FORMAT_OPEN_RANGES, 'an empty key or an unbounded range delete');
+    } catch (error) {
+      throw nothingWritten(error);
+    }
+  }
+}
+
+/** The end of a column family is encoded as the next family byte alone. */
+function isFamilyEnd(bound: Uint8Array): boolean {
+  return bound.length < ENCODED_KEY_BYTES_MIN;
+}

@@ -1,0 +1,59 @@
+/**
+ * A lock on an open file that the kernel releases with the process, by the optional native package
+ * fs-native-extensions (open-file-description locks on Linux, flock on macOS, LockFileEx on Windows). Node itself
+ * has none. It also works between containers, and on network disks that support it.
+ */
+import { closeSync, openSync } from 'node:fs';
+import { loadOptional } from '../optional-package.js';
+
+/**
+ * The whole file (0, 0), all that macOS offers; on Windows one byte far behind the content, because there a
+ * locked range cannot be read by others, and they have to read who holds the lock.
+ */
+const LOCK_OFFSET = process.platform === 'win32' ? 1 << 30 : 0;
+const LOCK_LENGTH = process.platform === 'win32' ? 1 : 0;
+
+/** What a file system without locks answers; any other failure is taken for a lock that is held. */
+const NO_LOCKS = new Set(['ENOLCK', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL']);
+
+type TryLock = (descriptor: number, offset: number, length: number) => boolean;
+
+export type KernelLock = 'taken' | 'held' | 'unavailable';
+
+/** Tries to lock an open file, which must be writable. Closing the descriptor releases it. */
+export function tryKernelLock(descriptor: number): KernelLock {
+  const tryLock = loadTryLock();
+  if (tryLock === undefined) return 'unavailable';
+  try {
+    return tryLock(descriptor, LOCK_OFFSET, LOCK_LENGTH) ? 'taken' : 'held';
+  } catch (error) {
+    return NO_LOCKS.has(String((error as NodeJS.ErrnoException).code)) ? 'unavailable' : 'held';
+  }
+}
+
+/**
+ * Locks a new file, and proves that this keeps others out: some systems, and some of their file systems, grant every lock to
+ * everybody. False when it does not.
+ */
+export function takeKernelLock(path: string, descriptor: number): boolean {
+  if (tryKernelLock(descriptor) !== 'taken') return false;
+  const other = openSync(path, 'r+');
+  try {
+    return tryKernelLock(other) === 'held';
+  } finally {
+    closeSync(other);
+  }
+}
+
+/** undefined: looked for and absent. null: not looked for yet. */
+let loaded: TryLock | undefined | null = null;
+
+function loadTryLock(): TryLock | undefined {
+  if (loaded !== null) return loaded;
+  // Deno and Bun lack functions of libuv that the package calls, and end without a word at the first of them.
+  const isNode = !('Deno' in globalThis) && process.versions['bun'] === undefined;
+  const native = (isNode ? loadOptional('fs-native-extensions') : undefined) as
+    { tryLock?: TryLock } | undefined;
+  loaded = typeof native?.tryLock === 'function' ? native.tryLock : undefined;
+  return loaded;
+}

@@ -1,0 +1,443 @@
+/**
+ * A lock file that never has to be deleted by hand: it names its holder, and one whose holder is
+ * dead is replaced.
+ *
+ * - It appears whole: written and kernel-locked under a temporary name, then linked to its own. So one that is torn was
+ *   torn by a power loss, except where there are no links, or where another machine sees our writes late.
+ * - It is replaced only under a guard, a lock file of the same kind beside it (`LOCK.takeover`).
+ *   Without the guard: 1. A and B both read the file of the dead C. 2. A replaces it. 3. B, acting
+ *   on what it read, replaces the file of the living A.
+ * - Whoever can not tell whether the holder lives refuses, and says what to do.
+ * - It is removed by its holder only, before the descriptor (and with it the kernel lock) is closed.
+ */
+import {
+  closeSync,
+  constants,
+  fstatSync,
+  fsyncSync,
+  ftruncateSync,
+  linkSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  statSync,
+  unlinkSync,
+  writeSync,
+} from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { dirname, join } from 'node:path';
+import { IoError, LockedError } from '../../base/errors.js';
+import type { Host } from '../../base/env.js';
+import type { HolderWitness, Observation } from './holder-witness.js';
+import { takeKernelLock, tryKernelLock } from './kernel-lock.js';
+import type { KernelLock } from './kernel-lock.js';
+import {
+  decodeLockRecord,
+  describeHolder,
+  encodeLockRecord,
+  holderState,
+  isFromPidSpace,
+  isOtherBoot,
+  ownLockRecord,
+  seesAllPids,
+} from './lock-record.js';
+import type { LockRecord } from './lock-record.js';
+import { FILE_MODE } from '../node-file.js';
+import { errnoOf } from '../system-error.js';
+import { isSocketName, removeSocket } from './workdir-socket.js';
+
+/** A torn lock file of this age or less may be one that is just being written. */
+const TORN_AGE_MS_MAX = 10_000;
+const TORN_RETRY_MS = 250;
+
+/** Someone else is in the middle of taking or releasing: look again, this often and after this pause. */
+const ATTEMPTS_MAX = 40;
+const PAUSE_MS = 2;
+
+/** Elsewhere a disk that is not said to be shared may be so all the same (disk-reach.ts). */
+export const IS_DISK_KNOWN = process.platform === 'linux';
+
+/** A guard of a guard of a guard: each level needs a crash within a replacement. */
+const GUARD_DEPTH_MAX = 3;
+
+/** No hard links on this file system: the file is then created in place. */
+const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EMLINK', 'EXDEV']);
+
+/** The directory of a lock file, and who asks for the lock. */
+export interface LockSite {
+  readonly host: Host;
+  /** Another machine may have the directory open (disk-reach.ts). */
+  readonly isShared: boolean;
+  /** How often this process beats, milliseconds; 0: it does not. */
+  readonly beatMs: number;
+  /** Listens in the directory, for who can not see a kernel lock; tells the name of the socket, '' when there is none. */
+  readonly listen: () => string;
+  readonly witness: HolderWitness;
+  /** Told when the file of a dead holder is a copy: the directory was copied while it was open, or had been left by a kill. */
+  readonly onCopy?: () => void;
+}
+
+/** A held lock file. Owns a descriptor, which carries the kernel lock where there is one. */
+export class LockFile {
+  readonly #path: string;
+  /** What it says, unless it is nameless. */
+  readonly record: LockRecord;
+  /** The disk is full: the file is empty, and the kernel lock on it has to do. */
+  readonly isNameless: boolean;
+  #descriptor: number;
+
+  /** Takes over a descriptor of the file at `path`. */
+  constructor(path: string, { record, descriptor, isNameless }: Draft) {
+    this.#path = path;
+    this.record = record;
+    this.isNameless = isNameless;
+    this.#descriptor = descriptor;
+  }
+
+  /** Removes the file and gives up the lock. Idempotent. */
+  release(): void {
+    if (this.#descriptor === -1) return;
+    const descriptor = this.#descriptor;
+    this.#descriptor = -1;
+    try {
+      if (isFileAt(this.#path, descriptor)) unlinkSync(this.#path);
+    } catch (error) {
+      // A file that stays behind is stale once this process ends; closing must still happen.
+      if (errnoOf(error) === undefined) throw error;
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+}
+
+/**
+ * Takes the lock file at `path`, replacing one whose holder is dead.
+ * `workdir` is what the error names.
+ * @throws LockedError when it is held, with details.retryMs when that is not known yet; IoError (op lock) when the directory
+ * cannot be written.
+ */
+export function takeLockFile(path: string, workdir: string, site: LockSite, depth = 0): LockFile {
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    if (attempt > 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PAUSE_MS);
+    const taken = tryTake(path, workdir, site, depth);
+    if (taken !== undefined) return taken;
+  }
+  throw new LockedError({ workdir, holder: describeHolder(readLockRecord(path)) });
+}
+
+/** The record in a lock file, undefined when there is none or it is torn. Never throws for the disk. */
+export function readLockRecord(path: string): LockRecord | undefined {
+  try {
+    return decodeLockRecord(readFileSync(path, 'utf8'));
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return undefined;
+  }
+}
+
+/** True when the file says that its holder is dead, or has been torn for a while. */
+export function isAbandoned(path: string, host: Host): boolean {
+  const record = readLockRecord(path);
+  if (record !== undefined && holderState(record, host) === 'dead') return true;
+  const found = statSync(path, { throwIfNoEntry: false });
+  return found !== undefined && Date.now() - found.mtimeMs > TORN_AGE_MS_MAX;
+}
+
+/** One attempt; undefined when another process was in the middle of something. */
+function tryTake(
+  path: string,
+  workdir: string,
+  site: LockSite,
+  depth: number,
+): LockFile | undefined {
+  const draft = writeDraft(path, site);
+  let kept = false;
+  try {
+    const isOurs = publish(draft, path) || replaceDead(draft, path, workdir, site, depth);
+    if (!isOurs) return undefined;
+    // What the file of the dead holder took is free now.
+    const isNameless = draft.isNameless && !maybeWriteRecord(path, draft);
+    kept = true;
+    return new LockFile(path, { ...draft, isNameless });
+  } finally {
+    if (!kept) closeSync(draft.descriptor);
+    removeIfThere(draft.path);
+  }
+}
+
+interface Draft {
+  readonly path: string;
+  readonly record: LockRecord;
+  readonly descriptor: number;
+  readonly isNameless: boolean;
+}
+
+/** Our own record under a temporary name, with the kernel lock on it where there is one. */
+function writeDraft(path: string, { host, isShared, beatMs, listen }: LockSite): Draft {
+  const draftPath = `${path}.new-${host.pid}-${randomUUID().slice(0, 8)}`;
+  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_EXCL;
+  const descriptor = system(path, () => openSync(draftPath, flags, FILE_MODE));
+  try {
+    const kernelLock = system(path, () => takeKernelLock(draftPath, descriptor));
+    const socket = kernelLock ? '' : listen();
+    const inode = inodeOf(descriptor);
+    const record = ownLockRecord(host, { kernelLock, inode, socket, beatMs });
+    const draft = { path: draftPath, record, descriptor };
+    const isNameless = !system(path, () => maybeWriteRecord(path, draft));
+    // Another machine would find the file empty until the system writes it.
+    if (isShared) system(path, () => fsyncSync(descriptor));
+    return { ...draft, isNameless };
+  } catch (error) {
+    closeSync(descriptor);
+    removeIfThere(draftPath);
+    throw error;
+  }
+}
+
+/**
+ * False when the disk is full and the kernel lock does without: a database that has filled its disk is opened to delete.
+ * @throws IoError ENOSPC where it does not
+ */
+function maybeWriteRecord(
+  path: string,
+  { descriptor, record }: Omit<Draft, 'isNameless'>,
+): boolean {
+  const bytes = Buffer.from(encodeLockRecord(record));
+  let isFull = true;
+  try {
+    isFull = writeSync(descriptor, bytes, 0, bytes.length, 0) < bytes.length;
+  } catch (error) {
+    const errno = errnoOf(error);
+    if (errno !== 'ENOSPC' && errno !== 'EDQUOT') throw error;
+  }
+  if (!isFull) return true;
+  // A lock on a shared disk may be this machine's affair.
+  const isEnough = record.kernelLock && record.beatMs === 0;
+  if (!isEnough) throw new IoError({ op: 'lock', path, errno: 'ENOSPC' });
+  ftruncateSync(descriptor, 0);
+  return false;
+}
+
+/** Gives the draft its real name if that is free. */
+function publish(draft: Draft, path: string): boolean {
+  try {
+    linkSync(draft.path, path);
+    return true;
+  } catch (error) {
+    const errno = errnoOf(error);
+    if (errno === 'EEXIST' || errno === 'ENOENT') return false;
+    if (errno !== undefined && NO_LINKS.has(errno)) return reserveAndRename(draft, path);
+    throw lockIoError(path, error);
+  }
+}
+
+/** Without links: an empty file reserves the name (young and torn, so respected), the draft replaces it. */
+function reserveAndRename(draft: Draft, path: string): boolean {
+  try {
+    closeSync(openSync(path, 'wx'));
+  } catch (error) {
+    if (errnoOf(error) === 'EEXIST') return false;
+    throw lockIoError(path, error);
+  }
+  system(path, () => renameSync(draft.path, path));
+  return true;
+}
+
+/** busy: somebody is in the middle of taking or releasing it. unsure: ask again. unknown: nobody can say, now or later. */
+interface Finding {
+  readonly state: Observation['state'] | 'busy' | 'gone';
+  readonly retryMs: number;
+}
+
+const ALIVE: Finding = { state: 'alive', retryMs: 0 };
+const DEAD: Finding = { state: 'dead', retryMs: 0 };
+const UNKNOWN: Finding = { state: 'unknown', retryMs: 0 };
+const BUSY: Finding = { state: 'busy', retryMs: 0 };
+
+/** A lock file that is in the way and may be replaced, or will be gone soon. */
+interface Judged {
+  readonly isDead: boolean;
+  /** It says that it is another file. */
+  readonly isCopy?: boolean;
+  readonly record?: LockRecord | undefined;
+}
+
+/** Puts the draft in place of a dead holder's file; false to look again. */
+function replaceDead(
+  draft: Draft,
+  path: string,
+  workdir: string,
+  site: LockSite,
+  depth: number,
+): boolean {
+  const judge = (): Judged => judgeFile(path, workdir, site, draft);
+  if (!judge().isDead || depth === GUARD_DEPTH_MAX) return false;
+  let guard: LockFile;
+  try {
+    guard = takeLockFile(`${path}.takeover`, workdir, site, depth + 1);
+  } catch (error) {
+    if (error instanceof LockedError && error.details['retryMs'] === undefined) return false;
+    throw error;
+  }
+  try {
+    const { isDead, isCopy, record } = judge();
+    if (!isDead) return false;
+    system(path, () => renameSync(draft.path, path));
+    if (isCopy === true) site.onCopy?.();
+    if (record !== undefined && isSocketName(record.socket))
+      removeSocket(join(dirname(path), record.socket));
+    return true;
+  } finally {
+    guard.release();
+  }
+}
+
+/** Looks at the file that is in the way. @throws LockedError when its holder lives, or may live */
+function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft): Judged {
+  let descriptor: number;
+  try {
+    descriptor = openSync(path, 'r+');
+  } catch (error) {
+    if (errnoOf(error) === 'ENOENT') return { isDead: false };
+    throw lockIoError(path, error);
+  }
+  try {
+    const kernel = tryKernelLock(descriptor);
+    if (!isFileAt(path, descriptor)) return { isDead: false };
+    const text = readFileSync(descriptor, 'utf8');
+    const record = decodeLockRecord(text);
+    const finding =
+      record === undefined
+        ? judgeTorn(descriptor, kernel, site, draft)
+        : judgeRecord({ path, text, descriptor, record, kernel }, site);
+    if (finding.state === 'dead') {
+      return { isDead: true, record, isCopy: record !== undefined && isCopied(record, descriptor) };
+    }
+    if (finding.state === 'busy') return { isDead: false };
+    throw refusal(path, workdir, record, finding);
+  } finally {
+    closeSync(descriptor);
+  }
+}
+
+/** By the power that went, unless somebody may be writing it at this moment. */
+function judgeTorn(descriptor: number, kernel: KernelLock, site: LockSite, draft: Draft): Finding {
+  // Its holder found the disk full, or someone else is judging it at this moment.
+  if (kernel === 'held') return BUSY;
+  if (!site.isShared && hasLinks(draft)) return DEAD;
+  // A time slightly in the future is usual: mtimeMs has fractions that Date.now() cuts off.
+  const ageMs = Math.abs(Date.now() - fstatSync(descriptor).mtimeMs);
+  return ageMs <= TORN_AGE_MS_MAX ? { state: 'unsure', retryMs: TORN_RETRY_MS } : DEAD;
+}
+
+/** Where there are links every lock file appears whole. */
+function hasLinks(draft: Draft): boolean {
+  const path = `${draft.path}.link`;
+  try {
+    linkSync(draft.path, path);
+    unlinkSync(path);
+    return true;
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+    return false;
+  }
+}
+
+interface FoundFile {
+  readonly path: string;
+  readonly text: string;
+  readonly descriptor: number;
+  readonly record: LockRecord;
+  readonly kernel: KernelLock;
+}
+
+/** Any witness of life is believed; of death only who would have seen the holder live. */
+function judgeRecord(found: FoundFile, site: LockSite): Finding {
+  const { path, text, record, kernel } = found;
+  const state = holderState(record, site.host);
+  // Locked, though its holder is dead: someone else is judging the file at this moment.
+  if (kernel === 'held') return state === 'dead' ? BUSY : ALIVE;
+  if (state === 'dead') return DEAD;
+  if (!site.isShared && record.beatMs === 0) return judgeNeighbour(found, state, site);
+  // A living process whose file does not change holds another one, of which this is a copy.
+  const isCopy = kernel === 'taken' && record.kernelLock;
+  if (state === 'alive' && !isCopy) return ALIVE;
+  return record.beatMs === 0 ? UNKNOWN : site.witness.watch(path, text, record.beatMs);
+}
+
+/** Of a holder on this machine, or on none any more: nobody else has the disk. `state` is what its pid says. */
+function judgeNeighbour(
+  { path, descriptor, record, kernel }: FoundFile,
+  state: 'alive' | 'unknown',
+  { host, witness }: LockSite,
+): Finding {
+  // A copy of the workdir, made while the holder had it open.
+  if (isCopied(record, descriptor)) return DEAD;
+  // Also of a process that is seen to live: the thread that had the database open may have ended.
+  if (isSocketName(record.socket) && IS_DISK_KNOWN) {
+    const answer = witness.ask(dirname(path), record.socket);
+    if (answer.state !== 'unknown') return answer;
+  }
+  if (kernel === 'taken' && record.kernelLock) return DEAD;
+  if (state === 'alive') return ALIVE;
+  // Some containers have boot ids of their own; what sees all processes sees the machine's.
+  const isOfBefore = isFromPidSpace(record) && isOtherBoot(record, host) && seesAllPids();
+  return isOfBefore ? DEAD : UNKNOWN;
+}
+
+/** What an operator can do depends on what is known. */
+function refusal(
+  path: string,
+  workdir: string,
+  record: LockRecord | undefined,
+  { state, retryMs }: Finding,
+): LockedError {
+  const holder = describeHolder(record);
+  if (state === 'unsure') return new LockedError({ workdir, holder, retryMs });
+  if (state !== 'unknown') return new LockedError({ workdir, holder });
+  return new LockedError(
+    { workdir, holder },
+    {
+      hint:
+        `It cannot be seen from here whether that process still runs. If it does, stop it. If you are sure that it ` +
+        `does not, delete the file ${path} and open again (docs/reference/errors.md, NOKV_LOCKED)`,
+    },
+  );
+}
+
+function isCopied({ inode }: LockRecord, descriptor: number): boolean {
+  return inode !== '' && IS_DISK_KNOWN && inode !== inodeOf(descriptor);
+}
+
+function inodeOf(descriptor: number): string {
+  return String(fstatSync(descriptor, { bigint: true }).ino);
+}
+
+/** True when `path` still names the open file, or directory. */
+export function isFileAt(path: string, descriptor: number): boolean {
+  const named = statSync(path, { bigint: true, throwIfNoEntry: false });
+  if (named === undefined) return false;
+  const open = fstatSync(descriptor, { bigint: true });
+  return named.ino === open.ino && named.dev === open.dev;
+}
+
+export function removeIfThere(path: string): void {
+  try {
+    unlinkSync(path);
+  } catch (error) {
+    if (errnoOf(error) === undefined) throw error;
+  }
+}
+
+function system<T>(path: string, call: () => T): T {
+  try {
+    return call();
+  } catch (error) {
+    throw lockIoError(path, error);
+  }
+}
+
+function lockIoError(path: string, error: unknown): unknown {
+  const errno = errnoOf(error);
+  return errno === undefined ? error : new IoError({ op: 'lock', path, errno }, { cause: error });
+}

@@ -1,0 +1,174 @@
+/**
+ * The lock of a workdir that other machines may have open, too: there a kernel lock may be this machine's affair, and
+ * nobody sees another machine's processes. The holder counts `beat` up in its LOCK file; who finds the file the same for
+ * DEAD_BEATS beats takes it over (holder-witness.ts).
+ *
+ * A holder that was stopped (a suspended machine, a debugger, a long calculation) must not go on writing beside its
+ * successor. So each change of the disk asks `mustHold`, and when the last beat is STALE_BEATS beats old, that looks first
+ * whether the file is still ours. STALE_BEATS is below DEAD_BEATS: what was begun with a fresh beat has time to end. Jobs in
+ * workers do not ask: they make files that nobody knows until the manifest, which does, names them.
+ */
+import { openSync, readFile, readFileSync } from 'node:fs';
+import { dirname, join, sep } from 'node:path';
+import { IoError } from '../../base/errors.js';
+import { beatOf, encodeLockRecord, type LockRecord } from './lock-record.js';
+import { NodeFile } from '../node-file.js';
+
+const STALE_BEATS = 4;
+
+export interface LeaseClock {
+  /** Monotonic, and the wall clock: one of them stands still while a machine sleeps, the other one may be set. */
+  monotonicMs(): number;
+  nowMs(): number;
+  /** Calls `beat` again and again, and does not keep the process alive; returns what ends that. */
+  every(ms: number, beat: () => void): () => void;
+}
+
+export class LockLease {
+  readonly #path: string;
+  /** Of every path in the workdir. */
+  readonly #prefix: string;
+  readonly #record: LockRecord;
+  readonly #clock: LeaseClock;
+  readonly #file: NodeFile;
+  readonly #stop: () => void;
+  #count: number;
+  #isBeating: boolean;
+  #isLost: boolean;
+  /** When the last beat that is on the disk began. */
+  #beatMonotonicMs: number;
+  #beatWallMs: number;
+
+  /** Requires: the file at `path` holds `record`, and is ours. */
+  constructor(path: string, record: LockRecord, clock: LeaseClock) {
+    this.#path = path;
+    this.#prefix = join(dirname(path), sep);
+    this.#record = record;
+    this.#clock = clock;
+    this.#file = new NodeFile(path, openSync(path, 'r+'));
+    this.#count = 0;
+    this.#isBeating = false;
+    this.#isLost = false;
+    this.#beatMonotonicMs = clock.monotonicMs();
+    this.#beatWallMs = clock.nowMs();
+    this.#stop = clock.every(record.beatMs, () => void this.beat());
+  }
+
+  covers(path: string): boolean {
+    return path.startsWith(this.#prefix);
+  }
+
+  /** Called by the clock. A beat that is slow is waited for. Never rejects. */
+  async beat(): Promise<void> {
+    if (this.#isBeating || this.#isLost) return;
+    this.#isBeating = true;
+    const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
+    try {
+      const text = await new Promise<string | undefined>((resolve, reject) => {
+        readFile(this.#path, 'utf8', (error, found) => {
+          if (error === null) resolve(found);
+          else if (error.code === 'ENOENT') resolve(undefined);
+          else reject(error);
+        });
+      });
+      this.#isLost ||= !this.#isOurs(text);
+      if (this.#isLost) return;
+      this.#write();
+      await this.#file.sync();
+      this.#beatMonotonicMs = monotonicMs;
+      this.#beatWallMs = wallMs;
+    } catch {
+      // The disk does not answer; mustHold sees that the last beat gets old.
+    } finally {
+      this.#isBeating = false;
+    }
+  }
+
+  /** Before a change of the disk at `path`. @throws IoError ESTALE when the lock is somebody else's by now */
+  mustHold(path: string): void {
+    if (!this.#isLost && this.#isFresh()) return;
+    const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
+    this.#isLost ||= !this.#isOurs(readNow(this.#path));
+    if (this.#isLost) throw new IoError({ op: 'write', path, errno: 'ESTALE' });
+    this.#write();
+    this.#file.syncBlocking();
+    this.#beatMonotonicMs = monotonicMs;
+    this.#beatWallMs = wallMs;
+  }
+
+  /** Before the file is removed. Idempotent. */
+  end(): void {
+    this.#stop();
+    this.#isLost = true;
+    this.#file.close();
+  }
+
+  #isFresh(): boolean {
+    const staleMs = this.#record.beatMs * STALE_BEATS;
+    return (
+      this.#clock.monotonicMs() - this.#beatMonotonicMs < staleMs &&
+      Math.abs(this.#clock.nowMs() - this.#beatWallMs) < staleMs
+    );
+  }
+
+  #write(): void {
+    const bytes = Buffer.from(this.#textOf(++this.#count));
+    this.#file.write(bytes, 0, bytes.length, 0);
+  }
+
+  #isOurs(text: string | undefined): boolean {
+    return text !== undefined && withoutBeat(text) === withoutBeat(this.#textOf(0));
+  }
+
+  #textOf(count: number): string {
+    return encodeLockRecord({ ...this.#record, beat: beatOf(count) });
+  }
+}
+
+/** A beat may be under way while the file is read. */
+function withoutBeat(text: string): string {
+  return text.replace(/"beat":"\d*"/, '');
+}
+
+function readNow(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** A file of such a workdir, open for writing. */
+export class LeasedFile extends NodeFile {
+  readonly #lease: LockLease;
+
+  /** Takes over an open descriptor. */
+  constructor(path: string, descriptor: number, lease: LockLease) {
+    super(path, descriptor);
+    this.#lease = lease;
+  }
+
+  override write(source: Uint8Array, start: number, length: number, position: number): number {
+    this.#lease.mustHold(this.path);
+    return super.write(source, start, length, position);
+  }
+
+  override truncate(size: number): void {
+    this.#lease.mustHold(this.path);
+    super.truncate(size);
+  }
+
+  /** What a successor did not find may not be called durable. */
+  override async sync(): Promise<void> {
+    this.#lease.mustHold(this.path);
+    await super.sync();
+    this.#lease.mustHold(this.path);
+  }
+
+  override syncBlocking(): void {
+    this.#lease.mustHold(this.path);
+    super.syncBlocking();
+    this.#lease.mustHold(this.path);
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * What the LOCK file of a workdir says about its holder, and whether that holder still lives.
+ * One JSON object:
+ *
+ *   {"pid":4711,"startTime":"88123","bootId":"f39d...","host":"db1","command":"node nokv serve",
+ *    "since":"2024-05-01T12:00:00.000Z","kernelLock":true,"pidSpace":"pid:[4026531836]","inode":"1311",
+ *    "socket":"LOCK.socket-5c3a91f0","beatMs":0,"beat":"0000000000"}
+ *
+ * Fields from `pidSpace` on are absent in files of older versions, which read the others.
+ */
+import { readFileSync, readlinkSync } from 'node:fs';
+import type { Host } from '../../base/env.js';
+import { commandLine } from '../process-facts.js';
+import { errnoOf } from '../system-error.js';
+
+export interface LockRecord {
+  readonly pid: number;
+  /** Start of the process in clock ticks since boot (Linux); '' elsewhere. Tells a reused pid. */
+  readonly startTime: string;
+  readonly bootId: string;
+  readonly host: string;
+  readonly command: string;
+  /** ISO 8601, UTC. */
+  readonly since: string;
+  /** The holder also had the kernel lock on the LOCK file. */
+  readonly kernelLock: boolean;
+  /** The name space that the pid is from (Linux): that of a container, or the machine's. '' elsewhere, or not known. */
+  readonly pidSpace: string;
+  /** Number of the LOCK file itself: a copy of the workdir has another. '' when not known. */
+  readonly inode: string;
+  /** Name of a socket beside the file that the holder listens at; '' for none. */
+  readonly socket: string;
+  /** The holder counts `beat` up this often, milliseconds; 0: it does not. */
+  readonly beatMs: number;
+  /** Ten digits, so that the file keeps its length. */
+  readonly beat: string;
+}
+
+/** Where a holder can be seen from outside, beside its pid. */
+export type LifeSigns = Pick<LockRecord, 'kernelLock' | 'inode' | 'socket' | 'beatMs'>;
+
+/** In place of a start time. */
+const ENDED = 'dead';
+
+const COMMAND_CHARS_MAX = 200;
+const BEAT_DIGITS = 10;
+
+/** The record of this process. */
+export function ownLockRecord(host: Host, signs: Partial<LifeSigns> = {}): LockRecord {
+  return {
+    pid: host.pid,
+    startTime: ownStartTime(host.pid),
+    bootId: host.bootId,
+    host: host.name,
+    command: commandLine().join(' ').slice(0, COMMAND_CHARS_MAX),
+    since: new Date().toISOString(),
+    kernelLock: false,
+    pidSpace: ownPidSpace(),
+    inode: '',
+    socket: '',
+    beatMs: 0,
+    ...signs,
+    beat: beatOf(0),
+  };
+}
+
+export function beatOf(count: number): string {
+  return String(count).padStart(BEAT_DIGITS, '0');
+}
+
+export function encodeLockRecord(record: LockRecord): string {
+  return `${JSON.stringify(record)}\n`;
+}
+
+/** undefined when the text is not a whole record. */
+export function decodeLockRecord(text: string): LockRecord | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  if (typeof value !== 'object' || value === null) return undefined;
+  const found = value as Partial<Record<keyof LockRecord, unknown>>;
+  if (!Number.isSafeInteger(found.pid) || (found.pid as number) <= 0) return undefined;
+  const words = [found.startTime, found.bootId, found.host, found.command, found.since];
+  if (!words.every((word) => typeof word === 'string')) return undefined;
+  const { beatMs } = found;
+  return {
+    ...(value as LockRecord),
+    kernelLock: found.kernelLock === true,
+    pidSpace: textOf(found.pidSpace),
+    inode: textOf(found.inode),
+    socket: textOf(found.socket),
+    beatMs: typeof beatMs === 'number' && beatMs > 0 ? beatMs : 0,
+    beat: textOf(found.beat),
+  };
+}
+
+function textOf(value: unknown): string {
+  return typeof value === 'string' ? value : '';
+}
+
+/** "pid 4711 (node nokv serve) on db1 since 2024-05-01T12:00:00.000Z" */
+export function describeHolder(record: LockRecord | undefined): string {
+  if (record === undefined) return 'a process that has not said its name';
+  // An older release may have recorded the value of --secret.
+  const command = commandLine(record.command.split(' ')).join(' ');
+  return `pid ${record.pid} (${command}) on ${record.host} since ${record.since}`;
+}
+
+export type HolderState = 'alive' | 'dead' | 'unknown';
+
+/** What the pid says. unknown: it is one of another machine or container. */
+export function holderState(record: LockRecord, host: Host): HolderState {
+  if (isFromPidSpace(record)) {
+    if (record.bootId !== host.bootId || record.pidSpace !== ownPidSpace()) return 'unknown';
+  } else {
+    if (record.host !== host.name) return 'unknown';
+    if (isOtherBoot(record, host)) return 'dead';
+  }
+  if (!processExists(record.pid)) return 'dead';
+  const startTime = processStartTime(record.pid);
+  if (startTime === ENDED) return 'dead';
+  if (startTime === undefined || record.startTime === '') return 'alive';
+  return startTime === record.startTime ? 'alive' : 'dead';
+}
+
+/** The holder ran before this machine was started, or on another one. */
+export function isOtherBoot({ bootId }: LockRecord, host: Host): boolean {
+  return bootId !== host.bootId && bootId !== '' && host.bootId !== '';
+}
+
+/**
+ * Says exactly whose pid it has. Host names do not: two containers may have the same one, and the next of a service has
+ * another. Elsewhere, and in files of older versions, there is nothing better.
+ */
+export function isFromPidSpace({ bootId, pidSpace }: LockRecord): boolean {
+  return bootId !== '' && pidSpace !== '';
+}
+
+/** Neither changes while the process lives. undefined: not looked for yet. */
+let pidSpace: string | undefined;
+let startTime: string | undefined;
+
+/** Of the processes that this one sees; '' where the system does not say. */
+export function ownPidSpace(): string {
+  pidSpace ??= readPidSpace();
+  return pidSpace;
+}
+
+function readPidSpace(): string {
+  try {
+    return readlinkSync('/proc/self/ns/pid');
+  } catch {
+    return '';
+  }
+}
+
+function ownStartTime(pid: number): string {
+  if (pid !== process.pid) return processStartTime(pid) ?? '';
+  startTime ??= processStartTime(pid) ?? '';
+  return startTime;
+}
+
+/** Of the machine itself (PROC_PID_INIT_INO in the kernel's proc_ns.h). */
+const MACHINE_PID_SPACE = 'pid:[4026531836]';
+
+/** Not in a container, or in one that shares the pids of the machine. */
+export function seesAllPids(): boolean {
+  return ownPidSpace() === MACHINE_PID_SPACE;
+}
+
+/** Signal 0 asks without sending; EPERM is the answer of a process of another user. */
+function processExists(pid: number): boolean {
+  try {
+    process.kill(pid, 0);
+    return true;
+  } catch (error) {
+    return errnoOf(error) !== 'ESRCH';
+  }
+}
+
+/**
+ * Field 22 of /proc/PID/stat; undefined when it cannot be read. A process that is dead but not yet
+ * collected by its parent (states Z and X) has no start time any more, but ENDED.
+ */
+export function processStartTime(pid: number): string | undefined {
+  let stat: string;
+  try {
+    stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
+  } catch {
+    return undefined;
+  }
+  // The second field, the name of the program, may hold spaces and parentheses.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  if (fields[0] === 'Z' || fields[0] === 'X') return ENDED;
+  return fields[19];
+}

@@ -1,0 +1,22 @@
+/** What the LOCK file of a workdir tells somebody who only looks. No lock is taken, not even for a moment, and nothing is written. */
+import { statSync } from 'node:fs';
+import type { Host } from '../../base/env.js';
+import { IS_DISK_KNOWN, readLockRecord } from './lock-file.js';
+import { describeHolder, type HolderState, holderState } from './lock-record.js';
+
+export interface LockSighting {
+  readonly holder: string;
+  /** `copied`: the file is not the one that the holder wrote. */
+  readonly state: HolderState | 'copied';
+}
+
+/** `path`: of the LOCK file. undefined: there is none, or it names nobody. */
+export function sightLock(path: string, host: Host): LockSighting | undefined {
+  const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
+  const record = stat?.isFile() === true ? readLockRecord(path) : undefined;
+  if (stat === undefined || record === undefined) return undefined;
+  // A lock with a heartbeat lies on a shared disk, where inode numbers may differ between machines.
+  const hasInode = IS_DISK_KNOWN && record.inode !== '' && record.beatMs === 0;
+  const isCopy = hasInode && record.inode !== String(stat.ino);
+  return { holder: describeHolder(record), state: isCopy ? 'copied' : holderState(record, host) };
+}

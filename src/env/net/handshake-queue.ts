@@ -1,0 +1,43 @@
+/**
+ * Connections to a TLS server that have not agreed upon TLS yet. They are nobody's clients, so that no limit on clients
+ * counts them; but each takes a descriptor. When there are too many, the oldest gives way if it has had time enough, and
+ * else the newest.
+ */
+import type { Server, Socket } from 'node:net';
+import { performance } from 'node:perf_hooks';
+import { descriptorLimit } from '../process-facts.js';
+
+/** Of the descriptors of the process. */
+const SHARE = 1 / 8;
+const COUNT_MIN = 16;
+const COUNT_MAX = 1024;
+/** A client that is there has answered by then. */
+const GIVEN_MS = 1000;
+
+interface Waiting {
+  readonly socket: Socket;
+  readonly sinceMs: number;
+}
+
+export function limitHandshakes(server: Server): void {
+  const countMax = Math.min(COUNT_MAX, Math.max(COUNT_MIN, Math.floor(descriptorLimit() * SHARE)));
+  /** Oldest first, by the address of the client. */
+  const all = new Map<string, Waiting>();
+  server.on('connection', (socket: Socket) => {
+    const name = nameOf(socket);
+    all.set(name, { socket, sinceMs: performance.now() });
+    socket.once('close', () => {
+      if (all.get(name)?.socket === socket) all.delete(name);
+    });
+    if (all.size <= countMax) return;
+    const [oldestName, oldest] = all.entries().next().value as [string, Waiting];
+    const isStale = performance.now() - oldest.sinceMs > GIVEN_MS;
+    all.delete(isStale ? oldestName : name);
+    (isStale ? oldest.socket : socket).destroy();
+  });
+  server.on('secureConnection', (socket: Socket) => all.delete(nameOf(socket)));
+}
+
+function nameOf({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress ?? ''} ${remotePort ?? 0}`;
+}

@@ -1,0 +1,454 @@
+/**
+ * The network of a real process: TCP, TLS and Unix sockets. The system does not wait for more behind a write
+ * (TCP_NODELAY): who has many small pieces gathers them, as the outbox does for a turn of the event loop. The modules
+ * of Node are loaded when somebody listens or connects: commands that do not would start later.
+ */
+import type { OnReadOpts, Server, Socket } from 'node:net';
+import { basename, dirname, join } from 'node:path';
+import type {
+  DialTls,
+  Connection,
+  ConnectionHandler,
+  ListenAddress,
+  Listener,
+  Net,
+  TlsMaterial,
+} from '../../base/env.js';
+import { IoError, NokvError } from '../../base/errors.js';
+import { limitHandshakes } from './handshake-queue.js';
+import { NetInput } from './net-input.js';
+import { NetOutbox, NO_DESCRIPTOR } from './net-outbox.js';
+import { realPathOf } from '../real-path.js';
+import { clearTimeout, setImmediate, setTimeout } from '../real-timers.js';
+
+/** A client that does not finish its TLS handshake is cut off after this. */
+const HANDSHAKE_MS_MAX = 10_000;
+/** Of the path of a socket, without its NUL. */
+const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
+/** A connection that is silent for so long is asked whether its other end is still there, as Redis does. */
+export const KEEP_ALIVE_MS = 60_000;
+/** Connections that the system holds ready for us. */
+const BACKLOG = 511;
+
+const SOCKET_OPTIONS = {
+  noDelay: true,
+  keepAlive: true,
+  keepAliveInitialDelay: KEEP_ALIVE_MS,
+  allowHalfOpen: true,
+};
+
+export class NodeNet implements Net {
+  /** What the sockets that we connected share. */
+  #dialed: { readonly input: NetInput; readonly outbox: NetOutbox } | undefined;
+
+  constructor() {
+    this.#dialed = undefined;
+  }
+
+  async listen(
+    asked: ListenAddress,
+    tls: TlsMaterial | undefined,
+    accept: (connection: Connection) => ConnectionHandler,
+  ): Promise<Listener> {
+    const address = settledAddress(asked);
+    // Immediates come when all sockets that had input in this turn have been read.
+    const outbox = new NetOutbox((callback) => void setImmediate(callback));
+    const server =
+      tls === undefined
+        ? await plainServer(outbox, accept)
+        : await tlsServer(tls, (socket) => attachStream(socket, outbox, accept));
+    if ('path' in address) await preparePath(address.path);
+    await listen(server, address);
+    // A failure to accept (no descriptor left) concerns one client; the server goes on.
+    server.on('error', () => undefined);
+    return new NodeListener(server, asked);
+  }
+
+  async dial(
+    address: ListenAddress,
+    tls: DialTls | undefined,
+    timeoutMs: number,
+    open: (connection: Connection) => ConnectionHandler,
+  ): Promise<void> {
+    this.#dialed ??= {
+      input: new NetInput(),
+      outbox: new NetOutbox((callback) => void setImmediate(callback)),
+    };
+    const { input, outbox } = this.#dialed;
+    if (tls !== undefined) {
+      const socket = await tlsSocket(address, tls);
+      const attachTls = (): void => attachStream(socket, outbox, open);
+      return connected(socket, address, 'secureConnect', timeoutMs, attachTls);
+    }
+    const { connect } = await import('node:net');
+    let handler: ConnectionHandler | undefined;
+    const onread = readInto(input, outbox, () => handler);
+    const socket = connect({ ...address, ...DIAL_OPTIONS, onread });
+    return connected(socket, address, 'connect', timeoutMs, () => {
+      handler = attach(socket, outbox, open);
+    });
+  }
+}
+
+const DIAL_OPTIONS = { noDelay: true, keepAlive: true, allowHalfOpen: true };
+
+async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Promise<Socket> {
+  const { connect } = await import('node:tls');
+  const { X509Certificate } = await import('node:crypto');
+  if (key !== undefined) (await import('../shared-secret.js')).noteClientKey();
+  const own =
+    key === undefined || cert === undefined
+      ? {}
+      : { key: Buffer.from(key), cert: Buffer.from(cert) };
+  const { isIP } = await import('node:net');
+  // A server behind a shared address is found by this name.
+  const name = 'host' in address && isIP(address.host) === 0 ? { servername: address.host } : {};
+  const options = { ...address, ...DIAL_OPTIONS, ...own, ...name };
+  try {
+    if (ca === 'public') return connect(options);
+    new X509Certificate(Buffer.from(ca));
+    return connect({ ...options, ca: Buffer.from(ca) });
+  } catch (cause) {
+    throw badCertificate('connect', cause);
+  }
+}
+
+/** Calls `attachIt` in the event in which the socket opens: nothing of it is missed. */
+function connected(
+  socket: Socket,
+  address: ListenAddress,
+  event: 'connect' | 'secureConnect',
+  timeoutMs: number,
+  attachIt: () => void,
+): Promise<void> {
+  const path = 'path' in address ? address.path : addressOf(address.host, address.port);
+  return new Promise((resolve, reject) => {
+    const fail = (errno: string, cause?: Error): void => {
+      clearTimeout(timer);
+      socket.destroy();
+      reject(dialFailure(path, errno, cause));
+    };
+    const timer = setTimeout(() => fail('ETIMEDOUT'), timeoutMs);
+    const onError = (error: NodeJS.ErrnoException): void => fail(error.code ?? 'EIO', error);
+    // The other side may go before TLS is agreed upon, without an error.
+    const onClose = (): void => fail('ECONNRESET');
+    socket.once('error', onError).once('close', onClose);
+    socket.once(event, () => {
+      clearTimeout(timer);
+      attachIt();
+      socket.off('error', onError).off('close', onClose);
+      resolve();
+    });
+  });
+}
+
+/** Codes of system calls are in capitals without "ERR_", CERT_HAS_EXPIRED and its like are verdicts of TLS. */
+function dialFailure(path: string, errno: string, cause: Error | undefined): Error {
+  if (/^E(?!RR_)[A-Z]+$/.test(errno)) {
+    const hint = 'Check the address, and whether a node runs there';
+    return new IoError({ op: 'connect', path, errno }, { cause, hint });
+  }
+  return new NokvError('NOKV_REFUSED', `Cannot connect to ${path}: TLS was not agreed upon`, {
+    hint: 'Check that both sides have TLS, and certificates that the other side accepts',
+    details: { address: path, reason: errno },
+    cause,
+  });
+}
+
+/**
+ * The file of a socket is removed by its path when the server closes: one from the root, where the system takes one of that
+ * length. A name in Linux's abstract space begins with NUL and is no path.
+ */
+function settledAddress(address: ListenAddress): ListenAddress {
+  if (!('path' in address) || process.platform === 'win32' || /^(?:\0|$)/.test(address.path))
+    return address;
+  const path = join(realPathOf(dirname(address.path)), basename(address.path));
+  return Buffer.byteLength(path) > SOCKET_PATH_BYTES_MAX ? address : { path };
+}
+
+type Accept = (connection: Connection) => ConnectionHandler;
+
+async function plainServer(outbox: NetOutbox, accept: Accept): Promise<Server> {
+  const net = await import('node:net');
+  const input = new NetInput();
+  const options = { ...SOCKET_OPTIONS, pauseOnConnect: true };
+  return net.createServer(options, (socket) => {
+    const handle = takeHandle(socket);
+    if (handle === undefined) attachStream(socket, outbox, accept);
+    else attachReader(net.Socket, handle, input, outbox, accept);
+  });
+}
+
+async function tlsServer(
+  { key, cert, ca }: TlsMaterial,
+  open: (socket: Socket) => void,
+): Promise<Server> {
+  const { createServer } = await import('node:tls');
+  const { X509Certificate } = await import('node:crypto');
+  const options = {
+    key: Buffer.from(key),
+    cert: Buffer.from(cert),
+    ...(ca === undefined
+      ? {}
+      : { ca: Buffer.from(ca), requestCert: true, rejectUnauthorized: true }),
+    ...SOCKET_OPTIONS,
+    handshakeTimeout: HANDSHAKE_MS_MAX,
+  };
+  try {
+    // A file without a certificate would be taken for an authority that nobody has a certificate of.
+    if (ca !== undefined) new X509Certificate(Buffer.from(ca));
+    const server = createServer(options, open);
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    limitHandshakes(server);
+    return server;
+  } catch (cause) {
+    throw badCertificate('listen', cause);
+  }
+}
+
+function badCertificate(call: 'listen' | 'connect', cause: unknown): NokvError {
+  const reason = cause instanceof Error ? cause.message : String(cause);
+  const short = reason.split('::').at(-1) ?? '';
+  const message = `Cannot ${call} with TLS: key or certificate is bad (${short})`;
+  return new NokvError('NOKV_INVALID', message, {
+    hint: 'Give PEM files of a key and of its certificate, and of the certificate of an authority',
+    details: { reason },
+    cause,
+  });
+}
+
+/**
+ * A process that was killed leaves its socket behind: nobody answers there, and nobody can listen either. It goes.
+ * @throws NokvError NOKV_INVALID for what the system would misunderstand or blame on something else
+ */
+async function preparePath(path: string): Promise<void> {
+  if (process.platform === 'win32') return;
+  const bytes = Buffer.byteLength(path);
+  // The system's structure ends there, and libuv would cut the path.
+  if (bytes > SOCKET_PATH_BYTES_MAX) {
+    throw new NokvError('NOKV_INVALID', `Cannot listen at ${path}: the path is too long`, {
+      hint: `The path of a socket has up to ${SOCKET_PATH_BYTES_MAX} bytes: choose a shorter one, or a relative one`,
+      details: { path, bytes },
+    });
+  }
+  const { lstatSync, statSync, unlinkSync } = await import('node:fs');
+  if (statSync(dirname(path), { throwIfNoEntry: false })?.isDirectory() !== true) {
+    throw new NokvError('NOKV_NOT_FOUND', `Cannot listen at ${path}: there is no such directory`, {
+      hint: 'Make the directory, or choose another path',
+      details: { path },
+    });
+  }
+  const stat = lstatSync(path, { throwIfNoEntry: false });
+  if (stat === undefined) return;
+  if (!stat.isSocket()) {
+    throw new NokvError('NOKV_INVALID', `Cannot listen at ${path}: it is no socket`, {
+      hint: 'Choose another path; only a socket that a killed server left behind is replaced',
+      details: { path },
+    });
+  }
+  const { connect } = await import('node:net');
+  const isDead = await new Promise<boolean>((resolve) => {
+    const socket = connect(path);
+    socket.on('connect', () => {
+      socket.destroy();
+      resolve(false);
+    });
+    socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code === 'ECONNREFUSED'));
+  });
+  if (isDead) unlinkSync(path);
+}
+
+function listen(server: Server, address: ListenAddress): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const onError = (error: NodeJS.ErrnoException): void => {
+      const path = 'path' in address ? address.path : `${address.host}:${address.port}`;
+      const hint =
+        error.code === 'EADDRINUSE'
+          ? 'Another process listens there: stop it, or choose another address'
+          : 'Check the address';
+      const errno = error.code ?? 'EINVAL';
+      reject(new IoError({ op: 'listen', path, errno }, { cause: error, hint }));
+    };
+    server.once('error', onError);
+    server.listen({ ...address, backlog: BACKLOG }, () => {
+      server.off('error', onError);
+      resolve();
+    });
+  });
+}
+
+class NodeListener implements Listener {
+  readonly address: string;
+  readonly port: number;
+  readonly #server: Server;
+  #closing: Promise<void> | undefined;
+
+  constructor(server: Server, asked: ListenAddress) {
+    this.#server = server;
+    this.#closing = undefined;
+    const bound = server.address();
+    if ('path' in asked || typeof bound !== 'object' || bound === null) {
+      this.address = 'path' in asked ? asked.path : '';
+      this.port = 0;
+    } else {
+      this.address = addressOf(asked.host, bound.port);
+      this.port = bound.port;
+    }
+  }
+
+  close(): Promise<void> {
+    // The callback comes when the last connection has ended; not listening any more is at once.
+    this.#closing ??= Promise.resolve(void this.#server.close());
+    return this.#closing;
+  }
+}
+
+/** A socket that is read as any stream is. Its input may have been paused. */
+function attachStream(socket: Socket, outbox: NetOutbox, accept: Accept): void {
+  const handler = attach(socket, outbox, accept);
+  socket.on('data', (bytes: Buffer) => {
+    outbox.isReading = true;
+    try {
+      handler.onData(bytes);
+    } finally {
+      outbox.isReading = false;
+    }
+  });
+  socket.resume();
+}
+
+/** The part of a socket that belongs to the system, as Node calls it. */
+type SystemHandle = Readonly<Record<'useUserBuffer' | 'readStart' | 'fd', unknown>>;
+
+/**
+ * Takes a socket apart, to read from it without the layers of a stream: half of the time that a small request spends in
+ * Node goes there. `new Socket({ onread })` is the documented way to have input without them, but a server makes
+ * its sockets itself and has no such option. undefined when this Node builds its sockets in another way, or on Windows,
+ * where a read may be given its memory before it ends: then the socket is as it was.
+ */
+function takeHandle(socket: Socket): SystemHandle | undefined {
+  const holder = socket as unknown as { _handle?: SystemHandle | null };
+  const handle = holder._handle;
+  if (process.platform === 'win32') return undefined;
+  if (typeof handle?.useUserBuffer !== 'function' || typeof handle.readStart !== 'function') {
+    return undefined;
+  }
+  holder._handle = null;
+  // Nothing is left in it to close; the server counts it as gone.
+  socket.destroy();
+  return handle;
+}
+
+/** A socket that reads into memory which all of them share. */
+function attachReader(
+  SocketClass: typeof Socket,
+  handle: SystemHandle,
+  input: NetInput,
+  outbox: NetOutbox,
+  accept: Accept,
+): void {
+  const onread = readInto(input, outbox, () => handler);
+  const options = { handle, allowHalfOpen: true, onread };
+  // Input begins in a later turn: the handler is there by then.
+  const descriptor = typeof handle.fd === 'number' ? handle.fd : NO_DESCRIPTOR;
+  const handler = attach(new SocketClass(options), outbox, accept, descriptor);
+}
+
+function readInto(
+  input: NetInput,
+  outbox: NetOutbox,
+  handlerOf: () => ConnectionHandler | undefined,
+): OnReadOpts {
+  const callback = (length: number): boolean => {
+    outbox.isReading = true;
+    try {
+      handlerOf()?.onData(input.take(length));
+    } finally {
+      outbox.isReading = false;
+    }
+    return true;
+  };
+  return { buffer: input.buffer, callback };
+}
+
+/** `descriptor`: of a socket that may be written to past its stream. */
+function attach(
+  socket: Socket,
+  outbox: NetOutbox,
+  accept: Accept,
+  descriptor = NO_DESCRIPTOR,
+): ConnectionHandler {
+  const connection = new NodeConnection(socket, outbox, descriptor);
+  // Before anything can fail: an error without a listener would end the process.
+  let reason: Error | undefined;
+  socket.on('error', (error) => {
+    reason = error;
+  });
+  const handler = accept(connection);
+  socket.on('drain', () => handler.onDrain());
+  socket.on('end', () => handler.onEnd());
+  socket.on('close', () => handler.onClose(reason));
+  return handler;
+}
+
+class NodeConnection implements Connection {
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  readonly #socket: Socket;
+  readonly #outbox: NetOutbox;
+  readonly #descriptor: number;
+  #isCorked: boolean;
+
+  constructor(socket: Socket, outbox: NetOutbox, descriptor: number) {
+    this.#socket = socket;
+    this.#outbox = outbox;
+    this.#descriptor = descriptor;
+    this.#isCorked = false;
+    this.remoteAddress = addressOf(socket.remoteAddress, socket.remotePort);
+    this.localAddress = addressOf(socket.localAddress, socket.localPort);
+  }
+
+  get bufferedBytes(): number {
+    return this.#socket.writableLength;
+  }
+
+  write(bytes: Uint8Array): boolean {
+    if (!this.#socket.writable) return true;
+    const descriptor = this.#isCorked ? NO_DESCRIPTOR : this.#descriptor;
+    return this.#outbox.write(this.#socket, bytes, descriptor);
+  }
+
+  cork(): void {
+    this.#outbox.flush();
+    this.#isCorked = true;
+    this.#socket.cork();
+  }
+
+  uncork(): void {
+    this.#isCorked = false;
+    this.#socket.uncork();
+  }
+
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
+  end(): void {
+    this.#outbox.flush();
+    this.#socket.end();
+  }
+
+  destroy(): void {
+    this.#socket.destroy();
+  }
+}
+
+/** A Unix socket has no address of its own on the side of the client. */
+function addressOf(host: string | undefined, port: number | undefined): string {
+  if (host === undefined || port === undefined) return '';
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+}

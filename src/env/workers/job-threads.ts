@@ -1,0 +1,189 @@
+/**
+ * Worker threads for the jobs of one lane of all databases of a process. A thread has 10 MB and takes tens of milliseconds
+ * to start, so that it is made when there is a job for it, takes the next one of any database, and ends when it had none
+ * for a while. There are as many as the machine has cores, at least two; jobs beyond that wait, first come first served.
+ *
+ * A thread has one job at a time: when it dies it takes exactly one along. An idle thread does not keep the process alive,
+ * a running job does.
+ */
+import { availableParallelism } from 'node:os';
+import type { Worker } from 'node:worker_threads';
+import type { Log, Timer } from '../../base/env.js';
+import { errorFromPlain, NokvError } from '../../base/errors.js';
+import type { JobLogLine, JobReply, JobRequest } from './job-channel.js';
+import { NodeClock } from '../node-clock.js';
+
+/** How long an idle thread stays. */
+const IDLE_MS = 10_000;
+const THREADS_MIN = 2;
+
+/** A job, and who wants to hear of it. */
+export interface Task {
+  readonly job: unknown;
+  readonly log: Log;
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class JobThreads {
+  readonly #lane: string;
+  readonly #startWorker: () => Worker;
+  readonly #threadsMax: number;
+  readonly #waiting: Task[];
+  readonly #idle: JobThread[];
+  /** Threads there are, idle or not. */
+  #count: number;
+
+  /** `lane`: for errors. */
+  constructor(lane: string, startWorker: () => Worker) {
+    this.#lane = lane;
+    this.#startWorker = startWorker;
+    this.#threadsMax = Math.max(THREADS_MIN, availableParallelism());
+    this.#waiting = [];
+    this.#idle = [];
+    this.#count = 0;
+  }
+
+  run(task: Task): void {
+    this.#waiting.push(task);
+    this.#startNext();
+  }
+
+  /** Takes back a task that has not begun; false when it has. It hears nothing. */
+  withdraw(task: Task): boolean {
+    const at = this.#waiting.indexOf(task);
+    if (at >= 0) this.#waiting.splice(at, 1);
+    return at >= 0;
+  }
+
+  #startNext(): void {
+    while (this.#waiting.length > 0 && (this.#idle.length > 0 || this.#count < this.#threadsMax)) {
+      const task = this.#waiting.shift() as Task;
+      try {
+        // The one used last: the others come to their end.
+        const thread = this.#idle.pop() ?? this.#newThread();
+        thread.start(task);
+      } catch (error) {
+        // No worker file, or no thread to be had.
+        task.reject(error);
+      }
+    }
+  }
+
+  #newThread(): JobThread {
+    const thread = new JobThread(this.#lane, this.#startWorker(), {
+      onIdle: () => {
+        this.#idle.push(thread);
+        this.#startNext();
+      },
+      onEnd: () => {
+        const at = this.#idle.indexOf(thread);
+        if (at >= 0) this.#idle.splice(at, 1);
+        this.#count--;
+        this.#startNext();
+      },
+    });
+    this.#count++;
+    return thread;
+  }
+}
+
+interface ThreadEvents {
+  /** It takes a task again. */
+  readonly onIdle: () => void;
+  /** It takes none any more. Called once. */
+  readonly onEnd: () => void;
+}
+
+class JobThread {
+  readonly #lane: string;
+  readonly #worker: Worker;
+  readonly #events: ThreadEvents;
+  #task: Task | undefined;
+  #idleTimer: Timer | undefined;
+  #failure: unknown;
+  #isOver: boolean;
+
+  constructor(lane: string, worker: Worker, events: ThreadEvents) {
+    this.#lane = lane;
+    this.#worker = worker;
+    this.#events = events;
+    this.#task = undefined;
+    this.#idleTimer = undefined;
+    this.#failure = undefined;
+    this.#isOver = false;
+    worker.unref();
+    worker.on('message', (message: JobReply | JobLogLine) => this.#onMessage(message));
+    worker.on('error', (error) => (this.#failure = error));
+    worker.on('messageerror', (error) => {
+      this.#failure = error;
+      this.#terminate();
+    });
+    worker.on('exit', (exitCode) => this.#onExit(exitCode));
+  }
+
+  /** Requires that it is idle. A job that cannot be cloned is rejected at once. */
+  start(task: Task): void {
+    this.#idleTimer?.cancel();
+    const request: JobRequest = { job: task.job };
+    try {
+      this.#worker.postMessage(request);
+    } catch (error) {
+      task.reject(error);
+      this.#rest();
+      return;
+    }
+    this.#worker.ref();
+    this.#task = task;
+  }
+
+  #onMessage(message: JobReply | JobLogLine): void {
+    const task = this.#task;
+    if (task === undefined) return;
+    if (message.kind === 'log') {
+      task.log.write(message.level, message.event, message.fields);
+      return;
+    }
+    this.#task = undefined;
+    this.#worker.unref();
+    if (message.kind === 'result') task.resolve(message.result);
+    else task.reject(errorFromPlain(message.error));
+    this.#rest();
+  }
+
+  #rest(): void {
+    this.#idleTimer = new NodeClock().setTimer(IDLE_MS, () => {
+      this.#end();
+      this.#terminate();
+    });
+    this.#events.onIdle();
+  }
+
+  /** Node reports an uncaught exception by 'error' first, then by 'exit'. */
+  #onExit(exitCode: number): void {
+    this.#idleTimer?.cancel();
+    const task = this.#task;
+    this.#task = undefined;
+    task?.reject(
+      new NokvError('NOKV_IO', 'Cannot finish a background job: its worker thread stopped', {
+        hint: 'See the cause; the job is started again by the next attempt',
+        outcome: 'unknown',
+        retryable: true,
+        details: { op: 'job', lane: this.#lane, exitCode },
+        ...(this.#failure === undefined ? {} : { cause: this.#failure }),
+      }),
+    );
+    this.#end();
+  }
+
+  #end(): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#events.onEnd();
+  }
+
+  /** 'exit' follows, also when this fails. */
+  #terminate(): void {
+    this.#worker.terminate().catch(() => undefined);
+  }
+}

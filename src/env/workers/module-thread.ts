@@ -1,0 +1,75 @@
+/**
+ * A thread that runs a module of the program and answers calls. The module exports `serve`, which calls `serveCalls`. Requests
+ * and results are plain data; shared memory is shared. The thread keeps the process alive
+ * until it is terminated.
+ */
+import { parentPort, Worker } from 'node:worker_threads';
+import { assert } from '../../base/assert.js';
+import { errorFromPlain, errorToPlain, NokvError, type PlainError } from '../../base/errors.js';
+
+const START = `import(process.getBuiltinModule('node:worker_threads').workerData).then((module) => module.serve());`;
+
+type Reply = { readonly result: unknown } | { readonly error: PlainError };
+
+interface Call {
+  readonly resolve: (result: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class ModuleThread {
+  readonly #worker: Worker;
+  /** In the order in which they are answered. */
+  readonly #calls: Call[];
+  /** Why it answers no more. */
+  #failure: unknown;
+
+  /** `module`: its URL. */
+  constructor(module: string, name: string) {
+    this.#worker = new Worker(START, { eval: true, workerData: module, name });
+    this.#calls = [];
+    this.#failure = undefined;
+    this.#worker.on('message', (reply: Reply) => {
+      const call = this.#calls.shift();
+      if ('error' in reply) call?.reject(errorFromPlain(reply.error));
+      else call?.resolve(reply.result);
+    });
+    this.#worker.on('error', (error) => this.#fail(error));
+    this.#worker.on('exit', () => this.#fail(undefined));
+  }
+
+  /** Rejects with the error of the thread, also when it ends without an answer. */
+  call(request: unknown): Promise<unknown> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    return new Promise((resolve, reject) => {
+      this.#worker.postMessage(request);
+      this.#calls.push({ resolve, reject });
+    });
+  }
+
+  /** Whatever it is doing. */
+  async terminate(): Promise<void> {
+    await this.#worker.terminate();
+  }
+
+  #fail(cause: unknown): void {
+    const why = cause === undefined ? {} : { cause };
+    this.#failure ??= new NokvError('NOKV_IO', 'A thread ended before it had answered', why);
+    for (const call of this.#calls.splice(0)) call.reject(this.#failure);
+  }
+}
+
+/** In the thread: answers each call by what `answer` returns or throws, one after the other. */
+export function serveCalls(answer: (request: never) => unknown): void {
+  const port = parentPort;
+  assert(port !== null, 'module thread: started outside a worker thread');
+  let last = Promise.resolve();
+  port.on('message', (request: unknown) => {
+    last = last.then(async () => {
+      try {
+        port.postMessage({ result: await answer(request as never) });
+      } catch (error) {
+        port.postMessage({ error: errorToPlain(error) });
+      }
+    });
+  });
+}

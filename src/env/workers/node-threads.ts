@@ -1,0 +1,67 @@
+/**
+ * Threads of Node. On Linux a thread is known by the number that the system gives it, and can be seen to have ended, also when
+ * it was terminated; elsewhere every thread counts as alive.
+ */
+import { existsSync, readlinkSync } from 'node:fs';
+import { BroadcastChannel, receiveMessageOnPort, threadId } from 'node:worker_threads';
+import type { ThreadChannel, Threads } from '../../base/env.js';
+
+const TASKS = '/proc/self/task';
+
+/** Of the calling thread, whatever environment they were joined in: each hears what waits on one channel. */
+const listeners = new Set<() => void>();
+
+export class NodeThreads implements Threads {
+  /** As the system numbers it; undefined where it does not say. Read at the first use. */
+  #task: number | undefined;
+  #isRead: boolean;
+
+  constructor() {
+    this.#task = undefined;
+    this.#isRead = false;
+  }
+
+  get current(): number {
+    if (!this.#isRead) {
+      this.#task = readTask();
+      this.#isRead = true;
+    }
+    return this.#task ?? threadId + 1;
+  }
+
+  isAlive(thread: number): boolean {
+    return readTask() === undefined || existsSync(`${TASKS}/${thread}`);
+  }
+
+  join(name: string, hear: (message: unknown) => void): ThreadChannel {
+    const channel = new BroadcastChannel(name);
+    channel.onmessage = (event) => hear((event as { readonly data: unknown }).data);
+    channel.unref();
+    const take = (): unknown => receiveMessageOnPort(channel as never)?.message as unknown;
+    const hearWaiting = (): void => {
+      for (let message = take(); message !== undefined; message = take()) hear(message);
+    };
+    listeners.add(hearWaiting);
+    return {
+      post: (message) => channel.postMessage(message),
+      take,
+      close: () => {
+        listeners.delete(hearWaiting);
+        channel.close();
+      },
+    };
+  }
+
+  hearAll(): void {
+    for (const hearWaiting of [...listeners]) hearWaiting();
+  }
+}
+
+/** Of the calling thread. */
+function readTask(): number | undefined {
+  try {
+    return Number(/\/task\/(\d+)$/.exec(readlinkSync('/proc/thread-self'))?.[1]) || undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,313 @@
+/**
+ * What /metrics tells, by the guide of Prometheus: seconds and bytes, `_total` for what only rises, labels for parts.
+ * docs/reference/stats.md has the
+ * list; the rules and the dashboard in `monitoring` use these names.
+ */
+import { LATENCY_BOUNDS_MS } from './latency-histogram.js';
+import {
+  at,
+  by,
+  durations,
+  durationsBy,
+  each,
+  fields,
+  largest,
+  orNone,
+  type Metric,
+  SECONDS,
+  type Source,
+  states,
+} from './prometheus-sample.js';
+
+const gauge = (name: string, help: string, source: Source): Metric => {
+  return { name: `nokv_${name}`, type: 'gauge', help, source };
+};
+const counter = (name: string, help: string, source: Source): Metric => {
+  return { name: `nokv_${name}_total`, type: 'counter', help, source };
+};
+const histogram = (name: string, help: string, source: Source): Metric => {
+  return { name: `nokv_${name}_duration_seconds`, type: 'histogram', help, source };
+};
+
+const COMMAND_BOUNDS = { all: LATENCY_BOUNDS_MS, fromMs: 0, toMs: Infinity };
+
+const WRITES: readonly Metric[] = [
+  gauge('uptime_seconds', 'Since the database was opened.', at('uptime_ms', SECONDS)),
+  gauge('entries', 'Rows in memtables and tables, older versions included.', at('entries')),
+  counter('write_entries', 'Rows written, deletes included.', at('write.entries_total')),
+  counter(
+    'write_batches',
+    'Groups of writes: one record of the log each.',
+    at('write.batches_total'),
+  ),
+  counter('write_bytes', 'Bytes written to the log.', at('write.bytes_total')),
+  gauge('write_queue_bytes', 'Writes that wait now.', at('write.queue_bytes')),
+  gauge('write_queue_depth', 'How many writes wait now.', at('write.queue_depth')),
+  gauge(
+    'write_held_back',
+    'Whether writers are slowed down or stopped: 1 for the mode that is on.',
+    states('mode', 'write.throttle_mode', ['slowdown', 'stop']),
+  ),
+  counter('write_stalls', 'Times that a writer was stopped.', at('write.stall_count')),
+  counter(
+    'write_stall_seconds',
+    'Time that writers were stopped, of all writers together.',
+    at('write.stall_ms', SECONDS),
+  ),
+  counter(
+    'write_delay_seconds',
+    'Time that writers were slowed down.',
+    at('write.delayed_ms', SECONDS),
+  ),
+  gauge(
+    'write_is_failed',
+    '1 after a failed sync: writes are refused until the database is opened again.',
+    at('write.is_failed'),
+  ),
+  histogram('sync', 'Syncs of the log to disk.', durations('write.sync_latency')),
+  counter('hot_key_refusals', 'Writes refused by hotKeyWriteLimit.', at('write.hot_key_limited')),
+];
+
+const TREE: readonly Metric[] = [
+  histogram('flush', 'Memtables written to tables.', durations('flush.latency', true)),
+  counter('flush_failures', 'Flushes that failed; they are tried again.', at('flush.failed')),
+  gauge('flush_pending', 'Memtables that wait for their flush.', at('flush.pending')),
+  histogram('compaction', 'Compactions.', durations('compaction.latency', true)),
+  counter('compaction_failures', 'Compactions that failed.', at('compaction.failed')),
+  counter(
+    'compaction_read_bytes',
+    'Table bytes that compactions read.',
+    at('compaction.bytes_read'),
+  ),
+  counter(
+    'compaction_written_bytes',
+    'Table bytes that they wrote.',
+    at('compaction.bytes_written'),
+  ),
+  counter(
+    'compaction_dropped_entries',
+    'Entries that compactions left out.',
+    by('reason', {
+      shadowed: 'compaction.dropped_shadowed',
+      covered: 'compaction.dropped_covered',
+      expired: 'compaction.dropped_expired',
+      tombstone: 'compaction.dropped_tombstones',
+    }),
+  ),
+  gauge('compaction_backlog', 'Levels that are due for a compaction.', at('compaction.backlog')),
+  gauge(
+    'compaction_max_score',
+    'How full the fullest level is: from 1 on it is due.',
+    at('compaction.max_score'),
+  ),
+  gauge('lsm_level_tables', 'Tables.', each('lsm.levels', 'level', 'tables')),
+  gauge('lsm_level_size_bytes', 'Size of the tables.', each('lsm.levels', 'level', 'size_bytes')),
+  gauge(
+    'lsm_level_score',
+    'How full the level is: from 1 on it is due.',
+    each('lsm.levels', 'level', 'score'),
+  ),
+  gauge(
+    'lsm_level_read_amp',
+    'Sorted runs that a read may have to look at.',
+    each('lsm.levels', 'level', 'read_amp'),
+  ),
+  counter(
+    'lsm_level_written_bytes',
+    'Table bytes written into the level, flushes included.',
+    each('lsm.levels', 'level', 'bytes_written'),
+  ),
+  gauge('memtables', 'Memtables, the one that is written to included.', at('memtable.count')),
+  gauge('memtable_bytes', 'What is in them.', at('memtable.bytes')),
+];
+
+const FILES: readonly Metric[] = [
+  gauge('wal_bytes', 'Write-ahead logs.', at('wal.bytes')),
+  gauge(
+    'wal_replay_estimate_seconds',
+    'What the next open would spend on them.',
+    at('wal.replay_estimate_ms', SECONDS),
+  ),
+  gauge('value_log_bytes', 'Size of the value log.', at('value_log.bytes')),
+  gauge('value_log_garbage_bytes', 'What of it nobody refers to.', at('value_log.garbage_bytes')),
+  counter('value_log_reads', 'Values read from it.', at('value_log.reads')),
+  counter(
+    'value_log_moved_bytes',
+    'Live values that collections copied.',
+    at('value_log.gc.bytes_moved'),
+  ),
+  gauge('disk_free_bytes', 'What the disk of the database has left.', at('disk.free_bytes')),
+  gauge(
+    'disk_reserve_bytes',
+    'What writes leave free of it: below, they are refused.',
+    at('disk.reserve_bytes'),
+  ),
+];
+
+const READS: readonly Metric[] = [
+  counter(
+    'cache_hits',
+    'What a cache was asked for, and had; rows are asked for by point reads.',
+    by('cache', {
+      rows: 'cache.rows.hits',
+      l0_blocks: 'cache.block.hitsL0',
+      blocks: 'cache.block.hitsOther',
+    }),
+  ),
+  counter(
+    'cache_misses',
+    'What it did not have.',
+    by('cache', {
+      rows: 'cache.rows.misses',
+      l0_blocks: 'cache.block.missesL0',
+      blocks: 'cache.block.missesOther',
+    }),
+  ),
+  counter(
+    'cache_evictions',
+    'What was taken out of a cache for others.',
+    by('cache', { rows: 'cache.rows.evictions', blocks: 'cache.block.evictions' }),
+  ),
+  gauge(
+    'cache_used_bytes',
+    'Memory of the caches.',
+    by('cache', {
+      rows: 'cache.rows.bytes',
+      blocks: 'cache.block.usedBytes',
+      indexes: 'cache.index.indexBytes',
+    }),
+  ),
+  gauge('snapshots', 'Open snapshots.', at('readers.snapshots')),
+  gauge(
+    'snapshot_oldest_timestamp_seconds',
+    'When the oldest open snapshot was made, seconds since 1970; 0: there is none.',
+    orNone(at('readers.oldest_snapshot_ms', SECONDS), at('readers.snapshots')),
+  ),
+  gauge('scans', 'Open scans.', at('readers.scans')),
+  gauge('transactions', 'Open transactions.', at('txns_active')),
+  counter(
+    'transactions_ended',
+    'Transactions by how they ended; failed ones include conflicts.',
+    by('outcome', {
+      committed: 'txns_committed',
+      conflict: 'txns_conflicts',
+      failed: 'txn.failed',
+      rolled_back: 'txn.rolled_back',
+      expired: 'txn.expired',
+    }),
+  ),
+];
+
+const REDIS: readonly Metric[] = [
+  counter('redis_commands', 'Commands executed.', at('redis.commands_total')),
+  histogram(
+    'redis_command',
+    'Commands, on the thread: the wait for the disk is not in it.',
+    durationsBy('command', 'redis.latency', COMMAND_BOUNDS),
+  ),
+  counter('redis_errors', 'Errors answered.', at('redis.errors_total')),
+  counter('redis_slow_commands', 'Commands that went to the slow log.', at('redis.slow_commands')),
+  gauge('redis_connections', 'Clients that are connected.', at('redis.connections_active')),
+  counter('redis_connections_accepted', 'Clients let in.', at('redis.connections_accepted')),
+  counter('redis_connections_refused', 'Clients turned away.', at('redis.connections_refused')),
+  counter('redis_received_bytes', 'From clients.', at('redis.bytes_in')),
+  counter('redis_sent_bytes', 'To clients.', at('redis.bytes_out')),
+  counter('redis_expired_keys', 'Keys that expired.', at('redis.expired_keys')),
+  counter('redis_auth_failures', 'Wrong passwords.', at('redis.auth_failures')),
+];
+
+const CLUSTER: readonly Metric[] = [
+  gauge('raft_regions', 'Regions of which the node has a replica.', at('raft.regions')),
+  gauge('raft_leaders', 'Regions that it leads.', at('raft.leaders')),
+  gauge(
+    'raft_regions_without_leader',
+    'Regions of which it knows no leader.',
+    at('raft.regions_without_leader'),
+  ),
+  gauge(
+    'raft_regions_missing_member',
+    'Regions that it leads without hearing of each member.',
+    at('raft.regions_missing_member'),
+  ),
+  gauge(
+    'raft_apply_lag_entries',
+    'Committed entries that are not applied yet, of the region with the most.',
+    largest('raft.by_region', 'committed_lag'),
+  ),
+  gauge('raft_log_bytes', 'The raft log.', at('raft.log_bytes')),
+  gauge(
+    'raft_is_failed',
+    '1: the node has stopped for good, until it is started again.',
+    at('raft.is_failed'),
+  ),
+  histogram('raft_sync', 'Syncs of the raft log.', durations('raft.sync_latency')),
+  histogram(
+    'request',
+    'Requests of clients and stores.',
+    durationsBy('call', 'raft.request_latency'),
+  ),
+  counter(
+    'request_failures',
+    'Requests answered with an error; callers ask again after most of them.',
+    fields('code', 'raft.request_failures'),
+  ),
+  gauge(
+    'node_connections',
+    'Connections that are open.',
+    by('from', { clients: 'raft.client_connections', stores: 'raft.store_connections' }),
+  ),
+  gauge('pd_is_leader', '1: this member leads the control plane.', at('pd.is_leader')),
+  gauge('pd_regions', 'Regions of the cluster.', at('pd.regions')),
+  gauge(
+    'pd_stores_by_state',
+    'Stores of the cluster, as the leader sees them.',
+    fields('state', 'pd.stores_by_state'),
+  ),
+  gauge(
+    'pd_regions_without_leader',
+    'Regions as whose leader no store reports.',
+    at('pd.regions_without_leader'),
+  ),
+  gauge(
+    'pd_regions_missing_member',
+    'Regions whose leaders do not hear of each member.',
+    at('pd.regions_missing_member'),
+  ),
+  counter('pd_timestamps', 'Timestamps given out.', at('pd.timestamps')),
+  counter(
+    'pd_operators',
+    'Moves of replicas and leaders that have ended.',
+    by('outcome', { done: 'pd.operators_done', failed: 'pd.operators_failed' }),
+  ),
+];
+
+const PROCESS: readonly Metric[] = [
+  {
+    name: 'process_cpu_seconds_total',
+    type: 'counter',
+    help: 'Processor time of the whole process.',
+    source: at('process.cpuSeconds'),
+  },
+  {
+    name: 'process_resident_memory_bytes',
+    type: 'gauge',
+    help: 'Memory of the whole process.',
+    source: at('process.residentBytes'),
+  },
+  {
+    name: 'process_start_time_seconds',
+    type: 'gauge',
+    help: 'When the process began, seconds since 1970.',
+    source: at('process.startSeconds'),
+  },
+];
+
+export const METRICS: readonly Metric[] = [
+  ...WRITES,
+  ...TREE,
+  ...FILES,
+  ...READS,
+  ...REDIS,
+  ...CLUSTER,
+  ...PROCESS,
+];

@@ -1,0 +1,53 @@
+/**
+ * What programs of ours keep in the system family of a database, where a replica is alone with it. Positions of imports and the value
+ * of Redis' empty key go to the family of notes, which every replica has; counts and indexes of the gateway are made anew.
+ */
+import type { BatchOperation } from '../engine/batch.js';
+import type { ClusterDb } from '../engine/region/cluster-db.js';
+import { KIND_PUT } from '../engine/entry.js';
+import { FAMILY_NOTES, FAMILY_SYSTEM } from '../engine/key.js';
+import { NOTES_FAMILY, SYSTEM_FAMILY } from '../engine/requests.js';
+import { IMPORT_PREFIX } from '../tools/transfer/import-position.js';
+import {
+  COUNT_KEY,
+  EMPTY_KEY,
+  EXPIRY_END,
+  EXPIRY_PREFIX,
+} from '../redis/backend/embedded/layout.js';
+import { deleteOf, rangeDeleteOf } from '../redis/backend/embedded/operations.js';
+
+/** For a database that becomes a replica. */
+export function toNotes(db: ClusterDb): BatchOperation[] {
+  return [
+    deleteOf(FAMILY_SYSTEM, COUNT_KEY),
+    rangeDeleteOf(FAMILY_SYSTEM, EXPIRY_PREFIX, EXPIRY_END),
+    ...moved(db, FAMILY_SYSTEM, FAMILY_NOTES),
+  ];
+}
+
+/** For a replica that becomes a database of its own. */
+export function fromNotes(db: ClusterDb): BatchOperation[] {
+  return moved(db, FAMILY_NOTES, FAMILY_SYSTEM);
+}
+
+function moved({ db }: ClusterDb, from: number, to: number): BatchOperation[] {
+  const operations: BatchOperation[] = [];
+  const columnFamily = from === FAMILY_SYSTEM ? SYSTEM_FAMILY : NOTES_FAMILY;
+  const spans = [
+    { columnFamily, gte: EMPTY_KEY, lte: EMPTY_KEY },
+    { columnFamily, prefix: IMPORT_PREFIX },
+  ];
+  for (const span of spans) {
+    const iterator = db.iterator(span);
+    try {
+      for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
+        const { key, value, expiresAt } = iterator;
+        operations.push({ kind: KIND_PUT, family: to, key, value, expiresAt, version: 0 });
+        operations.push(deleteOf(from, key));
+      }
+    } finally {
+      iterator.close();
+    }
+  }
+  return operations;
+}

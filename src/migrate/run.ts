@@ -1,0 +1,278 @@
+/**
+ * `nokv migrate run`: the whole path of a directory into a cluster, each step as its own command would do it. Interrupted anywhere, it is
+ * run again: what is done is found, and passed over.
+ */
+import type { TlsMaterial } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
+import { settledPath } from '../engine/files/settled-path.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { sharedSecretOf } from '../env/shared-secret.js';
+import { addressOf, isEverywhere } from '../rpc/address.js';
+import { checkReach, isLoopback } from '../rpc/net/server.js';
+import { newClusterId } from '../config/cluster-id.js';
+import { Playground } from '../tools/playground/playground.js';
+import { type ServedNode, serve } from '../node/store/serve.js';
+import { REPLICAS } from '../config/topology-file.js';
+import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
+import { beginMigration, mustBeEligible } from './begin.js';
+import { expandTo, type MembersOptions, type Target, waitingNode } from './members.js';
+
+export interface RunOptions extends Omit<ClusterPlace, 'cluster'> {
+  readonly workdir: string;
+  readonly recovers: boolean;
+  /** For each store to have its copy. */
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  /** A step begins, or has come to this. */
+  readonly onStep: (step: string) => void;
+}
+
+export interface RunStep {
+  readonly step: string;
+  readonly elapsed_ms: number;
+}
+
+/** What came of it. */
+export interface Migrated {
+  readonly workdir: string;
+  readonly cluster_id: string;
+  /** Store ids with their addresses. */
+  readonly stores: readonly { readonly store_id: number; readonly addr: string }[];
+  readonly steps: readonly RunStep[];
+  /** Stores that got no copy. */
+  readonly missing: readonly MissingCopy[];
+}
+
+export interface MissingCopy {
+  readonly store_id: number;
+  readonly reason: string;
+}
+
+const { clock } = createNodeEnv();
+
+/** Steps with the time they take. */
+class Steps {
+  readonly done: RunStep[] = [];
+  readonly #options: Pick<RunOptions, 'signal' | 'onStep'>;
+
+  constructor(options: Pick<RunOptions, 'signal' | 'onStep'>) {
+    this.#options = options;
+  }
+
+  async run<T>(step: string, work: () => Promise<T>): Promise<T> {
+    this.#options.signal.throwIfAborted();
+    this.#options.onStep(step);
+    const startMs = clock.monotonicMs();
+    const result = await work();
+    this.done.push({ step, elapsed_ms: Math.round(clock.monotonicMs() - startMs) });
+    return result;
+  }
+
+  /** One after the other. Returns those that got none; an order that makes no sense is one, too. @throws the reason of the signal */
+  async expand(place: MembersOptions, targets: readonly Target[]): Promise<MissingCopy[]> {
+    const { signal, onStep } = this.#options;
+    const left = targets.map(({ storeId }) => `copy it to store ${storeId}`);
+    const missing: MissingCopy[] = [];
+    let atMs = clock.monotonicMs();
+    if (left[0] !== undefined) onStep(left[0]);
+    const work = expandTo({ ...place, signal }, targets, (end) => {
+      const nowMs = clock.monotonicMs();
+      const step = left.shift() ?? '';
+      if ('failure' in end) {
+        const reason = end.failure instanceof Error ? end.failure.message : String(end.failure);
+        missing.push({ store_id: end.store_id, reason });
+        onStep(`store ${end.store_id} has no copy: ${reason}`);
+      } else this.done.push({ step, elapsed_ms: Math.round(nowMs - atMs) });
+      atMs = nowMs;
+      if (left[0] !== undefined) onStep(left[0]);
+    });
+    await work.catch((error: unknown) => {
+      if (signal.aborted || missing.length === 0) throw error;
+    });
+    return missing;
+  }
+}
+
+/** What would be done, after every check that changes nothing. @throws as runHere, runOnto */
+export async function dryRun(
+  options: RunOptions,
+  addr: string,
+  addresses: readonly string[],
+  nodes: number,
+): Promise<readonly string[]> {
+  const workdir = settledPath(createNodeEnv().fs, options.workdir);
+  const { mode, clusterId, storeId = 1 } = readMode(createNodeEnv().fs, workdir);
+  const isDone = MEMBER_MODES.includes(mode);
+  if (!isDone) mustBeEligible(workdir, options.recovers);
+  const own = { storeId, peerId: 0, address: addr };
+  const targets = await findTargets(options, own, addresses, clusterId);
+  const others =
+    addresses.length > 0
+      ? targets.map((target) => `store ${target.storeId} at ${target.address}`)
+      : Array.from({ length: nodes - 1 }, (_, i) => `store ${storeId + 1 + i} on this machine`);
+  const first = `make ${workdir} the first replica, store ${storeId}`;
+  return [
+    isDone ? `${first} (done)` : first,
+    addresses.length > 0 ? `serve it at ${addr}` : 'serve it on this machine',
+    ...others.map((other) => `copy it to ${other}`),
+  ];
+}
+
+/**
+ * Into a cluster on this machine, whose other nodes are in the folder `home`. `pd`: processes of the control plane, which gives regions to
+ * those beyond the third.
+ * @throws as beginMigration, changeMembers
+ */
+export async function runHere(
+  options: RunOptions,
+  home: string,
+  nodes: number,
+  pd = 0,
+): Promise<{ migrated: Migrated; cluster: Playground }> {
+  const env = createNodeEnv();
+  const workdir = settledPath(env.fs, options.workdir);
+  const steps = new Steps(options);
+  const found = readMode(env.fs, workdir);
+  if (!MEMBER_MODES.includes(found.mode)) mustBeEligible(workdir, options.recovers);
+  const adopted = { workdir, clusterId: found.clusterId, storeId: found.storeId ?? 1 };
+  const cluster = await Playground.adopt(home, adopted, nodes, pd);
+  const { cluster_id: clusterId } = cluster.topology;
+  await steps.run('make it the first replica', () => begin(options, clusterId, adopted.storeId));
+  const [first, ...others] = cluster.stores;
+  if (first === undefined) throw new NokvError('NOKV_INVALID', 'The cluster has no node');
+  await steps.run('start the nodes', async () => {
+    await cluster.start();
+    // The others answer that they wait to be added.
+    for (const { name } of cluster.nodes()) {
+      const problem = await cluster.untilHealthy(START_MS, name, options.signal);
+      if (problem !== '') throw cluster.unhealthy(problem);
+    }
+  });
+  const place = { ...options, cluster: first.address, region: 1, workdir };
+  const copied = pd === 0 ? others : others.slice(0, REPLICAS - 1);
+  const targets = copied.map(({ storeId }) => ({ storeId, peerId: 0, address: '' }));
+  const missing = await steps.expand(place, targets);
+  const problem = await cluster.untilHealthy(START_MS, undefined, options.signal);
+  if (problem !== '') throw cluster.unhealthy(problem);
+  const stores = cluster.stores.map(({ storeId, address }) => ({
+    store_id: storeId,
+    addr: address,
+  }));
+  const migrated = { workdir, cluster_id: clusterId, stores, steps: steps.done, missing };
+  return { cluster, migrated };
+}
+
+/**
+ * Onto nodes that wait elsewhere (`nokv serve --join`). The first replica is served by this process, at `addr`, where the others reach it.
+ * @throws as runHere; then it serves no more
+ */
+export async function runOnto(
+  options: RunOptions,
+  addr: string,
+  addresses: readonly string[],
+  allowEverybody: boolean,
+): Promise<{ migrated: Migrated; node: ServedNode }> {
+  const env = createNodeEnv();
+  const workdir = settledPath(env.fs, options.workdir);
+  const steps = new Steps(options);
+  const found = readMode(env.fs, workdir);
+  if (!MEMBER_MODES.includes(found.mode)) mustBeEligible(workdir, options.recovers);
+  const storeId = found.storeId ?? 1;
+  const own = { storeId, peerId: 0, address: addr };
+  const targets = await findTargets(options, own, addresses, found.clusterId);
+  const clusterId = found.clusterId ?? newClusterId(env.random);
+  await mustBeAbleToServe(options, addr, allowEverybody);
+  await steps.run('make it the first replica', () => begin(options, clusterId, storeId));
+  const node = await steps.run('serve it', () =>
+    serve({
+      workdir,
+      clusterId,
+      storeId,
+      listen: addr,
+      stores: [{ storeId, address: addr }],
+      isFirstStart: false,
+      secret: credentialsOf(options).secret,
+      certFile: options['tls-cert'],
+      keyFile: options['tls-key'],
+      caFile: options['tls-ca'],
+      allowEverybody,
+    }),
+  );
+  // Clients are there by now: the node goes on also when another one gets no copy.
+  const place = { ...options, cluster: addr, region: found.regionId ?? 1, workdir };
+  const missing = await steps.expand(place, targets).catch(async (error: unknown) => {
+    await node.stop();
+    throw error;
+  });
+  const all = [{ storeId, address: addr }, ...targets].filter(
+    (one) => !missing.some((store) => store.store_id === one.storeId),
+  );
+  const stores = all.map((one) => ({ store_id: one.storeId, addr: one.address }));
+  return { node, migrated: { workdir, cluster_id: clusterId, stores, steps: steps.done, missing } };
+}
+
+/** Before anything is changed. @throws NokvError NOKV_INVALID when everybody could get in, IoError when the address is taken */
+async function mustBeAbleToServe(
+  options: RunOptions,
+  addr: string,
+  allowEverybody: boolean,
+): Promise<void> {
+  const [address, { secret, tls }] = [addressOf(addr), credentialsOf(options)];
+  const proof = secret === undefined ? undefined : sharedSecretOf(secret);
+  checkReach(address, { secret: proof, tls: tls as TlsMaterial | undefined, allowEverybody });
+  const listener = await createNodeEnv().net?.listen(address, undefined, (connection) => {
+    connection.destroy();
+    const nothing = (): void => undefined;
+    return { onData: nothing, onDrain: nothing, onEnd: nothing, onClose: nothing };
+  });
+  await listener?.close();
+}
+
+/** For a leader, and for nodes to answer. */
+const START_MS = 30_000;
+
+/** Nothing when it was done before. */
+async function begin(
+  { workdir, recovers }: RunOptions,
+  clusterId: string,
+  storeId: number,
+): Promise<void> {
+  const { fs } = createNodeEnv();
+  if (MEMBER_MODES.includes(readMode(fs, settledPath(fs, workdir)).mode)) return;
+  const ids = { clusterId, storeId, regionId: undefined, peerId: undefined };
+  await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined });
+}
+
+/** All that are named can take a copy, so that nothing is begun that cannot be finished. @throws NokvError NOKV_INVALID, as waitingNode */
+async function findTargets(
+  options: RunOptions,
+  own: Target,
+  addresses: readonly string[],
+  clusterId: string | undefined,
+): Promise<readonly Target[]> {
+  const targets: Target[] = [];
+  for (const address of addresses) {
+    if (isEverywhere(own.address) || (isLocal(own.address) && !isLocal(address))) {
+      throw new NokvError('NOKV_INVALID', `The node at ${address} cannot reach ${own.address}`, {
+        hint: 'Give --addr HOST:PORT as other machines reach this one',
+      });
+    }
+    const target = await waitingNode(address, { ...options, cluster: address }, clusterId);
+    const twin = [own, ...targets].find((one) => one.storeId === target.storeId);
+    if (twin !== undefined) {
+      throw new NokvError(
+        'NOKV_INVALID',
+        `The nodes at ${twin.address} and ${address} are both store ${target.storeId}`,
+        { hint: 'Start each with another --store-id' },
+      );
+    }
+    targets.push(target);
+  }
+  return targets;
+}
+
+function isLocal(address: string): boolean {
+  const at = addressOf(address);
+  return 'path' in at || isLoopback(at.host);
+}

@@ -1,0 +1,241 @@
+/** How far the migration of a workdir is: from its files, and from a node that is asked. `nokv migrate plan`, `status` and `report`. */
+import { NokvError } from '../base/errors.js';
+import { shellWord } from '../base/shell-word.js';
+import {
+  CLUSTER,
+  type Mode,
+  PREPARING,
+  readMode,
+  SEEDED,
+  STANDALONE,
+} from '../engine/files/mode-file.js';
+import type { Finding } from '../engine/inspect/findings.js';
+import { settledPath } from '../engine/files/settled-path.js';
+import { holderOf } from '../env/lock/directory-lock.js';
+import { createNodeEnv } from '../env/node-env.js';
+import { foreignOwner, writeObstacle } from '../env/write-access.js';
+import { type Plan, planMigration } from './plan.js';
+import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
+import type { NodeStatus } from '../rpc/messages/calls.js';
+import { askNode } from '../client/admin/ask-node.js';
+import { readRegions } from '../tools/inspect/stored-regions.js';
+import type { Credentials } from '../client/connect-to.js';
+
+/** Which node to ask, if any. */
+export interface AskedNode {
+  readonly address: string | undefined;
+  /** 0: the one of the workdir. */
+  readonly region: number;
+  readonly timeoutMs: number;
+  readonly credentials: Credentials;
+}
+
+export interface Runtime {
+  readonly addr: string;
+  readonly region_id: number;
+  /** The node has heard of the region. */
+  readonly known: boolean;
+  /** It has a replica that takes part. */
+  readonly hosted: boolean;
+  readonly leader: boolean;
+  readonly local_peer_id: number;
+  readonly leader_store_id: number;
+  readonly leader_peer_id: number;
+  readonly membership: readonly {
+    readonly store_id: number;
+    readonly peer_id: number;
+    readonly role: string;
+  }[];
+  readonly applied_index: number;
+}
+
+export interface MigrationStatus {
+  readonly workdir: string;
+  readonly mode: string;
+  readonly store_id: number | null;
+  readonly region_id: number | null;
+  readonly peer_id: number | null;
+  readonly local_catalog_regions: number;
+  readonly next: string;
+  readonly resume_hint: string;
+  readonly warnings: readonly string[];
+  readonly checkpoint: StoredProgress | null;
+  readonly runtime: Runtime | null;
+  /** Why there is no `runtime`, when one was asked for. */
+  readonly runtime_error: string | null;
+}
+
+export type ReportStage =
+  | 'standalone-ready'
+  | 'standalone-blocked'
+  | 'seed-preparing'
+  | 'seed-ready'
+  | 'cluster-active'
+  | 'unknown';
+
+export interface MigrationReport {
+  readonly workdir: string;
+  readonly mode: string;
+  readonly stage: ReportStage;
+  readonly summary: string;
+  readonly ready_for_init: boolean;
+  readonly ready_for_serve: boolean;
+  readonly resume_hint: string;
+  readonly next_steps: readonly string[];
+  readonly plan: Plan | null;
+  readonly status: MigrationStatus;
+}
+
+/** `findings`: of a check of all files, if there was one. @throws IoError when the directory cannot be read */
+export function planWorkdir(workdir: string, findings?: readonly Finding[]): Plan {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const path = settledPath(env.fs, workdir);
+  const [holder, obstacle] = [holderOf(path, env.host), writeObstacle(path)];
+  const owner = obstacle === undefined ? foreignOwner(path) : undefined;
+  return planMigration(env, path, { holder, obstacle, owner, findings });
+}
+
+/** A node that does not answer is no error: the files say what there is. @throws CorruptionError, IoError */
+export async function statusOf(workdir: string, asked: AskedNode): Promise<MigrationStatus> {
+  const { fs } = createNodeEnv({ keepAccessTimes: true });
+  const path = settledPath(fs, workdir);
+  const mode = readMode(fs, path);
+  const checkpoint = readProgress(fs, path);
+  const isMember = mode.mode === SEEDED || mode.mode === CLUSTER;
+  const warnings: string[] = [];
+  const regions = isMember ? await countRegions(path, warnings) : 0;
+  const region = asked.region === 0 ? (mode.regionId ?? 1) : asked.region;
+  const { runtime, runtime_error } = await askRuntime(asked, region);
+  return {
+    workdir: path,
+    mode: mode.mode,
+    store_id: mode.storeId ?? null,
+    region_id: mode.regionId ?? null,
+    peer_id: mode.peerId ?? null,
+    local_catalog_regions: regions,
+    next: nextSteps(path, mode, runtime)[0] ?? '',
+    resume_hint: checkpoint === undefined ? '' : resumeHint(checkpoint),
+    warnings,
+    checkpoint: checkpoint ?? null,
+    runtime,
+    runtime_error,
+  };
+}
+
+const KEEPS_HISTORY =
+  'it keeps every version of a row, for the sake of those of the application: let them go with "nokv regions drop-history"';
+
+async function countRegions(workdir: string, warnings: string[]): Promise<number> {
+  try {
+    const { regions } = await readRegions(workdir);
+    if (regions.some(({ row }) => row.keepsHistory)) warnings.push(KEEPS_HISTORY);
+    return regions.length;
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    warnings.push(`its regions cannot be read: ${error.message}`);
+    return 0;
+  }
+}
+
+async function askRuntime(
+  { address, timeoutMs, credentials }: AskedNode,
+  region: number,
+): Promise<Pick<MigrationStatus, 'runtime' | 'runtime_error'>> {
+  if (address === undefined) return { runtime: null, runtime_error: null };
+  try {
+    const status = await askNode(address, credentials, { timeoutMs });
+    return { runtime: runtimeOf(address, status, region), runtime_error: null };
+  } catch (error) {
+    if (!(error instanceof NokvError)) throw error;
+    return { runtime: null, runtime_error: error.message };
+  }
+}
+
+function runtimeOf(address: string, { regions }: NodeStatus, regionId: number): Runtime {
+  const region = regions.find((one) => one.regionId === regionId);
+  const members = region?.members ?? [];
+  const leaderStore = region?.leaderStore ?? 0;
+  return {
+    addr: address,
+    region_id: regionId,
+    known: region !== undefined,
+    hosted: members.some(({ peerId }) => peerId === region?.peerId),
+    leader: region?.role === 'leader',
+    local_peer_id: region?.peerId ?? 0,
+    leader_store_id: leaderStore,
+    leader_peer_id: members.find(({ storeId }) => storeId === leaderStore)?.peerId ?? 0,
+    membership: members.map(({ storeId, peerId, role }) => ({
+      store_id: storeId,
+      peer_id: peerId,
+      role,
+    })),
+    applied_index: region?.applied ?? 0,
+  };
+}
+
+/** Commands, the first one now. */
+function nextSteps(workdir: string, { mode, storeId }: Mode, runtime: Runtime | null): string[] {
+  const place = `--workdir ${shellWord(workdir)}`;
+  const serve = `nokv serve ${place} --store-id ${storeId ?? 1} --addr HOST:PORT`;
+  const expand = `nokv migrate expand --addr ${runtime?.addr ?? 'HOST:PORT'} --target STORE@HOST:PORT ${place}`;
+  switch (mode) {
+    case STANDALONE:
+      return [`nokv migrate plan ${place}`, `nokv migrate init ${place}`, serve, expand];
+    case PREPARING:
+      return [`nokv migrate init ${place}`, serve, expand];
+    case SEEDED:
+      return [serve, expand];
+    case CLUSTER: {
+      if (runtime === null) return [serve, expand];
+      const isAlone = runtime.membership.length <= 1;
+      return isAlone ? [expand] : [`nokv regions --cluster ${runtime.addr}`];
+    }
+    default:
+      return [];
+  }
+}
+
+const SUMMARIES: Readonly<Record<ReportStage, string>> = {
+  'standalone-ready': 'a database of its own, ready to become a replica',
+  'standalone-blocked': 'a database of its own; something stands in the way of a migration',
+  'seed-preparing': 'a migration was begun and is not finished: run it again, or roll it back',
+  'seed-ready': 'the first replica of a cluster that has not been served yet',
+  'cluster-active': 'a replica of a cluster',
+  unknown: 'in a mode that this version does not know',
+};
+
+/** @throws as statusOf */
+export async function reportOf(workdir: string, asked: AskedNode): Promise<MigrationReport> {
+  const status = await statusOf(workdir, asked);
+  const { fs } = createNodeEnv({ keepAccessTimes: true });
+  const isBegun = status.mode !== STANDALONE && status.mode !== PREPARING;
+  const plan = isBegun ? null : planWorkdir(workdir);
+  const stage = stageOf(status.mode, plan);
+  return {
+    workdir: status.workdir,
+    mode: status.mode,
+    stage,
+    summary: SUMMARIES[stage],
+    ready_for_init: plan?.eligible === true,
+    ready_for_serve: isBegun && status.store_id !== null && status.local_catalog_regions > 0,
+    resume_hint: status.resume_hint,
+    next_steps: nextSteps(status.workdir, readMode(fs, status.workdir), status.runtime),
+    plan,
+    status,
+  };
+}
+
+function stageOf(mode: string, plan: Plan | null): ReportStage {
+  switch (mode) {
+    case STANDALONE:
+      return plan?.eligible === true ? 'standalone-ready' : 'standalone-blocked';
+    case PREPARING:
+      return 'seed-preparing';
+    case SEEDED:
+      return 'seed-ready';
+    case CLUSTER:
+      return 'cluster-active';
+    default:
+      return 'unknown';
+  }
+}

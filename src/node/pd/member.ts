@@ -1,0 +1,117 @@
+/** A member of the control plane: a store with the one region that holds what it knows, and the port at which it is asked. */
+import type { ClientTls, Env, ListenAddress, SharedSecret, TlsMaterial } from '../../base/env.js';
+import { MIB } from '../../base/limits.js';
+import type { OpenOptions } from '../../engine/options.js';
+import { pdRegion } from '../../pd/own-region.js';
+import { pdStoreId } from '../../rpc/pd-region.js';
+import { PdService } from '../../pd/pd-service.js';
+import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/snapshot.js';
+import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import type { RaftTimes } from '../../raftstore/peer.js';
+import { pinnedTo } from '../../rpc/messages/cluster-record.js';
+import { PeerTransport } from '../../rpc/net/peer-transport.js';
+import { checkReach, serveRpc } from '../../rpc/net/server.js';
+import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
+import { storeCaller } from './store-caller.js';
+
+export interface PdMemberOptions {
+  readonly workdir: string;
+  /** Of the cluster that it serves. */
+  readonly clusterId: string;
+  /** From 1. */
+  readonly member: number;
+  readonly listen: ListenAddress;
+  /** Of all members, this one included, by their numbers. */
+  readonly addresses: ReadonlyMap<number, string>;
+  /** An empty workdir becomes a member: once, never by itself. */
+  readonly isFirstStart: boolean;
+  /** It does, and waits until the others take it in. */
+  readonly isJoining?: boolean | undefined;
+  readonly tls?: TlsMaterial | undefined;
+  readonly peerTls?: ClientTls | undefined;
+  readonly secret?: SharedSecret | undefined;
+  readonly allowEverybody?: boolean | undefined;
+  readonly times?: RaftTimes | undefined;
+  readonly engine?: OpenOptions | undefined;
+  /** Timestamps and ids are given out without waiting for the reports of stores. */
+  readonly servesWithoutReports?: boolean | undefined;
+  /** Regions are moved, as these want it. Absent: they stay where they are. */
+  readonly schedule?: Partial<ScheduleOptions> | undefined;
+}
+
+/** What it knows is a few megabytes, and changes a few times a second. */
+const ENGINE: OpenOptions = {
+  memtableBytes: 4 * MIB,
+  memtableCount: 3,
+  cacheBytes: 8 * MIB,
+  indexCacheBytes: 8 * MIB,
+};
+const RAFT_LOG = { segmentBytes: 8 * MIB, cacheBytes: 4 * MIB };
+const LIMITS = { keptBytes: MIB, keptBytesMax: 16 * MIB };
+
+export interface PdMember extends ClusterNode {
+  readonly service: PdService;
+}
+
+/** @throws what openStore and serveRpc throw; then nothing is left open */
+export async function startPdMember(env: Env, options: PdMemberOptions): Promise<PdMember> {
+  const { clusterId, secret, tls, peerTls, allowEverybody = false } = options;
+  checkReach(options.listen, { tls, secret, allowEverybody });
+  const storeId = pdStoreId(options.member);
+  const stores = [...options.addresses].map(([member, address]) => {
+    return { storeId: pdStoreId(member), address };
+  });
+  const { records, provide } = pendingRecords();
+  const transport = new PeerTransport(env, {
+    clusterId,
+    storeId,
+    stores,
+    secret,
+    tls: peerTls,
+    records,
+  });
+  let service: PdService | undefined;
+  const close = (): void => {
+    service?.records.close();
+    transport.close();
+  };
+  let opened: OpenedStore | undefined;
+  try {
+    const members = stores.map((store) => store.storeId);
+    opened = await openStore(
+      env,
+      options.workdir,
+      {
+        clusterId,
+        storeId,
+        addresses: new Map(stores.map((store) => [store.storeId, store.address])),
+        members,
+        regions: [pdRegion(members)],
+        isPdMember: true,
+        isFirstStart: options.isFirstStart,
+        isJoining: options.isJoining,
+        times: options.times ?? DEFAULT_TIMES,
+        engine: { ...ENGINE, ...options.engine },
+        raftLog: RAFT_LOG,
+        limits: LIMITS,
+      },
+      transport,
+    );
+    const own = { sharedSecret: secret, ...(peerTls === undefined ? {} : { tls: peerTls }) };
+    const { schedule: wanted } = options;
+    const scheduling = wanted && {
+      options: { ...DEFAULT_SCHEDULE, ...wanted },
+      caller: storeCaller({ env, ...own, records: pinnedTo(opened.cluster) }),
+    };
+    const { servesWithoutReports } = options;
+    service = new PdService(env, opened, { scheduling, servesWithoutReports });
+    provide(service.records);
+    const serverOptions = { storeId, tls, secret, allowEverybody };
+    const server = await serveRpc(env, options.listen, serverOptions, service);
+    return { ...opened, service, server, close: closerOf(opened, server, close) };
+  } catch (error) {
+    close();
+    await opened?.close().catch(() => undefined);
+    throw error;
+  }
+}

@@ -1,0 +1,44 @@
+/** What a topology file says of one member of the control plane. */
+import { NokvError } from '../../base/errors.js';
+import { resolvePd, type Scope } from '../../config/topology.js';
+import { readTopology } from '../../config/topology-file.js';
+import type { ServePdOptions } from './serve-pd.js';
+
+export type PdPlace = Pick<
+  ServePdOptions,
+  'workdir' | 'clusterId' | 'listen' | 'addresses' | 'http'
+>;
+
+/** `workdir` goes before the one of the file. @throws NokvError NOKV_INVALID for another member, or without a directory */
+export function pdInTopology(
+  config: string,
+  id: number,
+  scope: Scope,
+  workdir: string | undefined,
+): PdPlace {
+  const topology = readTopology(config);
+  const members = resolvePd(topology, scope);
+  const own = members.find((member) => member.id === id);
+  if (own === undefined) {
+    const ids = members.map((member) => member.id).join(', ');
+    throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} has no member ${id} of "pd"`, {
+      hint:
+        ids === ''
+          ? 'It has no "pd" at all: see docs/operations/control-plane.md'
+          : `It has ${ids}`,
+    });
+  }
+  const directory = workdir ?? own.workdir;
+  if (directory === undefined) {
+    throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} names no directory for "pd"`, {
+      hint: 'Give --workdir, or work_dir in the file',
+    });
+  }
+  return {
+    workdir: directory,
+    clusterId: topology.cluster_id,
+    listen: own.listen,
+    addresses: new Map(members.map((member) => [member.id, member.address])),
+    http: own.http,
+  };
+}

@@ -1,0 +1,129 @@
+/** `nokv pd`: a member of the control plane with its files, and its HTTP endpoint. */
+import { NokvError } from '../../base/errors.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { sharedSecretOf } from '../../env/shared-secret.js';
+import { PdLink } from '../../pd/link/pd-link.js';
+import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
+import { addressOf } from '../../rpc/address.js';
+import { isLoopback } from '../../rpc/net/server.js';
+import { healthOf, startEndpoint } from '../store/node-endpoint.js';
+import { nodeStats } from '../store/node-stats.js';
+import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
+import type { PageQuery, StatsSource } from '../../metrics/metrics-server.js';
+import { DEFAULT_TIMES } from '../store/node.js';
+import { joinPd } from './join-pd.js';
+import { pageFiles } from './page-files.js';
+import { PdSite } from './pd-site.js';
+import { type PdMember, startPdMember } from './member.js';
+
+export interface ServePdOptions extends TlsFiles {
+  readonly workdir: string;
+  readonly clusterId: string;
+  readonly member: number;
+  readonly listen: string;
+  /** Of all members, this one included, by their numbers. */
+  readonly addresses: ReadonlyMap<number, string>;
+  readonly isFirstStart: boolean;
+  readonly isJoining: boolean;
+  readonly servesWithoutReports?: boolean | undefined;
+  /** Of the HTTP endpoint. */
+  readonly http?: string | undefined;
+  readonly secret?: string | undefined;
+  readonly allowEverybody: boolean;
+  readonly tickMs?: number | undefined;
+  /** What is wanted of regions and stores. */
+  readonly schedule: Partial<ScheduleOptions>;
+}
+
+export interface ServedPd {
+  readonly address: string;
+  readonly httpUrl: string | undefined;
+  stop(): Promise<void>;
+}
+
+/** An HTTP client waits for an election. */
+const HTTP_TIMESTAMP_MS = 3_000;
+
+/** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
+export async function servePd(options: ServePdOptions): Promise<ServedPd> {
+  const env = createNodeEnv();
+  const { clusterId, addresses, tickMs = DEFAULT_TIMES.tickMs } = options;
+  const tls = tlsOf(env.fs, options);
+  const secret = options.secret === undefined ? undefined : sharedSecretOf(options.secret);
+  const member = await startPdMember(env, {
+    ...options,
+    ...tls,
+    listen: addressOf(options.listen),
+    secret,
+    times: { ...DEFAULT_TIMES, tickMs },
+  });
+  // Whichever member is asked by HTTP, the one that leads answers.
+  const identity = () => ({ clusterId, storeId: 0, tls: tls.peerTls, secret });
+  const link =
+    options.http === undefined
+      ? undefined
+      : new PdLink(env, {
+          addresses: [...addresses.values()],
+          identity,
+          timestampMs: HTTP_TIMESTAMP_MS,
+        });
+  try {
+    if (options.isJoining) {
+      await joinPd(member, options.member, addresses, { env, ...credentialsOf(options, tls) });
+    }
+    // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
+    const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
+    const source = { ...sourceOf(member, link), ...siteOf(link, options), credentials };
+    const http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
+    return {
+      address: member.server.address,
+      httpUrl: http?.url,
+      stop: async () => {
+        await http?.close();
+        link?.close();
+        await member.close();
+      },
+    };
+  } catch (error) {
+    link?.close();
+    await member.close();
+    throw error;
+  }
+}
+
+function credentialsOf({ secret }: ServePdOptions, { peerTls }: ReturnType<typeof tlsOf>) {
+  return {
+    ...(secret === undefined ? {} : { secret }),
+    ...(peerTls === undefined ? {} : { tls: peerTls }),
+  };
+}
+
+function sourceOf(member: PdMember, link: PdLink | undefined): StatsSource {
+  const tso = async (query: PageQuery): Promise<object> => {
+    const count = countOf(query.get('batch'));
+    return { timestamp: await link?.timestamps(count, 0), count };
+  };
+  return {
+    stats: () => ({ ...nodeStats(member), pd: member.service.figures() }),
+    health: () => healthOf(member),
+    pages: new Map([['/tso', tso]]),
+  };
+}
+
+function siteOf(
+  link: PdLink | undefined,
+  { http, secret }: ServePdOptions,
+): Pick<StatsSource, 'site'> {
+  if (link === undefined || http === undefined) return {};
+  const at = addressOf(http);
+  const isNear = 'path' in at || isLoopback(at.host);
+  const view = (name: string): Promise<string> => link.view(name);
+  return { site: new PdSite({ files: pageFiles(), secret, isNear, view }) };
+}
+
+/** @throws NokvError NOKV_INVALID */
+function countOf(batch: string | null): number {
+  if (batch === null) return 1;
+  if (/^[1-9]\d{0,6}$/.test(batch)) return Number(batch);
+  throw new NokvError('NOKV_INVALID', 'Cannot give timestamps: batch is from 1 to 1000000');
+}

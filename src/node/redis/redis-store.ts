@@ -1,0 +1,101 @@
+/** What `nokv redis` serves: a database in its own process, or a cluster. Opened with what belongs to it, and closed as a whole. */
+import { NokvError } from '../../base/errors.js';
+import { reachCluster } from '../../client/routing/reach-cluster.js';
+import { type Db, openDb } from '../../engine/db.js';
+import type { OpenOptions } from '../../engine/options.js';
+import type { createNodeEnv } from '../../env/node-env.js';
+import type { Backend } from '../../redis/backend.js';
+import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
+import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
+import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
+import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
+import { loadOptions } from '../../api/open-workdir.js';
+
+export interface RedisStore {
+  readonly backend: Backend;
+  /** For INFO, by name: what an operator looks for first. */
+  figures(): ReadonlyMap<string, string | number>;
+  /** For /debug/vars. */
+  stats(): object;
+  /** Live keys, about. */
+  keyCount(): Promise<number>;
+  /** Makes everything durable first. */
+  close(): Promise<void>;
+}
+
+/** How long the end waits for commands that are under way in a cluster. */
+const CLOSE_MS = 3000;
+
+type NodeEnv = ReturnType<typeof createNodeEnv>;
+
+/** @throws NokvError NOKV_INVALID for options that do not go with a server */
+export async function optionsOf(file: string | undefined): Promise<OpenOptions> {
+  const given: OpenOptions = file === undefined ? {} : await loadOptions(file);
+  if ((given.hotKeyWriteLimit ?? 0) === 0) return given;
+  // The engine refuses a batch as a whole, and a batch has the writes of many clients.
+  throw new NokvError('NOKV_INVALID', 'Cannot serve with hotKeyWriteLimit', {
+    hint: 'Leave the option out: the writes of one key would be refused together with those of other clients',
+  });
+}
+
+/** @throws what `open` throws */
+export async function openDatabaseStore(
+  env: NodeEnv,
+  workdir: string,
+  options: OpenOptions,
+): Promise<RedisStore> {
+  const db = await openDb(env, workdir, options);
+  try {
+    const backend = await openEmbeddedBackend(env, db);
+    return {
+      backend,
+      figures: () => databaseFigures(db),
+      stats: () => db.stats(),
+      keyCount: () => totalKeysOf(backend),
+      close: async () => {
+        await backend.close();
+        try {
+          await db.sync();
+        } finally {
+          await db.close();
+        }
+      },
+    };
+  } catch (error) {
+    await db.close();
+    throw error;
+  }
+}
+
+/** @throws what `connect` throws */
+export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promise<RedisStore> {
+  const cluster = await reachCluster(env, nodesOf(place), credentialsOf(place), place.recordHolder);
+  const backend = new ClusterBackend(env, cluster);
+  return {
+    backend,
+    figures: () => new Map([['cluster', place.cluster ?? '']]),
+    stats: () => ({}),
+    keyCount: () => totalKeysOf(backend),
+    close: async () => {
+      // Without a majority of nodes nobody is answered any more.
+      const isOver = new Promise<void>((resolve) => env.clock.setTimer(CLOSE_MS, resolve));
+      await Promise.race([backend.close().then(() => cluster.calls.close()), isOver]);
+      cluster.nodes.close();
+    },
+  };
+}
+
+function databaseFigures(db: Db): ReadonlyMap<string, string | number> {
+  const { entries, wal, value_log: valueLog, flush, compaction, write, memtable } = db.stats();
+  return new Map<string, string | number>([
+    ['stored_entries', entries],
+    ['memtable_bytes', memtable.bytes],
+    ['wal_bytes', wal.bytes],
+    ['value_log_bytes', valueLog.bytes],
+    ['flush_pending', flush.pending],
+    ['compaction_backlog', compaction.backlog],
+    ['sync_count', write.sync_count],
+    ['throttle_mode', write.throttle_mode],
+    ['write_failed', write.is_failed ? 1 : 0],
+  ]);
+}

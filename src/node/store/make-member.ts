@@ -1,0 +1,23 @@
+/** Makes an empty workdir a member of a cluster without serving: `nokv config catalog`. */
+import { createNodeEnv } from '../../env/node-env.js';
+import { openStore } from '../../raftstore/lifecycle/open-store.js';
+import { silentTransport } from '../../rpc/net/silent-transport.js';
+import { DEFAULT_TIMES } from './node.js';
+import type { StorePlace } from './store-config.js';
+
+/** Idempotent. @throws what openStore throws */
+export async function makeMember(storeId: number, place: StorePlace): Promise<void> {
+  const { workdir, clusterId, stores, regions } = place;
+  const addresses = new Map(stores.map((store) => [store.storeId, store.address]));
+  const options = {
+    clusterId,
+    storeId,
+    addresses,
+    members: [...addresses.keys()],
+    regions,
+    times: DEFAULT_TIMES,
+    isFirstStart: true,
+  };
+  const { close } = await openStore(createNodeEnv(), workdir, options, silentTransport());
+  await close();
+}

@@ -1,0 +1,126 @@
+/**
+ * A store as the network sees it. This service decides which nodes the store talks to and from which of them it takes the cluster
+ * identity. It answers the messages about the cluster record itself, and passes everything else to the store.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
+import { IdentitySearch } from '../../raftstore/cluster/identity-search.js';
+import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import { answerRecordCall, observeNode } from '../../raftstore/cluster/record-calls.js';
+import type { Regions } from '../../raftstore/regions.js';
+import type { Store } from '../../raftstore/store.js';
+import type { Answer, Request } from '../../rpc/messages/calls.js';
+import type { StoreService, Transport } from '../../rpc/services.js';
+import {
+  BLANK_RECORD,
+  type ClusterRecord,
+  type RecordHolder,
+  type Remote,
+} from '../../rpc/messages/cluster-record.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
+import type { IdentityNote, PeerNote } from '../../rpc/messages/peer.js';
+import { olderGatewayRefusal } from './older-gateways.js';
+
+export class NodeService implements StoreService, RecordHolder {
+  readonly #env: Env;
+  readonly #store: Store;
+  readonly #regions: Regions;
+  readonly #cluster: ClusterState;
+  readonly #search: IdentitySearch;
+  /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
+  readonly #unprovenAddresses: Map<number, string>;
+
+  constructor(env: Env, { store, regions, cluster }: OpenedStore, transport: Transport) {
+    this.#env = env;
+    this.#store = store;
+    this.#regions = regions;
+    this.#cluster = cluster;
+    this.#search = new IdentitySearch(env, regions, transport);
+    this.#unprovenAddresses = new Map();
+  }
+
+  get clusterId(): string {
+    return this.#store.clusterId;
+  }
+
+  get records(): RecordHolder {
+    return this;
+  }
+
+  get record(): ClusterRecord {
+    return this.#cluster.record;
+  }
+
+  observe(remote: Remote): void {
+    const isTrusted = this.record.identity === 0 && this.#mayAdoptFrom(remote);
+    observeNode(this.#cluster, remote, isTrusted);
+  }
+
+  /**
+   * Decides for a store without an identity. A store with replicas never adopts one here: see IdentitySearch and `confirmedBy`.
+   * @throws NokvError NOKV_REFUSED for the PD of an existing cluster, while this store is creating a new one
+   */
+  #mayAdoptFrom({ storeId, record }: Remote): boolean {
+    const { firstStarts, foundingRegion, peers } = this.#regions;
+    if (firstStarts.length > 0 && isPdStore(storeId) && record.identity !== 0) {
+      // A report would replace the address of the store that has the same id in that cluster.
+      const message =
+        'Cannot connect: this store waits for the first start of a new cluster, and the control plane already serves one';
+      throw new NokvError('NOKV_REFUSED', message, {
+        hint: 'Check --pd. To add a store to an existing cluster, start it with --join',
+      });
+    }
+    // The first members of the founding region derive the identity themselves.
+    const isFounder = firstStarts.includes(foundingRegion ?? 0);
+    return !isFounder && this.clusterId !== '' && peers.size === 0;
+  }
+
+  /** PD has accepted a report. It has compared the replicas in it with its routes, so its identity is the right one. */
+  confirmedBy(pdRecord: ClusterRecord): void {
+    const needsIdentity = this.record.identity === 0 && this.#regions.peers.size > 0;
+    if (needsIdentity && pdRecord.identity !== 0) this.#cluster.learn(pdRecord);
+  }
+
+  /** A store that has data but no identity may belong to another cluster, so it cannot replace a known address yet. */
+  greeted(storeId: number, address: string, caller?: Remote): void {
+    const isUnproven =
+      caller !== undefined &&
+      caller.protocol >= VERSION_OF_CLUSTER_RECORD &&
+      caller.record.identity === 0 &&
+      caller.record.revision !== BLANK_RECORD.revision;
+    if (isUnproven && this.#store.book.addressOf(storeId) !== '') {
+      this.#unprovenAddresses.set(storeId, address);
+    } else {
+      this.#unprovenAddresses.delete(storeId);
+      this.#store.greeted(storeId, address);
+    }
+  }
+
+  receive(fromStore: number, notes: readonly PeerNote[]): void {
+    for (const one of notes)
+      if (one.kind === 'identity') this.#receiveIdentity(fromStore, one.note);
+    this.#store.receive(fromStore, notes);
+  }
+
+  #receiveIdentity(fromStore: number, note: IdentityNote): void {
+    if (!this.#search.receive(fromStore, note) || note.isDecided) return;
+    // The sender knows the peer ids of a region here, which proves that it belongs to this cluster.
+    const address = this.#unprovenAddresses.get(fromStore);
+    if (address !== undefined) this.greeted(fromStore, address);
+  }
+
+  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer> {
+    const { call } = request;
+    const { clock } = this.#env;
+    if (call.kind === 'record') return answerRecordCall(this.#cluster, clock, call);
+    const refusal = caller && olderGatewayRefusal(call, caller.protocol, this.record.version);
+    if (refusal === undefined) return this.#store.handle(request, isGone);
+    return Promise.resolve({ ...refusal, clockMs: clock.monotonicMs(), leaderStore: 0, term: 0 });
+  }
+
+  close(): void {
+    this.#search.close();
+  }
+}

@@ -1,0 +1,45 @@
+/** The figures of a node: those of its engine, and how raft is doing. */
+import type { Peer } from '../../raftstore/peer.js';
+import { membersOf } from '../../raftstore/status/store-status.js';
+import type { ClusterNode } from './node.js';
+
+export function nodeStats({ store, db, log, server }: ClusterNode): object {
+  const peers = [...store.peers];
+  const regions = peers.map((peer) => ({
+    id: peer.regionId,
+    is_leader: peer.isLeader,
+    term: peer.term,
+    applied_index: peer.row.applied,
+    last_index: peer.log.lastIndex(),
+    committed_lag: peer.log.hardState.commit - peer.row.applied,
+    log_bytes: peer.log.dataBytes,
+  }));
+  return {
+    ...db.db.stats(),
+    raft: {
+      store_id: store.options.storeId,
+      regions: regions.length,
+      leaders: regions.filter((region) => region.is_leader).length,
+      regions_without_leader: peers.filter((peer) => peer.leader === 0).length,
+      regions_missing_member: peers.filter((peer) => isShort(peer, store)).length,
+      log_segments: log.segmentCount,
+      log_bytes: log.bytes,
+      is_failed: store.failure !== '',
+      ...store.counters,
+      syncs: store.syncer.syncs,
+      sync_latency: store.syncer.times.figures(),
+      client_connections: server.connections.clients,
+      store_connections: server.connections.stores,
+      by_region: regions,
+      request_latency: server.times.latency(),
+      request_failures: server.times.failures(),
+    },
+  };
+}
+
+/** Does the replica lead, without hearing of each of the others? */
+function isShort({ isLeader, row }: Peer, { options, book }: ClusterNode['store']): boolean {
+  const isAway = (storeId: number): boolean =>
+    storeId !== options.storeId && !book.isConnected(storeId);
+  return isLeader && membersOf(row).some(({ storeId }) => isAway(storeId));
+}

@@ -1,0 +1,40 @@
+/**
+ * Keeps Redis gateways of protocol version 3 from changing collections once the cluster version has been raised.
+ *
+ * Such a gateway opens its connections like any other client, and obeys no stored marker: it takes a head of an unknown type for a
+ * string, and its reaper deletes the rows of that collection. A store therefore recognizes it by writes that only a gateway sends.
+ * Reads, and writes that replace or delete a whole key, look like those of a plain client and stay allowed. See
+ * docs/operations/upgrading.md.
+ */
+import { FAMILY_DEFAULT } from '../../engine/key.js';
+import { hasHeadMark } from '../../redis/keyspace/head.js';
+import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
+import { refused, type Reply } from '../../raftstore/responses.js';
+import type { Call, RowOperation } from '../../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
+
+const TOO_OLD = refused(
+  'NOKV_REFUSED',
+  'Cannot change Redis collections or flush databases: this gateway is older than the cluster version',
+  { hint: 'Upgrade nokv where the gateway runs' },
+);
+
+/** Returns undefined if a caller that speaks `protocol` may make this call. */
+export function olderGatewayRefusal(
+  call: Call,
+  protocol: number,
+  clusterVersion: number,
+): Reply | undefined {
+  if (protocol >= VERSION_OF_CLUSTER_RECORD) return undefined;
+  if (clusterVersion < CLUSTER_VERSION_OF_PROTOCOL_4) return undefined;
+  if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
+  // A plain client clears a range with single deletes. Only FLUSHDB, FLUSHALL and the reaper send ranges.
+  const { clears = [], operations } = call;
+  return clears.length > 0 || operations.some(putsCollection) ? TOO_OLD : undefined;
+}
+
+function putsCollection(operation: RowOperation): boolean {
+  if (operation.type !== 'put' || operation.family !== FAMILY_DEFAULT) return false;
+  return hasHeadMark(operation.value) || databaseOf(operation.key) === NO_DATABASE;
+}

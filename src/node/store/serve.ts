@@ -1,0 +1,134 @@
+/** `nokv serve`: a node from a topology, with its files, its HTTP endpoint and its figures. */
+import { NokvError } from '../../base/errors.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { sharedSecretOf } from '../../env/shared-secret.js';
+import type { FirstRegion } from '../../raftstore/region/first-region.js';
+import type { StoreAddress } from '../../rpc/messages/calls.js';
+import { addressOf } from '../../rpc/address.js';
+import type { HeldCredentials } from '../../metrics/http-access.js';
+import { pinnedTo, type RecordHolder } from '../../rpc/messages/cluster-record.js';
+import type { MetricsServer } from '../../metrics/metrics-server.js';
+import { DEFAULT_TIMES, startNode } from './node.js';
+import type { RedisNode } from '../redis/redis-node.js';
+import { loadOptions } from '../../api/open-workdir.js';
+import { healthOf, startEndpoint } from './node-endpoint.js';
+import { nodeStats } from './node-stats.js';
+import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
+
+export interface ServeOptions extends TlsFiles {
+  readonly workdir: string;
+  readonly clusterId: string;
+  readonly storeId: number;
+  readonly listen: string;
+  /** Names the machine; default: that of its address. */
+  readonly host?: string | undefined;
+  readonly stores: readonly StoreAddress[];
+  /** Those with which the cluster begins; default: one, of all stores. */
+  readonly regions?: readonly FirstRegion[] | undefined;
+  /** Addresses of the control plane; absent: there is none. */
+  readonly pd?: readonly string[] | undefined;
+  readonly isFirstStart: boolean;
+  readonly isJoining?: boolean | undefined;
+  readonly metrics?: string | undefined;
+  /** Redis clients are served there. */
+  readonly redis?: ServedRedis | undefined;
+  readonly optionsFile?: string | undefined;
+  readonly secret?: string | Uint8Array | undefined;
+  readonly allowEverybody: boolean;
+  readonly tickMs?: number | undefined;
+  /** As startNode takes them. */
+  readonly regionBytes?: number | undefined;
+  readonly regionRows?: number | undefined;
+}
+
+export interface ServedRedis {
+  readonly address: string;
+  readonly password: string | undefined;
+  /** The letters of notify-keyspace-events. */
+  readonly keyspaceEvents?: string | undefined;
+  readonly nokvVersion: string;
+}
+
+export interface ServedNode {
+  readonly address: string;
+  readonly metricsUrl: string | undefined;
+  readonly redisAddress: string | undefined;
+  /** What ended the node by itself; '' while it runs. */
+  readonly failure: string;
+  stop(): Promise<void>;
+}
+
+/** @throws what startNode throws; NokvError NOKV_INVALID, IoError */
+export async function serve(options: ServeOptions): Promise<ServedNode> {
+  const env = createNodeEnv();
+  const { secret, tickMs = DEFAULT_TIMES.tickMs } = options;
+  const engine = options.optionsFile === undefined ? {} : await loadOptions(options.optionsFile);
+  const tls = tlsOf(env.fs, options);
+  const node = await startNode(env, {
+    ...options,
+    ...tls,
+    listen: addressOf(options.listen),
+    secret: secret === undefined ? undefined : sharedSecretOf(secret),
+    times: { ...DEFAULT_TIMES, tickMs },
+    engine,
+  });
+  let metrics: MetricsServer | undefined;
+  let redis: RedisNode | undefined;
+  // With TLS the endpoint requires a certificate of the cluster, so the node's own key needs no further guard.
+  const credentials = (): HeldCredentials => {
+    return { password: redis?.password ?? '', hasClusterKey: false, hasServerKey: false };
+  };
+  try {
+    const source = { stats: () => nodeStats(node), health: () => healthOf(node), credentials };
+    metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
+    redis = await startRedis(options, pinnedTo(node.cluster));
+    return {
+      address: node.server.address,
+      metricsUrl: metrics?.url,
+      redisAddress: redis?.addresses[0],
+      get failure() {
+        return node.store.failure;
+      },
+      stop: async () => {
+        await redis?.stop();
+        await metrics?.close();
+        await node.close();
+      },
+    };
+  } catch (error) {
+    await metrics?.close();
+    await node.close();
+    throw error;
+  }
+}
+
+/** The gateway is a client of the cluster like any other: it begins with this node. */
+async function startRedis(
+  options: ServeOptions,
+  recordHolder: RecordHolder,
+): Promise<RedisNode | undefined> {
+  const { redis, storeId, stores, secret, certFile, keyFile, caFile } = options;
+  if (redis === undefined) return undefined;
+  const address = addressOf(redis.address);
+  if ('path' in address) throw new NokvError('NOKV_INVALID', 'Cannot serve Redis at a path');
+  const own = stores.filter((store) => store.storeId === storeId);
+  const cluster = [...new Set([...own, ...stores])].map((store) => store.address).join(',');
+  const files = { 'tls-ca': caFile, 'tls-cert': certFile, 'tls-key': keyFile };
+  const { startRedisNode } = await import('../redis/redis-node.js');
+  return startRedisNode({
+    workdir: undefined,
+    cluster: { cluster, secret, 'secret-file': undefined, ...files, recordHolder },
+    address,
+    password: redis.password,
+    keyspaceEvents: redis.keyspaceEvents,
+    appendFsync: 'always',
+    clientsMax: 10_000,
+    isProtected: true,
+    timeoutSeconds: 0,
+    slowlogMicroseconds: 10_000,
+    // A script holds the thread of raft: it must end before the other nodes call an election.
+    scriptMsMax: 400,
+    nokvVersion: redis.nokvVersion,
+    amongFiles: false,
+  });
+}

@@ -1,0 +1,176 @@
+/** The cluster as the control plane has heard of it, drawn for the schedulers, and for people. */
+import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
+import type { RegionStatus } from '../rpc/messages/calls.js';
+import type { KnownStore, Registry, StoreFacts } from './registry.js';
+import type { KnownRoute, Route } from './routes.js';
+import { type Picture, type PicturedRegion, SILENT_MS } from './schedule/snapshot.js';
+
+/** Work is averaged over so long: it comes in bursts, and a new leader knows nothing yet of what clients do there. */
+const AVERAGE_MS = 30_000;
+
+interface SeenRegion {
+  readonly memberVersion: number;
+  /** Monotonic, as the next ones. */
+  readonly sinceMs: number;
+  readonly rangeVersion: number;
+  readonly unsplitMs: number;
+  /** Rows a second, on average; and when it was last told. */
+  readonly load: number;
+  readonly loadMs: number;
+}
+
+const NEVER: SeenRegion = {
+  memberVersion: -1,
+  sinceMs: 0,
+  rangeVersion: -1,
+  unsplitMs: 0,
+  load: 0,
+  loadMs: 0,
+};
+
+/** What the regions were like before now: since when their members are as they are, and how much they had to do. */
+export class PastRegions {
+  #seen: ReadonlyMap<number, SeenRegion>;
+
+  constructor() {
+    this.#seen = new Map();
+  }
+
+  /** Monotonic milliseconds. */
+  look(routes: readonly KnownRoute[], nowMs: number): void {
+    this.#seen = new Map(
+      routes.map(({ route, status }) => {
+        const known = this.#seen.get(route.regionId) ?? NEVER;
+        return [route.regionId, seenNow(known, route, status, nowMs)];
+      }),
+    );
+  }
+
+  of(regionId: number, nowMs: number): Pick<PicturedRegion, 'settledMs' | 'unsplitMs' | 'load'> {
+    const { sinceMs = nowMs, unsplitMs = nowMs, load = 0 } = this.#seen.get(regionId) ?? {};
+    return { settledMs: nowMs - sinceMs, unsplitMs: nowMs - unsplitMs, load };
+  }
+}
+
+function seenNow(
+  known: SeenRegion,
+  { memberVersion, rangeVersion }: Route,
+  status: RegionStatus | undefined,
+  nowMs: number,
+): SeenRegion {
+  const { reads = 0, writes = 0 } = status?.traffic ?? {};
+  const share = known === NEVER ? 0 : Math.min(1, (nowMs - known.loadMs) / AVERAGE_MS);
+  return {
+    memberVersion,
+    sinceMs: known.memberVersion === memberVersion ? known.sinceMs : nowMs,
+    rangeVersion,
+    unsplitMs: known.rangeVersion === rangeVersion ? known.unsplitMs : nowMs,
+    load: known.load + share * (reads + writes - known.load),
+    loadMs: nowMs,
+  };
+}
+
+/** Returns what the store has reported, unless that is too old to act on. */
+function recentFacts(registry: Registry, storeId: number, nowMs: number): StoreFacts | undefined {
+  const facts = registry.known.get(storeId)?.facts;
+  return facts !== undefined && nowMs - facts.reportedMs <= SILENT_MS ? facts : undefined;
+}
+
+/** Of regions whose leaders have reported. */
+export function pictureOf(
+  registry: Registry,
+  drained: ReadonlySet<number>,
+  past: PastRegions,
+  nowMs: number,
+): Picture {
+  const stores = [...registry.known].map(([storeId, { heardMs, facts }]) => ({
+    storeId,
+    host: facts?.host ?? '',
+    silentMs: nowMs - heardMs,
+    isReporting: recentFacts(registry, storeId, nowMs) !== undefined,
+    isDrained: drained.has(storeId),
+    freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
+  }));
+  const regions = registry.routes.flatMap(({ route, status, heardMs }): PicturedRegion[] => {
+    if (status === undefined) return [];
+    const { regionId, members, leaderStore: leader } = route;
+    const idsOf = (role: string): number[] =>
+      members.flatMap((member) => (member.role === role ? [member.storeId] : []));
+    // A store that has reported again without this region has lost the leadership, and its successor has not reported.
+    const leaderReportedMs = registry.known.get(leader)?.facts?.reportedMs ?? heardMs;
+    return [
+      {
+        regionId,
+        bytes: status.bytes,
+        leader,
+        isStale: nowMs - heardMs > SILENT_MS || leaderReportedMs > heardMs,
+        voters: idsOf('voter'),
+        ready: readyOf(status),
+        lost: members.flatMap(({ peerId, storeId }) => {
+          // An old report may predate the replica. A report that is newer than the leader's may follow a merge of the region.
+          const facts = recentFacts(registry, storeId, nowMs);
+          if (facts === undefined || facts.peerIds.has(peerId)) return [];
+          // PD may always look just after this store has reported. Its previous report is then the one before the leader's.
+          const before = facts.reportedMs < heardMs ? facts : facts.previous;
+          const isLost =
+            before !== undefined &&
+            before.reportedMs < heardMs &&
+            facts.reportedMs - before.reportedMs <= SILENT_MS &&
+            !before.peerIds.has(peerId);
+          return isLost ? [storeId] : [];
+        }),
+        learners: idsOf('learner'),
+        ...past.of(regionId, nowMs),
+      },
+    ];
+  });
+  return { stores, regions };
+}
+
+/** Entries that one may be behind which is to lead: until it has them nobody can write. */
+const READY_WITHIN = 1_000;
+
+function readyOf({ members, progress, committed }: RegionStatus): readonly number[] {
+  return progress.flatMap(({ storeId, match, isActive }) => {
+    const isVoter = members.some((one) => one.storeId === storeId && one.role === 'voter');
+    return isVoter && isActive && match + READY_WITHIN >= committed ? [storeId] : [];
+  });
+}
+
+/** By their ids. What they have is as the leaders of regions say it. */
+export function reportStores(
+  registry: Registry,
+  drained: ReadonlySet<number>,
+  deadMs: number,
+  nowMs: number,
+): readonly ReportedStore[] {
+  const shares = new Map(
+    [...registry.known.keys()].map((id) => [id, { replicas: 0, leaders: 0, bytes: 0 }]),
+  );
+  for (const { route, status } of registry.routes) {
+    for (const { storeId } of route.members) {
+      const share = shares.get(storeId);
+      if (share === undefined) continue;
+      share.replicas++;
+      share.bytes += status?.bytes ?? 0;
+      if (storeId === route.leaderStore) share.leaders++;
+    }
+  }
+  const stateOf = (id: number, { heardMs }: KnownStore): StoreState => {
+    const silentMs = nowMs - heardMs;
+    if (drained.has(id)) return shares.get(id)?.replicas === 0 ? 'drained' : 'draining';
+    if (silentMs > deadMs) return 'dead';
+    return silentMs > SILENT_MS ? 'silent' : 'up';
+  };
+  return [...registry.known]
+    .map(([storeId, known]) => ({
+      storeId,
+      address: known.address,
+      host: known.facts?.host ?? '',
+      state: stateOf(storeId, known),
+      ...(shares.get(storeId) ?? { replicas: 0, leaders: 0, bytes: 0 }),
+      freeBytes: known.facts?.freeBytes ?? 0,
+      silentMs: nowMs - known.heardMs,
+    }))
+    .sort((a, b) => a.storeId - b.storeId);
+}

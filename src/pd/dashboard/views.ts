@@ -1,0 +1,107 @@
+/** What the page of the control plane shows, as plain data that becomes JSON. Keys are text for people, and cut when they are long. */
+import { readableKey } from '../../base/escaped-text.js';
+import { NokvError } from '../../base/errors.js';
+import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import type { Registry } from '../registry.js';
+import type { KnownRoute } from '../routes.js';
+import { SILENT_MS } from '../schedule/snapshot.js';
+import {
+  beginningOf,
+  type Measure,
+  MEASURES,
+  SPAN_MS,
+  type TrafficHistory,
+} from './traffic-history.js';
+import type { ClusterView, RegionView, TrafficView } from './view-types.js';
+
+/** The name of the first one; those of the others are measures of traffic. */
+export const CLUSTER_VIEW = 'cluster';
+
+/** Of 255 levels that go up to 2^42. */
+const LEVELS_PER_DOUBLING = 6;
+const KEY_LENGTH_MAX = 120;
+/** Entries that a member may be behind while others write. */
+const LAG_MAX = 100;
+
+export function clusterView(
+  clusterId: string,
+  registry: Registry,
+  report: StoresReport,
+  nowMs: number,
+): ClusterView {
+  const regions = registry.routes.map((known) => regionView(known, nowMs));
+  return { clusterId, ...report, regions };
+}
+
+function regionView(known: KnownRoute, nowMs: number): RegionView {
+  const { route, status, heardMs } = known;
+  const isLed = status !== undefined && nowMs - heardMs <= SILENT_MS;
+  const { writes = 0, reads = 0, writtenBytes = 0, readBytes = 0 } = status?.traffic ?? {};
+  const traffic = isLed ? ([writes, reads, writtenBytes, readBytes] as const) : NOTHING;
+  return [
+    route.regionId,
+    shown(route.start),
+    shown(route.end),
+    isLed ? route.leaderStore : 0,
+    route.members.map(({ storeId }) => storeId).sort(inOrder),
+    status?.bytes ?? 0,
+    ...traffic,
+    isLed ? problemOf(known) : 'no leader',
+  ];
+}
+
+const NOTHING = [0, 0, 0, 0] as const;
+
+const inOrder = (a: number, b: number): number => a - b;
+
+/** As its leader sees it. */
+function problemOf({ route, status }: KnownRoute): string {
+  const { progress = [], lastIndex = 0 } = status ?? {};
+  const named = (some: readonly { readonly storeId: number }[]): string =>
+    `store${some.length === 1 ? '' : 's'} ${some
+      .map(({ storeId }) => storeId)
+      .sort(inOrder)
+      .join(', ')}`;
+  const away = progress.filter(({ isActive }) => !isActive);
+  if (away.length > 0) return `${named(away)} away`;
+  const learners = route.members.filter(({ role }) => role === 'learner');
+  if (learners.length > 0)
+    return `${named(learners)} ${learners.length === 1 ? 'gets' : 'get'} a copy`;
+  const behind = progress.filter(({ match }) => lastIndex - match > LAG_MAX);
+  return behind.length > 0 ? `${named(behind)} behind` : '';
+}
+
+function shown(key: Uint8Array | undefined): string {
+  if (key === undefined) return '';
+  const beginning = beginningOf(key, KEY_LENGTH_MAX);
+  const text = readableKey(beginning);
+  return beginning.length < key.length ? `${text}...` : text;
+}
+
+/** @throws NokvError NOKV_NOT_FOUND for a name that is no measure */
+export function trafficView(history: TrafficHistory, name: string): TrafficView {
+  if (!isMeasure(name)) {
+    throw new NokvError('NOKV_NOT_FOUND', `There is no view "${name}"`, {
+      hint: `There are ${[CLUSTER_VIEW, ...MEASURES].join(', ')}`,
+    });
+  }
+  const { starts, spans } = history.read(name);
+  const levels = new Uint8Array(starts.length * spans.length);
+  spans.forEach(({ values }, i) => {
+    values.forEach((value, row) => {
+      levels[i * starts.length + row] = levelOf(value);
+    });
+  });
+  return {
+    spanMs: SPAN_MS,
+    from: spans.map(({ fromMs }) => fromMs),
+    starts: starts.map(shown),
+    levels: Buffer.from(levels).toString('base64'),
+    levelsPerDoubling: LEVELS_PER_DOUBLING,
+  };
+}
+
+const isMeasure = (name: string): name is Measure => MEASURES.some((measure) => measure === name);
+
+const levelOf = (value: number): number =>
+  Math.min(255, Math.round(LEVELS_PER_DOUBLING * Math.log2(1 + value)));

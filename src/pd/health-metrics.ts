@@ -1,0 +1,31 @@
+/** How many stores and regions are in trouble, as the control plane has heard of them: for metrics. */
+import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
+import type { KnownRoute } from './routes.js';
+import { SILENT_MS } from './schedule/snapshot.js';
+
+interface HealthFigures {
+  readonly stores_by_state: Readonly<Record<StoreState, number>>;
+  /** Nobody has reported as their leader for some seconds. */
+  readonly regions_without_leader: number;
+  /** Their leaders do not hear one of the others. */
+  readonly regions_missing_member: number;
+}
+
+/** `nowMs`: monotonic. */
+export function healthFigures(
+  stores: readonly ReportedStore[],
+  routes: readonly KnownRoute[],
+  nowMs: number,
+): HealthFigures {
+  const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
+  for (const { state } of stores) states[state]++;
+  const led = routes.filter(
+    ({ status, heardMs }) => status !== undefined && nowMs - heardMs <= SILENT_MS,
+  );
+  const short = led.filter(({ status }) => status?.progress.some(({ isActive }) => !isActive));
+  return {
+    stores_by_state: states,
+    regions_without_leader: routes.length - led.length,
+    regions_missing_member: short.length,
+  };
+}

@@ -1,0 +1,124 @@
+/**
+ * What is asked of the control plane until somebody answers, or its time is over. It may be asked again at any time: what a member did for
+ * a question whose answer was lost does no harm.
+ */
+import type { Timer } from '../../base/env.js';
+import type { Answer, Call, Request, Result } from '../../rpc/messages/calls.js';
+import type { Asker } from '../../rpc/net/client-connection.js';
+import type { PdConnection } from './pd-connection.js';
+
+/** Who finds somebody to answer. */
+export interface QuestionOwner {
+  answered(question: Question, answer: Answer): void;
+  unanswered(question: Question, reason: Error): void;
+}
+
+export abstract class Question implements Asker {
+  readonly #owner: QuestionOwner;
+  /** Who is asked now, and since when, monotonic milliseconds. */
+  connection: PdConnection | undefined;
+  askedMs: number;
+  /** From one member to the next without a pause. */
+  hops: number;
+  timer: Timer | undefined;
+  isSettled: boolean;
+  lastFailure: Error | undefined;
+
+  constructor(owner: QuestionOwner) {
+    this.#owner = owner;
+    this.connection = undefined;
+    this.askedMs = 0;
+    this.hops = 0;
+    this.timer = undefined;
+    this.isSettled = false;
+    this.lastFailure = undefined;
+  }
+
+  /** As it goes out. */
+  protected abstract call(): Call;
+  abstract resolve(result: Result): void;
+  abstract reject(reason: Error): void;
+
+  request(): Request {
+    const call = this.call();
+    return { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, command: undefined, call };
+  }
+
+  answered(answer: Answer): void {
+    this.#owner.answered(this, answer);
+  }
+
+  unanswered(reason: Error): void {
+    this.#owner.unanswered(this, reason);
+  }
+}
+
+/** One that one caller waits for. */
+export class SingleQuestion extends Question {
+  readonly #call: Call;
+  readonly resolve: (result: Result) => void;
+  readonly reject: (reason: Error) => void;
+
+  constructor(
+    owner: QuestionOwner,
+    call: Call,
+    resolve: (result: Result) => void,
+    reject: (reason: Error) => void,
+  ) {
+    super(owner);
+    this.#call = call;
+    this.resolve = resolve;
+    this.reject = reject;
+  }
+
+  protected override call(): Call {
+    return this.#call;
+  }
+}
+
+interface Waiter {
+  readonly count: number;
+  readonly above: number;
+  readonly resolve: (first: number) => void;
+  readonly reject: (reason: Error) => void;
+}
+
+/** All who want timestamps before the question leaves. */
+export class TimestampQuestion extends Question {
+  readonly waiters: Waiter[];
+  count: number;
+  #above: number;
+  /** Later ones have to ask anew: an answer may be older than they are. */
+  hasLeft: boolean;
+
+  constructor(owner: QuestionOwner) {
+    super(owner);
+    this.waiters = [];
+    this.count = 0;
+    this.#above = 0;
+    this.hasLeft = false;
+  }
+
+  add(waiter: Waiter): void {
+    this.waiters.push(waiter);
+    this.count += waiter.count;
+    this.#above = Math.max(this.#above, waiter.above);
+  }
+
+  protected override call(): Call {
+    this.hasLeft = true;
+    return { kind: 'timestamp', count: this.count, above: this.#above, oldest: 0 };
+  }
+
+  override resolve(result: Result): void {
+    let next = result.kind === 'numbers' ? result.first : 0;
+    for (const { count, resolve } of this.waiters) {
+      resolve(next);
+      next += count;
+    }
+  }
+
+  override reject(reason: Error): void {
+    for (const { reject } of this.waiters) reject(reason);
+  }
+}

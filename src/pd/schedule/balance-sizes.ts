@@ -1,0 +1,67 @@
+/**
+ * Stores hold about the same. A replica goes from a store with more to one with less when they differ by more than a twentieth of what a
+ * store has on average, and only if the first one still has at least as much as the other then: so nothing ever goes back and forth.
+ */
+import { hasRoom, hostOf, hostsOf } from './place.js';
+import { weightOf } from './snapshot.js';
+import { COPIES_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
+
+const TOLERANCE = 0.05;
+
+export function evenSizes(plan: Plan): void {
+  for (;;) {
+    const open = [...plan.stores.values()].filter((store) => plan.isOpen(store));
+    if (open.length < 2) return;
+    open.sort((a, b) => b.bytes - a.bytes || a.storeId - b.storeId);
+    const mean = open.reduce((sum, { bytes }) => sum + bytes, 0) / open.length;
+    if (!moveOne(plan, open, TOLERANCE * mean)) return;
+  }
+}
+
+/** `stores`: the fullest first. */
+function moveOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number): boolean {
+  for (const from of stores) {
+    for (const to of [...stores].reverse()) {
+      const gap = from.bytes - to.bytes;
+      if (gap <= tolerance) break;
+      if (to.copies >= COPIES_MAX) continue;
+      const region = bestRegion(plan, from, to, gap / 2);
+      if (region === undefined) continue;
+      const reason = `store ${from.storeId} has ${percent(from, to)} more than store ${to.storeId}`;
+      if (plan.propose(region, { kind: 'move', from: from.storeId, to: to.storeId, reason })) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+function percent(from: PlannedStore, to: PlannedStore): string {
+  const more = (100 * (from.bytes - to.bytes)) / Math.max(to.bytes, 1);
+  return more > 1000 ? 'many times' : `${Math.round(more)} %`;
+}
+
+/** The largest one that fits; rather one that another store leads, whose clients notice nothing. */
+function bestRegion(
+  plan: Plan,
+  from: PlannedStore,
+  to: PlannedStore,
+  weightMax: number,
+): PlannedRegion | undefined {
+  let best: PlannedRegion | undefined;
+  let bestValue = 0;
+  for (const region of plan.regions) {
+    const weight = weightOf(region);
+    if (weight > weightMax || !plan.isSteady(region)) continue;
+    const { voters, leader } = region;
+    // It is to have another one first.
+    if (voters.length < plan.options.replicas) continue;
+    if (!voters.includes(from.storeId) || voters.includes(to.storeId)) continue;
+    if ((plan.stores.get(leader)?.copies ?? 0) >= COPIES_MAX || !hasRoom(to, region)) continue;
+    if (hostsOf(plan, region, from.storeId).has(hostOf(to))) continue;
+    const value = leader === from.storeId ? weight / 2 : weight;
+    if (value <= bestValue) continue;
+    [best, bestValue] = [region, value];
+  }
+  return best;
+}

@@ -1,0 +1,75 @@
+/** What operators want of whole stores: that one gives away all it has, takes replicas again, or is forgotten. */
+import { NokvError } from '../base/errors.js';
+import type { ReportedStore, StoresCall } from '../rpc/messages/stores-report.js';
+import { reportStores } from './cluster-view.js';
+import { drainedRow, isDrained, type PdRow, readNumber } from './pd-rows.js';
+import type { Registry } from './registry.js';
+import { coverAll } from './routes.js';
+import { SILENT_MS } from './schedule/snapshot.js';
+
+export class StoreOrders {
+  readonly #registry: Registry;
+  readonly #write: (rows: readonly PdRow[]) => Promise<void>;
+  readonly #deadMs: number;
+  /** Store ids, as they are durable. */
+  readonly #drained: Set<number>;
+
+  /** `write` rejects when this member leads no more. @throws FormatError, CorruptionError */
+  constructor(
+    registry: Registry,
+    rows: readonly PdRow[],
+    deadMs: number,
+    write: (rows: readonly PdRow[]) => Promise<void>,
+  ) {
+    this.#registry = registry;
+    this.#write = write;
+    this.#deadMs = deadMs;
+    this.#drained = new Set(rows.filter(isDrained).map(readNumber));
+  }
+
+  get drained(): ReadonlySet<number> {
+    return this.#drained;
+  }
+
+  report(nowMs: number): readonly ReportedStore[] {
+    return reportStores(this.#registry, this.#drained, this.#deadMs, nowMs);
+  }
+
+  /** Resolves when it is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; as `write` */
+  async take({ step, storeId }: StoresCall, nowMs: number): Promise<void> {
+    if (step === 'look') return;
+    const store = this.report(nowMs).find((one) => one.storeId === storeId);
+    if (store === undefined) {
+      throw new NokvError('NOKV_NOT_FOUND', `There is no store ${storeId}`, {
+        hint: 'See nokv stores',
+      });
+    }
+    if (step === 'remove') mustBeEmpty(store, coverAll(this.#registry.routes));
+    const isSo = step === 'drain';
+    if (isSo !== this.#drained.has(storeId)) await this.#write([drainedRow(storeId, isSo)]);
+    if (isSo) this.#drained.add(storeId);
+    else this.#drained.delete(storeId);
+    if (step === 'remove') this.#registry.forget(storeId);
+  }
+}
+
+/** `isComplete`: the leaders of all regions have reported. @throws NokvError NOKV_INVALID */
+function mustBeEmpty({ storeId, replicas, silentMs }: ReportedStore, isComplete: boolean): void {
+  if (replicas > 0) {
+    const some = replicas === 1 ? '1 replica' : `${replicas} replicas`;
+    throw new NokvError('NOKV_INVALID', `Cannot remove store ${storeId}: it has ${some}`, {
+      hint: `First: nokv stores drain ${storeId} --wait 10m`,
+    });
+  }
+  if (!isComplete) {
+    const message = `Cannot remove store ${storeId}: it may have replicas of regions that have not reported`;
+    throw new NokvError('NOKV_INVALID', message, {
+      hint: 'Try again when "nokv regions" shows a leader for every region',
+    });
+  }
+  if (silentMs <= SILENT_MS) {
+    throw new NokvError('NOKV_INVALID', `Cannot remove store ${storeId}: its node runs`, {
+      hint: 'Stop it, and try again ten seconds later',
+    });
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * The timestamps and ids of one PD leadership, and the two conditions under which it may give them out:
+ *
+ *   - It knows where its predecessors stopped: from the stored bounds, or else from reports that cover all keys (recovery.ts).
+ *   - It knows the time: the clocks of the cluster confirm one, or the stored bound is only seconds away from its own clock.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { TimeSource } from '../../raftstore/time/region-clock.js';
+import type { NodeStatus } from '../../rpc/messages/calls.js';
+import { DurableBound } from './durable-bound.js';
+import { Ids } from './ids.js';
+import type { OwnRegion } from '../own-region.js';
+import { IDS_ROW, type PdRow, readNumber, TIMESTAMPS_ROW } from '../pd-rows.js';
+import { highestTimestamp, idsIn, missingKeys } from './recovery.js';
+import type { Registry } from '../registry.js';
+import { coverAll } from '../routes.js';
+import { TimestampQueue } from './timestamp-queue.js';
+import { Timestamps, type WantedTimestamps } from './timestamps.js';
+
+/** A new leader trusts its own clock this close to the stored bound, so that a failover does not wait for reports. */
+const FAILOVER_MS = 5_000;
+const HINT =
+  'Start the stores. If some are lost for good, start nokv pd with --serve-without-reports';
+
+export interface NumbersHost {
+  readonly env: Pick<Env, 'clock' | 'log'>;
+  readonly region: OwnRegion;
+  readonly term: number;
+  readonly registry: Registry;
+  /** The stored rows of PD, by name. */
+  readonly rows: ReadonlyMap<string, PdRow>;
+  /** An operator has lifted both conditions. */
+  readonly servesWithoutReports: boolean;
+}
+
+export class Numbers {
+  readonly #host: NumbersHost;
+  readonly #timestamps: Timestamps;
+  readonly #queue: TimestampQueue;
+  readonly #ids: Ids;
+  readonly #idBound: DurableBound;
+  /** `reports`: it waits for reports. `storing`: they are complete, but the ids in them must be durable before the first timestamp is. */
+  #recovery: 'reports' | 'storing' | 'done';
+  /** Ids of the stores that hold replicas. Their clocks count even while they are down. */
+  #storeIds: readonly number[];
+
+  constructor(host: NumbersHost) {
+    const { region, term, rows } = host;
+    const [until, idsUntil] = [TIMESTAMPS_ROW, IDS_ROW].map((name) =>
+      readNumber(rows.get(name)),
+    ) as [number, number];
+    this.#host = host;
+    this.#storeIds = [];
+    this.#timestamps = new Timestamps(this.#timeSource(until), until);
+    this.#queue = new TimestampQueue(region, term, this.#timestamps);
+    this.#ids = new Ids(idsUntil);
+    this.#idBound = new DurableBound(region, term, IDS_ROW, this.#ids);
+    this.#recovery = until === 0 && !host.servesWithoutReports ? 'reports' : 'done';
+    this.refresh();
+    if (this.#recovery === 'reports') {
+      host.env.log.write('info', 'control plane waits for the reports of all regions', {
+        hint: HINT,
+      });
+    }
+  }
+
+  #timeSource(until: number): TimeSource {
+    const { env, region, servesWithoutReports } = this.#host;
+    const { clock } = env;
+    const { clocks } = region;
+    const confirmed = clocks.confirmedBy(() => [
+      ...new Set([...region.storeIds, ...this.#storeIds, ...clocks.heard]),
+    ]);
+    const [ownMs, startMs] = [clock.nowMs() + clocks.offsetMs, clock.monotonicMs()];
+    const isFailover = until > 0 && Math.abs(ownMs - wallMsOf(until)) <= FAILOVER_MS;
+    // Without confirmation the time advances from the start by the monotonic clock, so that a later leap is not followed either.
+    const fromMs = isFailover || until === 0 ? ownMs : wallMsOf(until);
+    const unconfirmedMs = (): number =>
+      isFailover || servesWithoutReports ? fromMs + clock.monotonicMs() - startMs : 0;
+    return {
+      monotonicMs: () => clock.monotonicMs(),
+      nowMs: () => confirmed.nowMs() || unconfirmedMs(),
+    };
+  }
+
+  /** The cluster time, in milliseconds; undefined while PD may not give out timestamps. */
+  get nowMs(): number | undefined {
+    return this.waitsFor === '' ? this.#timestamps.nowMs() : undefined;
+  }
+
+  /** Why PD gives out no timestamps yet; '' if it does. */
+  get waitsFor(): string {
+    if (this.#recovery === 'reports') return missingKeys(this.#host.registry.routes);
+    return this.#timestamps.hasTime ? '' : 'too few nodes have confirmed the time since it started';
+  }
+
+  /** Returns the first one. @throws (rejects) NokvError NOKV_BUSY while PD waits for reports; as TimestampQueue.take */
+  async timestamps(wanted: WantedTimestamps): Promise<number> {
+    this.#mustBeReady('timestamps');
+    // A stored timestamp bound tells the next leader that the recovery is over.
+    if (this.#recovery === 'storing') await this.#idBound.raise(0);
+    this.#recovery = 'done';
+    return this.#queue.take(wanted);
+  }
+
+  /** Returns the first one. @throws (rejects) NokvError NOKV_BUSY while PD waits for reports; as Ids.take and OwnRegion.write */
+  async ids(count: number): Promise<number> {
+    if (this.#recovery === 'reports') this.#mustBeReady('ids');
+    for (;;) {
+      const first = this.#ids.take(count);
+      if (first > 0) return first;
+      await this.#idBound.raise(count);
+    }
+  }
+
+  #mustBeReady(what: string): void {
+    const { waitsFor } = this;
+    if (waitsFor === '') return;
+    throw new NokvError('NOKV_BUSY', `Cannot give ${what} yet: ${waitsFor}`, {
+      hint: HINT,
+      retryable: true,
+    });
+  }
+
+  /** Takes in a report that the registry has heard already. */
+  hear(status: NodeStatus): void {
+    const { env, region, registry } = this.#host;
+    region.clocks.hear(status.storeId, status.clock?.wallMs);
+    region.clocks.raiseOffset(status.clock?.offsetMs ?? 0);
+    for (const id of idsIn(status)) this.#ids.pass(id);
+    if (this.#recovery !== 'reports') {
+      for (const { role, maxVersion } of status.regions) {
+        if (role === 'leader') this.#timestamps.pass(maxVersion);
+      }
+      return;
+    }
+    this.#timestamps.resumeAbove(highestTimestamp(status));
+    if (!coverAll(registry.routes)) return;
+    // A range that has changed proves an earlier PD, even if all regions with ids from it were merged away.
+    const isRebuilt =
+      this.#ids.isUsed || registry.routes.some(({ route }) => route.rangeVersion > 1);
+    if (isRebuilt) this.#ids.skipUnseen(this.#timestamps.nowMs());
+    this.#recovery = isRebuilt ? 'storing' : 'done';
+    this.refresh();
+    env.log.write('info', 'control plane has the reports of all regions', {});
+  }
+
+  /** Reads the stores and regions of the registry again. */
+  refresh(): void {
+    const { stores, routes } = this.#host.registry;
+    const members = routes.flatMap(({ route }) => route.members.map(({ storeId }) => storeId));
+    this.#storeIds = [...new Set(members)];
+    for (const { storeId } of stores) this.#ids.pass(storeId);
+    for (const { route } of routes) this.#ids.pass(route.regionId);
+  }
+}

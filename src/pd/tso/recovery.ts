@@ -1,0 +1,40 @@
+/**
+ * The start of a PD that has no stored bounds for timestamps and ids. It cannot tell a new cluster from one whose PD lost all its disks. So
+ * it gives out nothing until the leaders of regions that cover all keys have reported, and then continues above everything in the reports.
+ */
+import { readableKey } from '../../base/escaped-text.js';
+import { compareArrays } from '../../base/bytes.js';
+import { timestampOf, TIME_MS_MAX } from '../../raftstore/region/timestamp.js';
+import type { NodeStatus } from '../../rpc/messages/calls.js';
+import type { KnownRoute } from '../routes.js';
+
+const NO_KEY = new Uint8Array(0);
+
+/** The highest timestamp that a store may have written or read at, as far as its report shows. */
+export function highestTimestamp({ regions, clock }: NodeStatus): number {
+  // Reads leave no version behind, but the time of a region is never earlier than a timestamp that it has served.
+  const readMs = clock === undefined ? 0 : Math.min(clock.timeMs + 1, TIME_MS_MAX);
+  let highest = timestampOf(readMs);
+  for (const { maxVersion, safePoint, oldestLock } of regions) {
+    highest = Math.max(highest, maxVersion, safePoint, oldestLock);
+  }
+  return highest;
+}
+
+/** The ids that a report mentions, including those of followers and of replicas that wait for a split. */
+export function* idsIn({ storeId, stores, regions }: NodeStatus): Iterable<number> {
+  yield storeId;
+  for (const store of stores) yield store.storeId;
+  for (const { regionId, mergesInto } of regions) yield* [regionId, mergesInto];
+}
+
+/** Says which keys PD still waits for. Requires that the reported routes do not cover all keys. */
+export function missingKeys(routes: readonly KnownRoute[]): string {
+  let end: Uint8Array | undefined = NO_KEY;
+  for (const { route, status } of routes) {
+    if (status === undefined || compareArrays(route.start ?? NO_KEY, end) !== 0) break;
+    end = route.end ?? end;
+  }
+  const from = end.length === 0 ? 'the first key' : `key ${readableKey(end)}`;
+  return `it started with empty disks, and no leader has reported the region that begins at ${from}`;
+}

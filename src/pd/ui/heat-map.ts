@@ -1,0 +1,239 @@
+/** The map of traffic: a pixel of the canvas is a minute of a row of keys, scaled up by the browser. */
+import type { TrafficView } from '../dashboard/view-types.js';
+import { byId, element } from './element.js';
+import { bytesText, clockText, countText } from './format.js';
+
+type Color = readonly [number, number, number];
+
+/** From nothing to the most. */
+const LIGHT: readonly Color[] = [
+  [240, 243, 247],
+  [190, 216, 237],
+  [107, 174, 214],
+  [33, 113, 181],
+  [8, 42, 92],
+];
+const DARK: readonly Color[] = [
+  [25, 32, 41],
+  [27, 58, 92],
+  [37, 112, 170],
+  [88, 186, 214],
+  [236, 250, 205],
+];
+
+/** Of a young control plane, so that its first minutes are no broad bands. */
+const COLUMNS_MIN = 30;
+/** The colors reach from the most to a 256th of it: what is hot stands out. */
+const DOUBLINGS_SHOWN = 8;
+/** Of the colors, what is next to nothing. */
+const SHARE_MIN = 0.06;
+const KEY_LABELS_MAX = 14;
+/** Pixels. */
+const TIME_LABEL_WIDTH = 70;
+const TIME_STEPS_MIN = [5, 10, 15, 30, 60, 120];
+
+export interface HeatMapHost {
+  /** Somebody wants to see the region with which a row begins. */
+  readonly onChoose: (start: string) => void;
+}
+
+export class HeatMap {
+  readonly #host: HeatMapHost;
+  readonly #canvas = byId('map', HTMLCanvasElement);
+  readonly #cursor = byId('cursor', HTMLElement);
+  readonly #cell = byId('cell', HTMLElement);
+  readonly #dark = matchMedia('(prefers-color-scheme: dark)');
+  #view: TrafficView | undefined;
+  #levels: Uint8Array;
+  #unit: 'bytes' | 'rows';
+  /** A cell of the map; undefined: none is pointed at. */
+  #at: { readonly row: number; readonly column: number } | undefined;
+
+  constructor(host: HeatMapHost) {
+    this.#host = host;
+    this.#view = undefined;
+    this.#levels = new Uint8Array(0);
+    this.#unit = 'bytes';
+    this.#at = undefined;
+    this.#dark.addEventListener('change', () => {
+      this.#draw();
+    });
+    this.#canvas.addEventListener('pointermove', (event) => {
+      this.#pointAt(event);
+    });
+    this.#canvas.addEventListener('click', () => {
+      this.#choose();
+    });
+    this.#canvas.addEventListener('keydown', (event) => {
+      if (this.#press(event.key)) event.preventDefault();
+    });
+  }
+
+  show(view: TrafficView, unit: 'bytes' | 'rows'): void {
+    this.#view = view;
+    this.#unit = unit;
+    this.#levels = Uint8Array.from(atob(view.levels), (character) => character.charCodeAt(0));
+    this.#draw();
+    this.#labelKeys(view);
+    this.#labelTimes(view);
+    this.#showCursor();
+  }
+
+  /** Minutes, those without a report included. */
+  get #columns(): number {
+    const { from = [], spanMs = 1 } = this.#view ?? {};
+    const [first = 0, last = 0] = [from[0], from.at(-1)];
+    return Math.max(COLUMNS_MIN, Math.round((last - first) / spanMs) + 1);
+  }
+
+  /** Wall time at which a column begins. */
+  #timeOf(column: number): number {
+    const { from = [], spanMs = 0 } = this.#view ?? {};
+    return (from.at(-1) ?? 0) - (this.#columns - 1 - column) * spanMs;
+  }
+
+  #draw(): void {
+    const context = this.#canvas.getContext('2d');
+    const view = this.#view;
+    if (context === null || view === undefined) return;
+    const [columns, rows] = [this.#columns, Math.max(1, view.starts.length)];
+    Object.assign(this.#canvas, { width: columns, height: rows });
+    const most = this.#levels.reduce((a, b) => Math.max(a, b), 0);
+    const palette = this.#paletteUpTo(Math.max(1, most));
+    const image = context.createImageData(columns, rows);
+    // What is not known stays transparent.
+    const pixels = new Uint32Array(image.data.buffer);
+    view.from.forEach((fromMs, span) => {
+      const column = Math.round((fromMs - this.#timeOf(0)) / view.spanMs);
+      for (let row = 0; row < rows; row++) {
+        const level = this.#levels[span * rows + row] ?? 0;
+        pixels[row * columns + column] = palette[level] ?? 0;
+      }
+    });
+    context.putImageData(image, 0, 0);
+    byId('empty', HTMLElement).hidden = most > 0;
+    this.#drawRamp(palette, most);
+  }
+
+  #paletteUpTo(most: number): Uint32Array {
+    const doublings = this.#view?.levelsPerDoubling ?? 1;
+    const floor = Math.max(0, most - DOUBLINGS_SHOWN * doublings);
+    return paletteOf(this.#dark.matches ? DARK : LIGHT, most, floor);
+  }
+
+  #drawRamp(palette: Uint32Array, most: number): void {
+    const ramp = byId('ramp', HTMLCanvasElement);
+    const context = ramp.getContext('2d');
+    const image = context?.createImageData(ramp.width, 1);
+    if (context === null || image === undefined) return;
+    const pixels = new Uint32Array(image.data.buffer);
+    pixels.forEach((_, i) => {
+      pixels[i] = palette[Math.round((i / ramp.width) * most)] ?? 0;
+    });
+    context.putImageData(image, 0, 0);
+    byId('most', HTMLElement).textContent = this.#rateText(most);
+  }
+
+  #rateText(level: number): string {
+    const rate = 2 ** (level / (this.#view?.levelsPerDoubling ?? 1)) - 1;
+    return this.#unit === 'bytes' ? `${bytesText(rate)}/s` : `${countText(rate)}/s`;
+  }
+
+  #labelKeys({ starts }: TrafficView): void {
+    const step = Math.ceil(starts.length / KEY_LABELS_MAX);
+    const labels = starts.flatMap((start, row) => {
+      if (row % step !== 0) return [];
+      const label = element('li', '', start === '' ? 'first key' : start);
+      label.style.top = `${(100 * row) / starts.length}%`;
+      return [label];
+    });
+    byId('keys', HTMLElement).replaceChildren(...labels);
+  }
+
+  #labelTimes({ spanMs }: TrafficView): void {
+    const columns = this.#columns;
+    const minutes = (columns * spanMs) / 60_000;
+    const count = Math.max(1, this.#canvas.clientWidth / TIME_LABEL_WIDTH);
+    const step = TIME_STEPS_MIN.find((one) => minutes / one <= count) ?? 180;
+    const labels: HTMLElement[] = [];
+    for (let column = 0; column < columns; column++) {
+      const date = new Date(this.#timeOf(column));
+      if ((60 * date.getHours() + date.getMinutes()) % step !== 0) continue;
+      const label = element('span', '', clockText(date.getTime()));
+      label.style.left = `${(100 * (column + 0.5)) / columns}%`;
+      labels.push(label);
+    }
+    byId('times', HTMLElement).replaceChildren(...labels);
+  }
+
+  #pointAt({ offsetX, offsetY }: PointerEvent): void {
+    const { clientWidth, clientHeight, width, height } = this.#canvas;
+    this.#moveTo((offsetY * height) / clientHeight, (offsetX * width) / clientWidth);
+  }
+
+  /** Returns whether the key means something here. */
+  #press(key: string): boolean {
+    const { row, column } = this.#at ?? { row: 0, column: this.#columns - 1 };
+    const steps: Readonly<Record<string, readonly [rows: number, columns: number]>> = {
+      ArrowUp: [-1, 0],
+      ArrowDown: [1, 0],
+      ArrowLeft: [0, -1],
+      ArrowRight: [0, 1],
+      PageUp: [-16, 0],
+      PageDown: [16, 0],
+      Home: [0, -this.#columns],
+      End: [0, this.#columns],
+    };
+    const step = steps[key];
+    if (step !== undefined) this.#moveTo(row + step[0], column + step[1]);
+    else if (key === 'Enter') this.#choose();
+    return step !== undefined || key === 'Enter';
+  }
+
+  #moveTo(row: number, column: number): void {
+    const within = (value: number, count: number): number =>
+      Math.max(0, Math.min(count - 1, Math.floor(value)));
+    const { width, height } = this.#canvas;
+    this.#at = { row: within(row, height), column: within(column, width) };
+    this.#showCursor();
+  }
+
+  #choose(): void {
+    const start = this.#view?.starts[this.#at?.row ?? -1];
+    if (start !== undefined) this.#host.onChoose(start);
+  }
+
+  #showCursor(): void {
+    const [view, at] = [this.#view, this.#at];
+    this.#cursor.hidden = at === undefined;
+    if (view === undefined || at === undefined) return;
+    const { width, height } = this.#canvas;
+    const { row, column } = at;
+    const { style } = this.#cursor;
+    style.left = `${(100 * column) / width}%`;
+    style.top = `${(100 * row) / height}%`;
+    style.width = `${100 / width}%`;
+    style.height = `${100 / height}%`;
+    const fromMs = this.#timeOf(column);
+    const span = view.from.findIndex((ms) => Math.abs(ms - fromMs) < view.spanMs / 2);
+    const level = this.#levels[span * height + row] ?? 0;
+    const [start = '', end] = [view.starts[row], view.starts[row + 1]];
+    const keys = `${start === '' ? 'first key' : start} to ${end === undefined ? 'last key' : `before ${end}`}`;
+    const what = span < 0 ? 'not known' : this.#rateText(level);
+    this.#cell.textContent = `${clockText(fromMs)}  ${what}  ${keys}`;
+  }
+}
+
+/** By level, as pixels of a canvas: alpha, blue, green, red. */
+function paletteOf(stops: readonly Color[], most: number, floor: number): Uint32Array {
+  return Uint32Array.from({ length: most + 1 }, (_, level) => {
+    const share = level === 0 ? 0 : Math.max(SHARE_MIN, (level - floor) / (most - floor));
+    const place = share * (stops.length - 1);
+    const first = Math.min(stops.length - 2, Math.floor(place));
+    const [from = [0, 0, 0], to = [0, 0, 0]] = [stops[first], stops[first + 1]];
+    const [red = 0, green = 0, blue = 0] = from.map((value, i) =>
+      Math.round(value + ((to[i] ?? 0) - value) * (place - first)),
+    );
+    return ((255 << 24) | (blue << 16) | (green << 8) | red) >>> 0;
+  });
+}

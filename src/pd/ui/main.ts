@@ -1,0 +1,86 @@
+/** The page of the control plane: asks for what it shows every few seconds, while somebody looks at it. */
+import type { ClusterView, TrafficView } from '../dashboard/view-types.js';
+import { byId } from './element.js';
+import { clockText } from './format.js';
+import { HeatMap } from './heat-map.js';
+import { regionOf } from './region.js';
+import { RegionTable } from './region-table.js';
+import { showStores } from './store-table.js';
+import { Tiles } from './tiles.js';
+
+const CLUSTER_MS = 5_000;
+const TRAFFIC_MS = 20_000;
+
+const table = new RegionTable();
+const tiles = new Tiles(() => {
+  table.find('', true);
+});
+const map = new HeatMap({
+  onChoose: (start) => {
+    table.find(start);
+  },
+});
+
+/** @throws (rejects) when there is no answer */
+async function ask(name: string): Promise<unknown> {
+  // An address with a password in it is none for `fetch`; the browser sends that by itself.
+  const response = await fetch(new URL(`api/${name}`, location.origin + location.pathname));
+  if (response.ok) return response.json();
+  throw new Error((await response.text()).trim());
+}
+
+function showCluster(view: ClusterView): void {
+  const { clusterId, stores } = view;
+  const regions = view.regions.map(regionOf);
+  byId('cluster', HTMLElement).textContent = clusterId;
+  tiles.show(stores, regions);
+  showStores(view);
+  const ids = stores.map(({ storeId }) => storeId);
+  table.show(regions, ids);
+}
+
+function chosenMeasure(): string {
+  const chosen = document.querySelector<HTMLInputElement>('input[name=measure]:checked');
+  return chosen?.value ?? 'writtenBytes';
+}
+
+async function showTraffic(): Promise<void> {
+  const measure = chosenMeasure();
+  const view = (await ask(measure)) as TrafficView;
+  // Another one may have been chosen meanwhile.
+  if (measure === chosenMeasure()) map.show(view, measure.endsWith('Bytes') ? 'bytes' : 'rows');
+}
+
+async function refreshCluster(): Promise<void> {
+  showCluster((await ask('cluster')) as ClusterView);
+}
+
+function say(text: string, isLost: boolean): void {
+  const state = byId('state', HTMLElement);
+  // Who listens to the page is told what changes, not every second.
+  if (state.textContent !== text) state.textContent = text;
+  state.className = isLost ? 'lost' : '';
+}
+
+/** Once more after each answer, but not in the background. */
+function repeat(work: () => Promise<void>, ms: number): void {
+  const run = async (): Promise<void> => {
+    if (!document.hidden) {
+      try {
+        await work();
+        say(`as of ${clockText(Date.now())}`, false);
+      } catch (error) {
+        const reason = error instanceof Error ? error.message : String(error);
+        say(`No answer: ${reason}. It is asked again.`, true);
+      }
+    }
+    setTimeout(() => void run(), ms);
+  };
+  void run();
+}
+
+byId('measures', HTMLElement).addEventListener('change', () => {
+  void showTraffic().catch(() => undefined);
+});
+repeat(refreshCluster, CLUSTER_MS);
+repeat(showTraffic, TRAFFIC_MS);

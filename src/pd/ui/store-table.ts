@@ -1,0 +1,61 @@
+/** The stores, and what the control plane does with their regions. */
+import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/view-types.js';
+import { byId, element, meter } from './element.js';
+import { bytesText, countText, durationText } from './format.js';
+
+const COLUMNS = ['Store', 'Address', 'Machine', 'State', 'Replicas', 'Leaders', 'Size', 'Free'];
+const NUMBERS = ['Replicas', 'Leaders', 'Free'];
+/** Of those that are under way or have ended. */
+const OPERATORS_MAX = 8;
+
+export function showStores({ stores, operators }: ClusterView): void {
+  const head = element(
+    'tr',
+    '',
+    ...COLUMNS.map((name) => element('th', NUMBERS.includes(name) ? 'number' : '', name)),
+  );
+  const largest = Math.max(1, ...stores.map(({ bytes }) => bytes));
+  const rows = stores.map((store) => rowOf(store, largest));
+  const parts = [element('thead', '', head), element('tbody', '', ...rows)];
+  byId('stores', HTMLTableElement).replaceChildren(...parts);
+  byId('work', HTMLElement).hidden = operators.length === 0;
+  const shown = operators.slice(0, OPERATORS_MAX).map(lineOf);
+  if (operators.length > OPERATORS_MAX) {
+    const more = `and ${countText(operators.length - OPERATORS_MAX)} more: nokv pd operators`;
+    shown.push(element('li', 'hint', more));
+  }
+  byId('operators', HTMLElement).replaceChildren(...shown);
+}
+
+function rowOf(store: ReportedStore, largest: number): HTMLTableRowElement {
+  const { storeId, address, host, state, replicas, leaders, bytes, freeBytes, silentMs } = store;
+  const isUp = state === 'up';
+  const since = isUp ? '' : ` for ${durationText(silentMs)}`;
+  const isSilent = state === 'silent' || state === 'dead';
+  const color = isUp ? 'good' : isSilent ? 'bad-text' : 'warn-text';
+  const size = bytesText(bytes);
+  return element(
+    'tr',
+    '',
+    element('td', '', String(storeId)),
+    element('td', '', address),
+    element('td', '', host),
+    element('td', color, isSilent ? `${state}${since}` : state),
+    element('td', 'number', countText(replicas)),
+    element('td', 'number', countText(leaders)),
+    element('td', '', meter(bytes / largest, size), size),
+    element('td', 'number', freeBytes === 0 ? '-' : bytesText(freeBytes)),
+  );
+}
+
+function lineOf(operator: ReportedOperator): HTMLElement {
+  const { state, kind, regionId, regions, from, to, reason, problem, agoMs } = operator;
+  const source = from === 0 ? '' : ` from store ${from}`;
+  const target = to === 0 ? '' : ` to ${kind === 'merge' ? 'region' : 'store'} ${to}`;
+  const more = regions > 1 ? ` and ${countText(regions - 1)} more` : '';
+  const why = [reason, problem].filter((text) => text !== '').join('; ');
+  const when = state === 'planned' || state === 'refused' ? '' : `, ${durationText(agoMs)} ago`;
+  const text = ` ${kind} region ${regionId}${more}${source}${target}: ${why}${when}`;
+  const color = state === 'failed' || state === 'refused' ? 'warn-text' : '';
+  return element('li', '', element('b', color, state), text);
+}

@@ -1,0 +1,52 @@
+/** The cluster in six figures. What is wrong with regions is a button, which lists them. */
+import type { ReportedStore } from '../dashboard/view-types.js';
+import { byId, element } from './element.js';
+import { bytesText, countText } from './format.js';
+import type { Region } from './region.js';
+
+class Tile {
+  readonly element: HTMLElement;
+  readonly #figure = element('strong', '');
+  readonly #label = element('span', '');
+
+  constructor(tag: 'div' | 'button') {
+    this.element = element(tag, 'tile', this.#figure, this.#label);
+  }
+
+  show(figure: string, label: string, isBad = false): void {
+    this.#figure.textContent = figure;
+    this.#label.textContent = label;
+    this.element.classList.toggle('bad', isBad);
+  }
+}
+
+export class Tiles {
+  readonly #stores = new Tile('div');
+  readonly #regions = new Tile('div');
+  readonly #bytes = new Tile('div');
+  readonly #writes = new Tile('div');
+  readonly #reads = new Tile('div');
+  readonly #bad = new Tile('button');
+
+  constructor(onBad: () => void) {
+    this.#bad.element.addEventListener('click', onBad);
+    const all = [this.#stores, this.#regions, this.#bytes, this.#writes, this.#reads, this.#bad];
+    byId('tiles', HTMLElement).append(...all.map((tile) => tile.element));
+  }
+
+  show(stores: readonly ReportedStore[], regions: readonly Region[]): void {
+    const up = stores.filter(({ state }) => state !== 'silent' && state !== 'dead').length;
+    const sum = (at: 'bytes' | 'writes' | 'reads'): string => {
+      const all = regions.reduce((so, region) => so + region[at], 0);
+      return at === 'bytes' ? bytesText(all) : countText(all);
+    };
+    const bad = regions.filter(({ problem }) => problem !== '').length;
+    const isLess = up < stores.length;
+    this.#stores.show(isLess ? `${up} of ${stores.length}` : String(up), 'stores up', isLess);
+    this.#regions.show(countText(regions.length), regions.length === 1 ? 'region' : 'regions');
+    this.#bytes.show(sum('bytes'), 'of data, each copy');
+    this.#writes.show(sum('writes'), 'rows written a second');
+    this.#reads.show(sum('reads'), 'rows read a second');
+    this.#bad.show(countText(bad), bad === 1 ? 'has a problem' : 'have a problem', bad > 0);
+  }
+}

@@ -1,0 +1,121 @@
+/**
+ * The only place where a leader proposes a configuration change, whether an operator or PD ordered it or the leader continues an earlier
+ * one. The guard appends an empty entry as a probe, sees which replicas acknowledge it, and applies the rules of change-safety.ts.
+ *
+ * PD contributes what Raft cannot know: the hosts of the stores, which stores an operator drains, and which changes PD scheduled itself.
+ * The guard never relies on PD for the health of a replica, and an operator can change the members while PD is down.
+ */
+import type { Clock } from '../../base/env.js';
+import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import { NOT_LEADER, refused, type Reply } from '../responses.js';
+import { type Hazard, hazardOf, isScheduled, type ReplicaFacts } from './change-safety.js';
+import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
+import type { PlannedChange } from './conf-change.js';
+import type { Peer, RaftTimes } from '../peer.js';
+import type { StoreTimestamps } from '../time/store-timestamps.js';
+
+const POLL_MS = 20;
+const NO_REPORT: StoresReport = { stores: [], operators: [] };
+
+export interface GuardHost {
+  readonly clock: Clock;
+  readonly times: RaftTimes;
+  readonly activity: FollowerActivity;
+  /** Undefined in a cluster without PD. */
+  readonly pd: Pick<StoreTimestamps, 'stores'> | undefined;
+  /** Schedules a turn of the store for this peer. */
+  readonly wake: (peer: Peer) => void;
+}
+
+export class ChangeGuard {
+  readonly #host: GuardHost;
+
+  constructor(host: GuardHost) {
+    this.#host = host;
+  }
+
+  /**
+   * Proposes the change if it is safe, and otherwise resolves to the hazard, after about two election timeouts. A change that meets another
+   * one, a split or a merge is dropped without a hazard, as Raft drops it; its sender has to repeat it. Never rejects.
+   */
+  async propose(peer: Peer, planned: PlannedChange): Promise<Hazard | 'not-leader' | undefined> {
+    if (peer.isHeld) return undefined;
+    const { term, row } = peer;
+    if (planned.joins !== 0 || planned.leaves !== 0) {
+      const { clock, times } = this.#host;
+      // The extra ticks let a follower of a region that was hibernating turn out to be silent.
+      const waitMs = (SILENT_ELECTIONS * times.electionTicks + 2) * times.tickMs;
+      const endMs = clock.monotonicMs() + waitMs;
+      const probe = peer.log.lastIndex() + 1;
+      peer.proposeNews(0, 0);
+      this.#host.wake(peer);
+      const report = planned.leaves === 0 ? NO_REPORT : await this.#askPd();
+      for (;;) {
+        await clock.sleep(POLL_MS);
+        if (!peer.isLeader || peer.term !== term) return 'not-leader';
+        if (hasMovedOn(peer, row)) return undefined;
+        const hazard = hazardOf(planned, this.#factsOf(peer, planned, probe, report));
+        if (hazard === undefined) break;
+        if (clock.monotonicMs() >= endMs) return hazard;
+        peer.wake();
+      }
+    }
+    peer.attempt(() => {
+      peer.node.proposeConfChange(planned.change);
+    });
+    this.#host.wake(peer);
+    return undefined;
+  }
+
+  async #askPd(): Promise<StoresReport> {
+    const asking = this.#host.pd?.stores({ kind: 'stores', step: 'look', storeId: 0 });
+    return (await asking?.catch(() => undefined)) ?? NO_REPORT;
+  }
+
+  #factsOf(peer: Peer, planned: PlannedChange, probe: number, report: StoresReport): ReplicaFacts {
+    const { stores, members, regionId } = peer.row;
+    const { progress } = peer.node.status();
+    // A replica that is not a member yet is assumed to be healthy. The guard checks the change again before that replica votes.
+    const isNew = planned.joins !== 0 && ![...stores.values()].includes(planned.joins);
+    const storesWhere = (holds: (peerId: number) => boolean): ReadonlySet<number> => {
+      const ids = [...stores].flatMap(([id, storeId]) => (holds(id) ? [storeId] : []));
+      return new Set(isNew ? [...ids, planned.joins] : ids);
+    };
+    const isAutomatic = planned.isAutomatic === true || isScheduled(regionId, planned, report);
+    const leaving = report.stores.find(({ storeId }) => storeId === planned.leaves);
+    return {
+      voters: members.voters.map((id) => stores.get(id) ?? 0),
+      healthy: storesWhere((id) => (progress.get(id)?.match ?? 0) >= probe),
+      answering: storesWhere((id) => !this.#host.activity.isSilent(peer, id)),
+      hosts: new Map(report.stores.flatMap(({ storeId, host }) => (host ? [[storeId, host]] : []))),
+      isRequested: !isAutomatic || leaving?.state === 'draining',
+    };
+  }
+}
+
+/** True if the change, which was planned for `row`, does not fit the region any more. */
+const hasMovedOn = (peer: Peer, row: Peer['row']): boolean =>
+  peer.isHeld ||
+  peer.row.memberVersion !== row.memberVersion ||
+  peer.row.rangeVersion !== row.rangeVersion;
+
+/** The answer to an order that the guard did not let pass. */
+export function refusalOf(hazard: Hazard | 'not-leader', { leaves }: PlannedChange): Reply {
+  const cannot = 'Cannot change the members';
+  switch (hazard) {
+    case 'not-leader':
+      return NOT_LEADER;
+    case 'lagging':
+      return refused('NOKV_BUSY', `${cannot}: too few of the others have caught up`, {
+        isRetryable: true,
+      });
+    case 'no-majority':
+      return refused('NOKV_INVALID', `${cannot}: too few of the others answer`, {
+        hint: 'First start or remove the replicas that do not answer; "nokv regions" lists them',
+      });
+    case 'replicas':
+      return refused('NOKV_REFUSED', `${cannot}: the replica on store ${leaves} still answers`);
+    case 'hosts':
+      return refused('NOKV_REFUSED', `${cannot}: the replicas would be on fewer hosts`);
+  }
+}

@@ -1,0 +1,175 @@
+/** Plans the configuration changes of a leader. The functions are pure; change-guard.ts decides whether a change is safe. */
+import { isEverywhere } from '../../rpc/address.js';
+import type { MembersCall } from '../../rpc/messages/calls.js';
+import {
+  type AnyConfChange,
+  CONF_ADD_LEARNER,
+  CONF_ADD_NODE,
+  CONF_REMOVE_NODE,
+  type ConfChangeSingle,
+  confChange,
+  confChangeV2,
+  type Status,
+} from '../../raft/core/index.js';
+import { encodeContext } from '../region/conf-change.js';
+import type { RegionRow } from '../region/metadata.js';
+import type { VoterChange } from './change-safety.js';
+
+/** The leader tries to promote a learner that lags by at most this many entries. */
+const PROMOTED_WITHIN = 100;
+
+/** What the leader's store knows of the others. */
+export interface KnownStores {
+  /** '': not known. */
+  addressOf(storeId: number): string;
+}
+
+/** A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole replacement. */
+export interface PlannedChange extends VoterChange {
+  readonly change: AnyConfChange;
+  /** True if the order itself shows that it comes from PD. */
+  readonly isAutomatic?: boolean;
+}
+
+const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
+
+/** The end of a sentence when it may not be; undefined when it is under way. */
+export function memberChangeOf(
+  row: RegionRow,
+  call: MembersCall,
+  known: KnownStores,
+): PlannedChange | string | undefined {
+  const { isAdded, storeId } = call;
+  const found = memberOn(row, storeId);
+  if (isAdded)
+    return found === undefined ? addition(row, call, known) : `store ${storeId} is a member`;
+  if (found === undefined) return `store ${storeId} is no member`;
+  if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
+  if (found === row.peerId) return leaderStays(row, storeId);
+  if (row.members.learners.includes(found)) {
+    return row.leaving.has(found) ? undefined : learnerRemoval(row, storeId, known);
+  }
+  // Members that have not heard of it yet count its vote: it stays at hand until a majority without it has.
+  const leaving = new Map([...row.leaving, [found, found]]);
+  const change = changeOf([demote(found)], { ...row, leaving }, known);
+  return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
+}
+
+/** Plans the removal of the learner on a store; undefined if the store has no learner. */
+export function learnerRemoval(
+  row: RegionRow,
+  storeId: number,
+  known: KnownStores,
+): PlannedChange | undefined {
+  const learner = row.members.learners.find((id) => row.stores.get(id) === storeId);
+  if (learner === undefined) return undefined;
+  return { ...SAME_VOTERS, change: changeOf([remove(learner)], row, known) };
+}
+
+const promote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_NODE, nodeId });
+const demote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_LEARNER, nodeId });
+const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, nodeId });
+
+const memberOn = ({ stores }: RegionRow, storeId: number): number | undefined =>
+  [...stores].find(([, store]) => store === storeId)?.[0];
+
+function leaderStays({ regionId, members, stores, peerId }: RegionRow, storeId: number): string {
+  const next = members.voters.find((id) => id !== peerId);
+  if (next === undefined) return `store ${storeId} is the only member`;
+  return `store ${storeId} leads; let another one lead first: nokv regions transfer-leader --region ${regionId} --to ${stores.get(next)}`;
+}
+
+/** It gets everything, and does not vote yet. */
+function addition(
+  row: RegionRow,
+  { storeId, peerId, replaces = 0 }: MembersCall,
+  known: KnownStores,
+): PlannedChange | string {
+  if (row.stores.has(peerId)) return `another member has the peer id ${peerId}`;
+  if (known.addressOf(storeId) === '') return `nobody knows the address of store ${storeId}`;
+  for (const store of [storeId, row.stores.get(row.peerId) ?? 0]) {
+    const address = known.addressOf(store);
+    if (!isEverywhere(address)) continue;
+    return `others cannot go to ${address}; start store ${store} with an --addr at which they reach it`;
+  }
+  const stores = new Map([...row.stores, [peerId, storeId]]);
+  const leaving = new Map(row.leaving);
+  if (replaces !== 0) {
+    const before = memberOn(row, replaces);
+    if (before === undefined) return `store ${replaces} is no member`;
+    if (!row.members.voters.includes(before)) return `store ${replaces} does not vote`;
+    leaving.set(before, peerId);
+  }
+  const learner = { type: CONF_ADD_LEARNER, nodeId: peerId } as const;
+  const change = changeOf([learner], { ...row, stores, leaving }, known);
+  return replaces === 0 ? { ...SAME_VOTERS, change } : { joins: storeId, leaves: replaces, change };
+}
+
+/** Several at once take a joint configuration. `row`: with the stores, and who leaves, as they are to be. */
+function changeOf(
+  changes: readonly ConfChangeSingle[],
+  { stores, addresses, leaving }: RegionRow,
+  known: KnownStores,
+): AnyConfChange {
+  const places = [...stores].map(([peerId, storeId]) => {
+    const address = known.addressOf(storeId) || (addresses.get(storeId) ?? '');
+    return { peerId, storeId, address };
+  });
+  const context = encodeContext({ places, leaving });
+  const [one, ...more] = changes as [ConfChangeSingle];
+  return more.length === 0
+    ? confChange(one.type, one.nodeId, context)
+    : confChangeV2(changes, undefined, context);
+}
+
+/** The peer id of the voter on a store; the end of a sentence when there is none. */
+export function voterOn({ members, stores }: RegionRow, storeId: number): number | string {
+  const found = members.voters.find((id) => stores.get(id) === storeId);
+  if (found !== undefined) return found;
+  const known = members.voters.map((id) => stores.get(id)).join(', ');
+  return `store ${storeId} is no member, those are ${known}`;
+}
+
+/**
+ * What comes next of a change that somebody asked for, this leader or one before it. A learner that has caught up shall vote, and the
+ * member whose place it takes shall not: both at once. Who does not vote any more, and shall leave, is removed. A number: that one has to
+ * lead first.
+ */
+export function nextChangeOf(
+  row: RegionRow,
+  status: Status,
+  known: KnownStores,
+  isSilent: (peerId: number) => boolean,
+): PlannedChange | number | undefined {
+  const { members, leaving, peerId, stores } = row;
+  const { voters, learners, votersOutgoing } = members;
+  if (votersOutgoing.length > 0) return leaveJoint(row, status);
+  const demoted = learners.find((id) => leaving.has(id));
+  if (demoted !== undefined) return learnerRemoval(row, stores.get(demoted) ?? 0, known);
+  const current = status.progress.all
+    // A replica has no match index before its snapshot is installed.
+    .filter(({ match }) => match > 0 && match + PROMOTED_WITHIN >= status.hardState.commit)
+    .map(({ id }) => id)
+    .filter((id) => !isSilent(id));
+  // Peer ids; `before` is 0 if no voter leaves.
+  const step = (next: number, before: number): PlannedChange => {
+    const promotion = learners.includes(next) ? [promote(next)] : [];
+    const change = changeOf(before === 0 ? promotion : [...promotion, demote(before)], row, known);
+    return { joins: stores.get(next) ?? 0, leaves: stores.get(before) ?? 0, change };
+  };
+  const pair = [...leaving].find(([, next]) => current.includes(next));
+  if (pair === undefined) {
+    const ready = current.find((id) => learners.includes(id));
+    return ready === undefined ? undefined : step(ready, 0);
+  }
+  const [before, next] = pair;
+  if (before !== peerId) return step(next, before);
+  const heir = current.find((id) => id !== peerId && voters.includes(id));
+  return heir ?? (learners.includes(next) ? step(next, 0) : undefined);
+}
+
+/** The core does it by itself, unless the lead was about to move: then nothing is under way. */
+function leaveJoint({ applied }: RegionRow, { id, progress }: Status): PlannedChange | undefined {
+  if (progress.get(id)?.match !== applied) return undefined;
+  return { ...SAME_VOTERS, change: confChangeV2([]) };
+}

@@ -1,0 +1,44 @@
+/** Changes as an answer has them: those behind a place, as many as somebody wants. Pure. */
+import { compareArrays } from '../../base/bytes.js';
+import {
+  CHANGE_COST,
+  type ChangedRow,
+  type ChangePlace,
+  type ChangesCall,
+  type ChangesResult,
+} from '../../rpc/messages/changes.js';
+import type { FoundChanges } from './stored-changes.js';
+
+/** The first change that was not told yet; they are in order. */
+export function firstBehind(rows: readonly ChangedRow[], { version, key }: ChangePlace): number {
+  const isBehind = (row: ChangedRow): boolean =>
+    row.version > version ||
+    (row.version === version && key !== undefined && compareArrays(row.key, key) > 0);
+  const first = rows.findIndex(isBehind);
+  return first < 0 ? rows.length : first;
+}
+
+/** `closed`: nothing more is written up to there. */
+export function pageOf(
+  { rows, upTo }: FoundChanges,
+  { bytesMax }: Pick<ChangesCall, 'bytesMax'>,
+  after: ChangePlace,
+  closed: number,
+): ChangesResult {
+  const first = firstBehind(rows, after);
+  let [end, bytes] = [first, 0];
+  for (; end < rows.length && bytes < bytesMax; end++) {
+    const { key, value } = rows[end] as ChangedRow;
+    bytes += CHANGE_COST + key.length + (value?.length ?? 0);
+  }
+  const last = rows[end - 1];
+  const next = rows[end];
+  let to = { version: upTo, key: undefined } as ChangePlace;
+  if (next !== undefined) {
+    const isBetween = last?.version === next.version;
+    // Between two of one version it lies at a key.
+    if (end === first || last === undefined) to = after;
+    else to = { version: last.version, key: isBetween ? last.key : undefined };
+  }
+  return { kind: 'changes', rows: rows.slice(first, end), to, closed };
+}

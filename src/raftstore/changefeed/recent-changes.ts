@@ -1,0 +1,148 @@
+/**
+ * The last changes of a region in memory, for those who follow it. They lie in the entries of its log anyway: a new leader finds them.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import { ROW_FAMILIES } from '../../engine/key.js';
+import type { RowRange } from '../../rpc/messages/calls.js';
+import type { ChangedRow } from '../../rpc/messages/changes.js';
+import { ENTRY_NORMAL } from '../../raft/core/index.js';
+import type { RegionLog } from '../../raft/log/region-log.js';
+import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';
+import type { RegionRow } from '../region/metadata.js';
+
+/** Of one entry. */
+export interface ChangedRows {
+  /** By family and key. */
+  readonly rows: readonly BatchOperation[];
+  /** The highest version of these, and of all before them. */
+  readonly highest: number;
+  readonly bytes: number;
+}
+
+const ROW_COST = 100;
+
+export class RecentChanges {
+  /** All changes with later versions are here. */
+  from: number;
+  #list: ChangedRows[];
+  #bytes: number;
+
+  private constructor(from: number) {
+    this.from = from;
+    this.#list = [];
+    this.#bytes = 0;
+  }
+
+  /**
+   * What the log has of them, as far as it is applied, and as long as the region had its range: before that others wrote there, too.
+   * An entry has a later version than all before it. @throws CorruptionError, IoError
+   */
+  static read(log: RegionLog, row: RegionRow, bytesMax: number): RecentChanges {
+    const recent = new RecentChanges(row.maxVersion);
+    const found: RegionEntry[] = [];
+    let bytes = 0;
+    for (let index = row.applied; index >= log.firstIndex() && bytes < bytesMax; index--) {
+      const [entry] = log.entries(index, index + 1, Number.POSITIVE_INFINITY);
+      if (entry === undefined) break;
+      if (entry.type !== ENTRY_NORMAL || entry.data.length === 0) continue;
+      const decoded = decodeRegionEntry(entry.data, `entry ${index} of region ${row.regionId}`);
+      if (decoded.rangeVersion !== row.rangeVersion) break;
+      found.push(decoded);
+      bytes += entry.data.length;
+      recent.from = Math.min(recent.from, decoded.version - 1);
+    }
+    for (const entry of found.reverse()) recent.add(entry, Number.POSITIVE_INFINITY);
+    return recent;
+  }
+
+  /** An entry is applied. Returns what it has changed, if that is something. */
+  add(entry: RegionEntry, bytesMax: number): ChangedRows | undefined {
+    const rows = entry.operations.filter(({ family }) => ROW_FAMILIES.includes(family));
+    if (rows.length === 0) return undefined;
+    rows.sort(compareRows);
+    let [highest, bytes] = [this.#list.at(-1)?.highest ?? 0, 0];
+    for (const { version, key, value } of rows) {
+      highest = Math.max(highest, version);
+      bytes += ROW_COST + key.length + value.length;
+    }
+    const changed = { rows, highest, bytes };
+    this.#list.push(changed);
+    this.#bytes += bytes;
+    let count = 0;
+    while (this.#bytes > bytesMax && count < this.#list.length) {
+      const first = this.#list[count++] as ChangedRows;
+      this.#bytes -= first.bytes;
+      this.from = Math.max(this.from, first.highest);
+    }
+    if (count > 0) this.#list.splice(0, count);
+    return changed;
+  }
+
+  /** Those with versions behind `above`, up to `upTo`, in order. Requires that it has all of them. */
+  find(range: RowRange, above: number, upTo: number): ChangedRow[] {
+    const found: ChangedRow[] = [];
+    for (let i = this.#firstAbove(above); i < this.#list.length; i++) {
+      const { rows } = this.#list[i] as ChangedRows;
+      for (let at = firstIn(rows, range); at < rows.length; at++) {
+        const row = rows[at] as BatchOperation;
+        if (!isIn(row, range)) break;
+        if (row.version > above && row.version <= upTo) found.push(changeOf(row));
+      }
+    }
+    found.sort((a, b) => a.version - b.version || compareArrays(a.key, b.key));
+    // Of several writes of one version the last one counts: nobody has seen the others.
+    return found.filter((row, i) => !isSame(row, found[i + 1]));
+  }
+
+  #firstAbove(version: number): number {
+    let [low, high] = [0, this.#list.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.#list[middle] as ChangedRows).highest > version) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}
+
+/** Is one of them in the range? */
+export function touches({ rows }: ChangedRows, range: RowRange): boolean {
+  const first = rows[firstIn(rows, range)];
+  return first !== undefined && isIn(first, range);
+}
+
+const keyOf = ({ key }: BatchOperation): Uint8Array => key as Uint8Array;
+
+/** Sorting keeps the order of those that are equal. */
+const compareRows = (a: BatchOperation, b: BatchOperation): number =>
+  a.family - b.family || compareArrays(keyOf(a), keyOf(b));
+
+/** The first one that is not before the range. */
+function firstIn(rows: readonly BatchOperation[], { family, start }: RowRange): number {
+  let [low, high] = [0, rows.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const row = rows[middle] as BatchOperation;
+    const isBefore =
+      row.family < family ||
+      (row.family === family && start !== undefined && compareArrays(keyOf(row), start) < 0);
+    if (isBefore) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Requires that it is not before the range. */
+const isIn = (row: BatchOperation, { family, end }: RowRange): boolean =>
+  row.family === family && (end === undefined || compareArrays(keyOf(row), end) < 0);
+
+function changeOf(row: BatchOperation): ChangedRow {
+  const { kind, version, value, expiresAt } = row;
+  const isPut = kind === KIND_PUT;
+  return { version, key: keyOf(row), value: isPut ? value : undefined, expiresAt };
+}
+
+const isSame = (a: ChangedRow, b: ChangedRow | undefined): boolean =>
+  b !== undefined && a.version === b.version && compareArrays(a.key, b.key) === 0;

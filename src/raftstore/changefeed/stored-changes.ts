@@ -1,0 +1,86 @@
+/**
+ * Changes that are in no memory any more, read from the stored rows. One range at a time, for all regions of a store; what was read last
+ * stays for a moment, because who asks for it takes it in several pages.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import type { Clock, Timer } from '../../base/env.js';
+import { MIB } from '../../base/limits.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { RowRange } from '../../rpc/messages/calls.js';
+import type { ChangedRow } from '../../rpc/messages/changes.js';
+
+/** All changes of a range behind one version, up to another one, in order. */
+export interface FoundChanges {
+  readonly above: number;
+  readonly upTo: number;
+  readonly rows: readonly ChangedRow[];
+}
+
+/** Of one reading, about. */
+const BYTES_MAX = 16 * MIB;
+const KEPT_MS = 5_000;
+
+export class StoredChanges {
+  readonly #db: ClusterDb;
+  readonly #clock: Clock;
+  #found: (FoundChanges & { readonly range: RowRange }) | undefined;
+  #timer: Timer | undefined;
+  #last: Promise<unknown>;
+
+  constructor(db: ClusterDb, clock: Clock) {
+    this.#db = db;
+    this.#clock = clock;
+    this.#found = undefined;
+    this.#timer = undefined;
+    this.#last = Promise.resolve();
+  }
+
+  /** Those behind `above`, if they were read last: perhaps not all of them. */
+  find(range: RowRange, above: number): FoundChanges | undefined {
+    const found = this.#found;
+    if (found === undefined || above < found.above || above >= found.upTo) return undefined;
+    return isSameRange(found.range, range) ? found : undefined;
+  }
+
+  /**
+   * Looks for those behind `above`, up to `upTo`: at least all of one version, and as many more as go into memory. `isWanted` is asked
+   * between two steps. Resolves to false when nobody wants them any more.
+   * @throws (rejects) as `isWanted`; CorruptionError, IoError, ClosedError
+   */
+  read(range: RowRange, above: number, upTo: number, isWanted: () => boolean): Promise<boolean> {
+    const reading = this.#last.then(() => this.#read(range, above, upTo, isWanted));
+    this.#last = reading.catch(() => undefined);
+    return reading;
+  }
+
+  async #read(
+    { family, start, end }: RowRange,
+    above: number,
+    upTo: number,
+    isWanted: () => boolean,
+  ): Promise<boolean> {
+    const range = { family, start: start?.slice(), end: end?.slice() };
+    // Another one may have asked for the same.
+    if (this.find(range, above) !== undefined) return isWanted();
+    const walk = this.#db.changesSince(family, range, { above, upTo, bytesMax: BYTES_MAX });
+    for (let isMore = true; isMore;) {
+      if (!isWanted()) return false;
+      isMore = walk.step();
+      await this.#clock.nextTurn();
+    }
+    if (!isWanted()) return false;
+    const { result: rows } = walk;
+    this.#found = { range, above, upTo: walk.upTo, rows };
+    this.#timer?.cancel();
+    this.#timer = this.#clock.setTimer(KEPT_MS, () => {
+      this.#found = undefined;
+    });
+    return true;
+  }
+}
+
+function isSameRange(a: RowRange, b: RowRange): boolean {
+  const isSame = (one: Uint8Array | undefined, other: Uint8Array | undefined): boolean =>
+    one === undefined || other === undefined ? one === other : compareArrays(one, other) === 0;
+  return a.family === b.family && isSame(a.start, b.start) && isSame(a.end, b.end);
+}

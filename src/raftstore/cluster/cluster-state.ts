@@ -1,0 +1,130 @@
+/**
+ * The rows that say who a node is: its store row and its copy of the cluster record. Changes run one at a time, and become visible
+ * only when they are durable.
+ */
+import type { Log } from '../../base/env.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { FAMILY_SYSTEM } from '../../engine/key.js';
+import {
+  CLUSTER_VERSION_MAX,
+  type ClusterRecord,
+  identityText,
+  LEGACY_RECORD,
+  mergeRecords,
+} from '../../rpc/messages/cluster-record.js';
+import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
+import type { StoreRow } from '../region/store-rows.js';
+import { recordPut, storePut } from '../lifecycle/first-rows.js';
+
+export class ClusterState {
+  readonly #db: ClusterDb;
+  readonly #log: Log;
+  #store: StoreRow;
+  #row: RecordRow;
+  /** Resolves when the last change that was requested has ended. */
+  #changing: Promise<void>;
+  #isLearning: boolean;
+
+  /** @throws FormatError if the cluster version is newer than this build; CorruptionError */
+  constructor(db: ClusterDb, log: Log, store: StoreRow) {
+    const bytes = db.reader.get(FAMILY_SYSTEM, RECORD_KEY, 1);
+    this.#db = db;
+    this.#log = log;
+    this.#store = store;
+    this.#row =
+      bytes === undefined
+        ? { record: LEGACY_RECORD, proposal: 0 }
+        : decodeRecordRow(bytes, db.db.workdir);
+    this.#changing = Promise.resolve();
+    this.#isLearning = false;
+  }
+
+  get store(): StoreRow {
+    return this.#store;
+  }
+
+  get record(): ClusterRecord {
+    return this.#row.record;
+  }
+
+  /** The identity that this store proposes for a cluster that has none yet, or 0. */
+  get proposal(): number {
+    return this.#row.proposal;
+  }
+
+  /**
+   * True if the node may use the formats and calls of this cluster version, such as CLUSTER_VERSION_OF_PROTOCOL_4. The answer never
+   * changes back to false. Other nodes may learn of the version later, but all of them can already read what it allows.
+   */
+  allows(version: number): boolean {
+    return this.record.version >= version;
+  }
+
+  /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
+  inTurn(change: () => Promise<void>): Promise<void> {
+    const changed = this.#changing.then(change);
+    this.#changing = changed.catch(() => undefined);
+    return changed;
+  }
+
+  /** Writes the store row together with `rows`. Call it only within `inTurn`. @throws (rejects) as a commit of the engine */
+  async keepStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
+    await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
+    this.#store = store;
+  }
+
+  /**
+   * Merges another copy of the record into this one, durably.
+   * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; as a commit of the engine
+   */
+  merge(other: ClusterRecord): Promise<void> {
+    return this.inTurn(async () => {
+      checkMergeable(this.record, other);
+      const record = mergeRecords(this.record, other);
+      if (record === this.record) return;
+      await this.#keepRow({ record, proposal: record.identity === 0 ? this.proposal : 0 });
+      const { identity, version, isolation } = record;
+      const fields = { identity: identityText(identity), version, isolation };
+      if (identity !== 0) this.#log.write('info', 'cluster record changed', fields);
+    });
+  }
+
+  /** Starts `merge` in the background unless one is running. Connections offer their record again every second. */
+  learn(other: ClusterRecord): void {
+    if (this.#isLearning || mergeRecords(this.record, other) === this.record) return;
+    this.#isLearning = true;
+    this.merge(other)
+      .catch((error: unknown) => {
+        if (hasCode(error, 'NOKV_CLOSED')) return;
+        this.#log.write('warn', 'cannot store the cluster record', { message: String(error) });
+      })
+      .finally(() => {
+        this.#isLearning = false;
+      });
+  }
+
+  /** Stores the identity that this node proposes. @throws (rejects) as a commit of the engine */
+  propose(proposal: number): Promise<void> {
+    return this.inTurn(() => this.#keepRow({ record: this.record, proposal }));
+  }
+
+  /** The store row is rewritten too, because its format follows the cluster version. */
+  async #keepRow(row: RecordRow): Promise<void> {
+    await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
+    this.#row = row;
+  }
+}
+
+/** @throws NokvError NOKV_REFUSED if a node with the record `own` must not adopt `other` */
+export function checkMergeable(own: ClusterRecord, other: ClusterRecord): void {
+  if (own.identity !== 0 && own.identity !== other.identity) {
+    const message = `Cannot change the cluster record: the node has the identity ${identityText(own.identity)}`;
+    throw new NokvError('NOKV_REFUSED', message, { hint: 'Check the address of the node' });
+  }
+  if (other.version > CLUSTER_VERSION_MAX) {
+    const message = `Cannot take part in cluster version ${other.version}: this build supports up to ${CLUSTER_VERSION_MAX}`;
+    throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on this node' });
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * Finds the identity for a store that has replicas but no identity: a store of an upgraded cluster, or one that joined late.
+ *
+ * Such a store must not believe just any node, because a wrong address may lead to another cluster. It asks the other members of its
+ * regions, and accepts only messages that name the random peer id of its own replica. If no member knows an identity, the members of
+ * the first region agree on one (region/cluster-identity.ts).
+ */
+import type { Env, Timer } from '../../base/env.js';
+import { hasCode } from '../../base/errors.js';
+import type { Transport } from '../../rpc/services.js';
+import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
+import type { IdentityNote } from '../../rpc/messages/peer.js';
+import { nextAgreementStep } from '../region/cluster-identity.js';
+import type { RegionRow } from '../region/metadata.js';
+import type { ClusterState } from './cluster-state.js';
+import type { Regions } from '../regions.js';
+
+const ROUND_MS = 200;
+
+export class IdentitySearch {
+  readonly #env: Env;
+  readonly #regions: Regions;
+  readonly #cluster: ClusterState;
+  readonly #transport: Transport;
+  /** The last proposal of each member of the first region, by peer id. */
+  readonly #proposals: Map<number, number>;
+  #timer: Timer | undefined;
+  #isClosed: boolean;
+
+  /** Searches until the store has an identity, and answers other stores until `close`. */
+  constructor(env: Env, regions: Regions, transport: Transport) {
+    this.#env = env;
+    this.#regions = regions;
+    this.#cluster = regions.cluster;
+    this.#transport = transport;
+    this.#proposals = new Map();
+    this.#timer = undefined;
+    this.#isClosed = false;
+    this.#schedule();
+  }
+
+  /** Returns false if the message does not come from a member of one of this store's regions. */
+  receive(fromStore: number, note: IdentityNote): boolean {
+    const { regionId, from, to, identity, isDecided } = note;
+    const row = this.#regions.peers.get(regionId)?.row;
+    if (row?.peerId !== to || row.stores.get(from) !== fromStore) return false;
+    const own = this.#cluster.record.identity;
+    if (own !== 0) {
+      if (!isDecided) this.#send(row, from, own, true);
+    } else if (isDecided) {
+      this.#cluster.learn({ ...LEGACY_RECORD, identity });
+    } else if (row.start === undefined) {
+      this.#proposals.set(from, identity);
+    }
+    return true;
+  }
+
+  #schedule(): void {
+    if (this.#isClosed || this.#cluster.record.identity !== 0) return;
+    this.#timer = this.#env.clock.setTimer(ROUND_MS, () => {
+      this.#round()
+        .catch((error: unknown) => {
+          if (hasCode(error, 'NOKV_CLOSED')) return;
+          const fields = { message: String(error) };
+          this.#env.log.write('warn', 'cannot store the cluster record', fields);
+        })
+        .finally(() => this.#schedule());
+    });
+  }
+
+  async #round(): Promise<void> {
+    if (this.#cluster.record.identity !== 0) return;
+    const rows = Array.from(this.#regions.peers.values(), ({ row }) => row).filter(
+      ({ state }) => state === 'live',
+    );
+    const first = rows.find(({ start }) => start === undefined);
+    if (first !== undefined) await this.#agree(first);
+    // One message for each store is enough. The first region comes first, because its messages carry the proposal.
+    const asked = new Set([this.#cluster.store.storeId]);
+    for (const row of first === undefined ? rows : [first, ...rows]) {
+      for (const [peerId, storeId] of row.stores) {
+        if (asked.has(storeId)) continue;
+        asked.add(storeId);
+        const { identity } = this.#cluster.record;
+        this.#send(row, peerId, identity || this.#cluster.proposal, identity !== 0);
+      }
+    }
+  }
+
+  async #agree({ peerId, stores }: RegionRow): Promise<void> {
+    const others = [...stores.keys()].filter((id) => id !== peerId);
+    const heard = others.map((id) => this.#proposals.get(id));
+    const step = nextAgreementStep(this.#cluster.proposal, heard, this.#env.random);
+    if (step.kind === 'wait') return;
+    const { identity } = step;
+    if (step.kind === 'propose') await this.#cluster.propose(identity);
+    else await this.#cluster.merge({ ...LEGACY_RECORD, identity });
+  }
+
+  #send(row: RegionRow, to: number, identity: number, isDecided: boolean): void {
+    const storeId = row.stores.get(to) ?? 0;
+    // An older store would close the connection on this message.
+    if ((this.#transport.versionOf?.(storeId) ?? 0) < VERSION_OF_CLUSTER_RECORD) return;
+    const note = { regionId: row.regionId, from: row.peerId, to, identity, isDecided };
+    this.#transport.send(storeId, { kind: 'identity', note });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+}

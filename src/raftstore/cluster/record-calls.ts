@@ -1,0 +1,48 @@
+/** What stores and PD members do alike with the cluster records that reach them, from other nodes and from operators. */
+import type { Clock } from '../../base/env.js';
+import type { Answer } from '../../rpc/messages/calls.js';
+import {
+  checkRemote,
+  CLUSTER_VERSION_MAX,
+  type RecordCall,
+  type Remote,
+} from '../../rpc/messages/cluster-record.js';
+import { found, refused, refusedFor, type Reply } from '../responses.js';
+import { checkMergeable, type ClusterState } from './cluster-state.js';
+
+const NO_IDENTITY = refused(
+  'NOKV_BUSY',
+  'Cannot change the cluster record: the node does not know the identity of its cluster yet',
+  { hint: 'Upgrade and start all nodes, then try again', isRetryable: true },
+);
+
+/**
+ * Checks another node, and merges its record if both have the same identity. A node without an identity adopts that of `remote` only
+ * if `isTrusted` is set. @throws NokvError NOKV_REFUSED if the two nodes must not talk
+ */
+export function observeNode(cluster: ClusterState, remote: Remote, isTrusted: boolean): void {
+  const { record } = cluster;
+  checkRemote(record, remote);
+  const isAdopted = isTrusted && record.identity === 0;
+  if (record.identity !== remote.record.identity && !isAdopted) return;
+  checkMergeable(record, remote.record);
+  cluster.learn(remote.record);
+}
+
+/** Answers a `record` call. Never rejects. */
+export async function answerRecordCall(
+  cluster: ClusterState,
+  clock: Clock,
+  call: RecordCall,
+): Promise<Answer> {
+  const reply = await replyTo(cluster, call).catch(refusedFor);
+  return { ...reply, clockMs: clock.monotonicMs(), leaderStore: 0, term: 0 };
+}
+
+async function replyTo(cluster: ClusterState, { merge }: RecordCall): Promise<Reply> {
+  if (merge !== undefined) {
+    if (cluster.record.identity === 0) return NO_IDENTITY;
+    await cluster.merge(merge);
+  }
+  return found({ kind: 'record', record: cluster.record, versionMax: CLUSTER_VERSION_MAX });
+}

@@ -1,0 +1,44 @@
+/**
+ * A node's copy of the cluster record, as a row of the system family (docs/internals/formats/cluster-rows.md). Builds of protocol version 3
+ * never read this row, so a node can go back to one of them while the cluster version is 1.
+ */
+import { ByteReader } from '../../base/byte-reader.js';
+import { ByteWriter } from '../../base/byte-writer.js';
+import { CorruptionError } from '../../base/errors.js';
+import {
+  CLUSTER_VERSION_MAX,
+  type ClusterRecord,
+  readRecord,
+  writeRecord,
+} from '../../rpc/messages/cluster-record.js';
+import { checkRowFormat } from '../region/metadata.js';
+
+export const RECORD_KEY = new TextEncoder().encode('cluster/record');
+
+const FORMAT = 1;
+
+export interface RecordRow {
+  readonly record: ClusterRecord;
+  /** The identity that this store proposes for a cluster that has none yet, or 0. */
+  readonly proposal: number;
+}
+
+export function encodeRecordRow({ record, proposal }: RecordRow): Uint8Array {
+  const writer = new ByteWriter(64);
+  writer.u8(FORMAT);
+  writeRecord(writer, record);
+  writer.varint(proposal);
+  return writer.copy();
+}
+
+/** `file` says where the bytes were found. @throws FormatError, also for a cluster version newer than this build; CorruptionError */
+export function decodeRecordRow(bytes: Uint8Array, file: string): RecordRow {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  checkRowFormat(reader.u8(), FORMAT, file);
+  const row = { record: readRecord(reader), proposal: reader.read() };
+  if (!reader.isDone) {
+    throw new CorruptionError('cluster record does not decode', { file, offset: 0 });
+  }
+  checkRowFormat(Math.max(row.record.version, CLUSTER_VERSION_MAX), CLUSTER_VERSION_MAX, file);
+  return row;
+}

@@ -1,0 +1,102 @@
+/** Rows of a store and of its regions as they begin. Pure. */
+import type { BatchOperation } from '../../engine/batch.js';
+import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
+import { ConfState } from '../../raft/core/index.js';
+import type { FirstRegion } from '../region/first-region.js';
+import type { IdSet } from '../region/first-start.js';
+import { drawPeerId } from '../region/peer-id.js';
+import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
+import { encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/metadata.js';
+import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
+import { systemPut } from '../applier.js';
+
+/** The member version of a region that is as it was begun. */
+export const FIRST_MEMBERS = 1;
+
+/** The rows with which a store begins: itself, and a region that has drawn its peer id. `isJoining`: others have the region, or will. */
+export function firstRows(
+  store: StoreRow,
+  random: { u32(): number },
+  isJoining: boolean,
+): BatchOperation[] {
+  const rows = store.regions.map((regionId) => {
+    const peerId = drawPeerId(random);
+    return rowPut(
+      isJoining ? waitingRow(regionId, peerId, 0) : emptyRow(regionId, peerId, new Map()),
+    );
+  });
+  return [
+    storePut(store, BLANK_RECORD.version),
+    recordPut({ record: BLANK_RECORD, proposal: 0 }),
+    ...rows,
+  ];
+}
+
+export const storePut = (store: StoreRow, clusterVersion: number): BatchOperation =>
+  systemPut(STORE_KEY, encodeStoreRow(store, clusterVersion > CLUSTER_VERSION_MIN));
+
+export const recordPut = (row: RecordRow): BatchOperation =>
+  systemPut(RECORD_KEY, encodeRecordRow(row));
+
+export const rowPut = (row: RegionRow): BatchOperation =>
+  systemPut(regionKey(row.regionId), encodeRegionRow(row));
+
+/** `memberVersion`: of the members from which the store was removed; 0: it was none. `tie`: of one that is to be split off. */
+export function waitingRow(
+  regionId: number,
+  peerId: number,
+  memberVersion: number,
+  tie?: Tie,
+): RegionRow {
+  return { ...emptyRow(regionId, peerId, new Map()), state: 'waiting', memberVersion, tie };
+}
+
+export function emptyRow(regionId: number, peerId: number, ids: IdSet): RegionRow {
+  return {
+    regionId,
+    state: 'empty',
+    peerId,
+    start: undefined,
+    end: undefined,
+    rangeVersion: 0,
+    memberVersion: 0,
+    stores: new Map([...ids].map(([storeId, id]) => [id, storeId])),
+    addresses: new Map(),
+    members: new ConfState(),
+    leaving: new Map(),
+    applied: 0,
+    appliedTerm: 0,
+    origin: 0,
+    maxVersion: 0,
+    nowMs: 0,
+    safePoint: 0,
+    keepFrom: 0,
+    keepsHistory: false,
+    refused: NONE_REFUSED,
+    parents: [],
+    tie: undefined,
+    merged: [],
+  };
+}
+
+/** Every member writes the same one, but for its own id. */
+export function firstRow(
+  regionId: number,
+  peerId: number,
+  ids: IdSet,
+  range: FirstRegion | undefined,
+): RegionRow {
+  const voters = [...ids.values()].sort((a, b) => a - b);
+  return {
+    ...emptyRow(regionId, peerId, ids),
+    state: 'live',
+    start: range?.start,
+    end: range?.end,
+    rangeVersion: 1,
+    memberVersion: FIRST_MEMBERS,
+    members: new ConfState(voters),
+    applied: 1,
+    appliedTerm: 1,
+    origin: 1,
+  };
+}

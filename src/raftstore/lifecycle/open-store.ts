@@ -1,0 +1,211 @@
+/**
+ * Opens a workdir as a store of a cluster: engine, raft log, regions, in this order. A workdir becomes a member once, when it is told to;
+ * an empty one is never taken for a first start, because it may be a lost disk.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { runAll } from '../../base/run-all.js';
+import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import { makeDurableDirectory } from '../../engine/files/durable-directory.js';
+import { FAMILY_SYSTEM } from '../../engine/key.js';
+import {
+  CLUSTER,
+  hasDatabase,
+  hasMode,
+  MODE_TEMP_NAME,
+  readMode,
+  SEEDED,
+  writeMode,
+} from '../../engine/files/mode-file.js';
+import type { OpenOptions } from '../../engine/options.js';
+import type { Transport } from '../../rpc/services.js';
+import type { PeerNote } from '../../rpc/messages/peer.js';
+import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
+import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/first-region.js';
+import {
+  decodeLogRow,
+  decodeStoreRow,
+  encodeLogRow,
+  LOG_KEY,
+  STORE_KEY,
+  type StoreRow,
+} from '../region/store-rows.js';
+import { AddressBook } from '../cluster/address-book.js';
+import { systemPut } from '../applier.js';
+import { storedTimeOffset } from '../time/clock-exchange.js';
+import { ClusterState } from '../cluster/cluster-state.js';
+import { firstRows } from './first-rows.js';
+import { Regions } from '../regions.js';
+import { DEFAULT_LOG_LIMITS, LogShare } from './log-share.js';
+import { NodeClocks } from '../time/node-clocks.js';
+import type { StoreOptions } from '../store-options.js';
+import { StoredChanges } from '../changefeed/stored-changes.js';
+import { StoreTimestamps } from '../time/store-timestamps.js';
+import { Store } from '../store.js';
+
+export interface OpenStoreOptions extends StoreOptions {
+  /** Store ids of the members of the region that covers all keys. */
+  readonly members: readonly number[];
+  /** Those with which the cluster begins, in its place. */
+  readonly regions?: readonly FirstRegion[] | undefined;
+  /** An empty workdir becomes a member. */
+  readonly isFirstStart: boolean;
+  /** It does, and waits for a cluster that adds it: alone it begins nothing. */
+  readonly isJoining?: boolean | undefined;
+  /** A PD member takes the cluster record from the stores, and never creates one. */
+  readonly isPdMember?: boolean | undefined;
+  readonly engine?: OpenOptions | undefined;
+  readonly raftLog?: RaftLogOptions | undefined;
+  /** Those in which the workdir may be. Default: that of a replica. */
+  readonly modes?: readonly string[] | undefined;
+}
+
+export interface OpenedStore {
+  readonly store: Store;
+  readonly regions: Regions;
+  /** Has the cluster record: ask `cluster.allows(version)` before a newer format or call is used. */
+  readonly cluster: ClusterState;
+  readonly db: ClusterDb;
+  readonly log: RaftLog;
+  close(): Promise<void>;
+}
+
+/**
+ * @throws NokvError NOKV_NOT_FOUND for an empty workdir without `isFirstStart`, NOKV_REFUSED for one of another cluster or store;
+ * ModeError, LockedError, CorruptionError, FormatError, IoError
+ */
+export async function openStore(
+  env: Env,
+  workdir: string,
+  options: OpenStoreOptions,
+  transport: Transport,
+): Promise<OpenedStore> {
+  prepare(env, workdir, options);
+  const engine = { ...options.engine, createIfMissing: isNew(options) };
+  const db = await openClusterDb(env, workdir, engine, options.modes);
+  let log: RaftLog | undefined;
+  try {
+    const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
+    if (cluster.store.clusterId === '' && options.clusterId !== '') {
+      await cluster.keepStore({ ...cluster.store, clusterId: options.clusterId });
+    }
+    const position = db.reader.get(FAMILY_SYSTEM, LOG_KEY, 1);
+    const synced = position === undefined ? undefined : decodeLogRow(position, workdir);
+    log = RaftLog.open(env, workdir, synced, options.raftLog ?? DEFAULT_RAFT_LOG_OPTIONS);
+    // The new segment is known before anything is written to it.
+    await db.db.commit([systemPut(LOG_KEY, encodeLogRow(log.position))], 'disk');
+    transport.clusterId = cluster.store.clusterId;
+    const known = new AddressBook(transport, options.storeId, options.addresses);
+    const tell = (note: PeerNote, to = known.others): void => {
+      for (const storeId of to) transport.send(storeId, note);
+    };
+    const { times, pd, limits = DEFAULT_LOG_LIMITS } = options;
+    const timestamps = pd === undefined ? undefined : new StoreTimestamps(pd, env.clock);
+    const firstRegions = firstRegionsOf(options);
+    const logShare = new LogShare(limits);
+    const stored = new StoredChanges(db, env.clock);
+    const clocks = new NodeClocks(env.clock, options.storeId, storedTimeOffset(db));
+    const common = { env, db, log, times, timestamps, clocks, logShare, stored };
+    const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
+    const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
+    const regions = Regions.load({ ...common, firstRegions, foundingRegion, tell, cluster });
+    const store = new Store(env, db, log, regions, known, transport, options);
+    const mode = readMode(env.fs, workdir);
+    if (mode.mode === SEEDED) writeMode(env.fs, workdir, { ...mode, mode: CLUSTER });
+    return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
+  } catch (error) {
+    log?.close();
+    await db.db.close().catch(() => undefined);
+    throw error;
+  }
+}
+
+const firstRegionsOf = ({ regions, members }: OpenStoreOptions): readonly FirstRegion[] =>
+  regions ?? [wholeRegion(members)];
+
+const isNew = ({ isFirstStart, isJoining = false }: OpenStoreOptions): boolean =>
+  isFirstStart || isJoining;
+
+function closerOf(store: Store, log: RaftLog, db: ClusterDb): () => Promise<void> {
+  return () =>
+    runAll('Cannot close cleanly: see errors', [
+      () => {
+        store.close();
+      },
+      () => store.idle(),
+      () => {
+        log.close();
+      },
+      () => db.db.close(),
+    ]);
+}
+
+const EMPTY_STORE_HINT =
+  'Start the stores of a new cluster once with --init; ' +
+  'if this store is added to a cluster or lost its disk, start it with --join; see docs/operations/cluster.md';
+const EMPTY_MEMBER_HINT =
+  'Start the PD members once with --init if PD is new or all of its disks are lost; ' +
+  'if this member is added to PD or only this member lost its disk, start it with --join';
+
+function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
+  const { fs } = env;
+  if (hasMode(fs, workdir)) return;
+  // A standalone database: opening it says so.
+  if (hasDatabase(fs, workdir)) return;
+  const files = fs.stat(workdir) === undefined ? [] : fs.list(workdir);
+  if (files.some((name) => name !== MODE_TEMP_NAME)) {
+    throw new NokvError('NOKV_INVALID', `Cannot start in ${workdir}: it holds other files`, {
+      details: { workdir },
+      hint: 'Give the store a directory of its own',
+    });
+  }
+  if (!isNew(options)) {
+    throw new NokvError('NOKV_NOT_FOUND', 'Cannot start: the workdir is empty', {
+      details: { workdir, storeId: options.storeId },
+      hint: options.isPdMember === true ? EMPTY_MEMBER_HINT : EMPTY_STORE_HINT,
+    });
+  }
+  makeDurableDirectory(fs, workdir);
+  const { clusterId, storeId } = options;
+  writeMode(fs, workdir, { mode: CLUSTER, clusterId, storeId });
+}
+
+/** Who this store is: as it was written once. */
+async function storeRow(
+  env: Env,
+  db: ClusterDb,
+  workdir: string,
+  options: OpenStoreOptions,
+): Promise<StoreRow> {
+  const { clusterId, storeId, isJoining = false } = options;
+  const bytes = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+  if (bytes === undefined) {
+    if (!isNew(options)) {
+      throw new NokvError(
+        'NOKV_NOT_FOUND',
+        'Cannot start: the first start did not come to an end',
+        {
+          details: { workdir },
+          hint: 'Start it with --init once more',
+        },
+      );
+    }
+    const first = firstRegionsOf(options);
+    const row = { clusterId, storeId, regions: regionsOfStore(first, storeId) };
+    const isMember = first.some(({ members }) => members.includes(storeId));
+    await db.db.commit(firstRows(row, env.random, isJoining || !isMember), 'disk');
+    return row;
+  }
+  const row = decodeStoreRow(bytes, workdir);
+  if (row.storeId !== storeId)
+    throw foreign(workdir, 'store', String(row.storeId), String(storeId));
+  if (clusterId === '' || row.clusterId === '' || clusterId === row.clusterId) return row;
+  throw foreign(workdir, 'cluster', row.clusterId, clusterId);
+}
+
+function foreign(workdir: string, what: string, found: string, wanted: string): NokvError {
+  return new NokvError('NOKV_REFUSED', `Cannot start: the workdir belongs to ${what} ${found}`, {
+    details: { workdir, found, wanted },
+    hint: 'Check workdir, cluster id and store id of this node',
+  });
+}

@@ -1,0 +1,29 @@
+/** About how many rows a region has of a range. The leader answers at once, without a quorum. */
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { encodeKey } from '../../engine/key.js';
+import { estimateRange } from '../../engine/read/range-estimate.js';
+import type { EstimateCall } from '../../rpc/messages/estimate.js';
+import { holds } from '../region/contains.js';
+import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
+import type { Peer } from '../peer.js';
+import { mustHoldKey } from '../region-range.js';
+import { familyNameOf } from './region-reader.js';
+
+export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {
+  const { row, isLeader, term } = peer;
+  // A resting region must notice that its leader is gone.
+  if (!isLeader) peer.wake();
+  if (!isLeader || row.appliedTerm !== term) return NOT_LEADER;
+  const { family, start = new Uint8Array(0) } = call;
+  try {
+    familyNameOf(family);
+    mustHoldKey(row, start);
+    const next = holds(row, call) ? undefined : row.end;
+    const end = next ?? call.end;
+    const lower = encodeKey(family, start);
+    const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);
+    return found({ kind: 'estimate', ...estimateRange(db.reader.state, { lower, upper }), next });
+  } catch (error) {
+    return refusedFor(error);
+  }
+}

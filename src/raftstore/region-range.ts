@@ -1,0 +1,64 @@
+/** What lies in a region. Who asks for something else has to find out which regions there are by now. */
+import { NokvError } from '../base/errors.js';
+import { isEmptyRange } from '../engine/key-range.js';
+import type { GetCall, ReadMoment, ScanCall, Unchanged } from '../rpc/messages/calls.js';
+import { holds, holdsKey, holdsRead, type Range } from './region/contains.js';
+import type { RegionRow, Tie } from './region/metadata.js';
+
+/** @throws NokvError NOKV_EPOCH */
+export function mustHoldKey(row: RegionRow, key: Uint8Array): void {
+  if (!holdsKey(row, key)) throw elsewhere();
+}
+
+/** All of a range. @throws NokvError NOKV_EPOCH */
+export function mustHold(row: RegionRow, range: Range): void {
+  if (!holds(row, range)) throw elsewhere();
+}
+
+/** @throws NokvError NOKV_EPOCH */
+export function mustHoldRead(row: RegionRow, call: GetCall | ScanCall): void {
+  if (!holdsRead(row, call)) throw elsewhere();
+}
+
+/** @throws NokvError NOKV_EPOCH */
+export function mustHoldUnchanged(row: RegionRow, reads: readonly Unchanged[]): void {
+  for (const { rows } of reads) {
+    if ('key' in rows) mustHoldKey(row, rows.key);
+    // An inverted range has no rows, so it lies in no other region.
+    else if (!isEmptyRange(rows)) mustHold(row, rows);
+  }
+}
+
+/** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
+export function mustHaveEpoch(row: RegionRow, rangeVersion: number): void {
+  if (rangeVersion === 0 || rangeVersion === row.rangeVersion) return;
+  throw new NokvError('NOKV_EPOCH', 'Cannot answer: the region has another range by now');
+}
+
+const elsewhere = (): NokvError =>
+  new NokvError('NOKV_EPOCH', 'Cannot answer: some of the rows are in another region');
+
+/**
+ * One that is about to become part of another region neither reads nor writes: others may do so there already. @throws NokvError NOKV_BUSY
+ */
+export function mustBeFree({ tie }: RegionRow): void {
+  if (tie !== undefined) throw isTied(tie);
+}
+
+export function isTied({ regionId }: Tie): NokvError {
+  const message = `Cannot answer: the region is about to become part of region ${regionId}`;
+  return new NokvError('NOKV_BUSY', message, { retryable: true });
+}
+
+/**
+ * A moment that a region has named means something to it, to those that were split off from it later, and to one that has taken it in.
+ * @throws NokvError NOKV_CHANGED
+ */
+export function mustKnow({ regionId, parents }: RegionRow, at: ReadMoment): void {
+  if (at.regionId === 0 || at.regionId === regionId) return;
+  const isOurs = parents.some((one) => one.regionId === at.regionId && at.version <= one.version);
+  if (isOurs) return;
+  throw new NokvError('NOKV_CHANGED', 'Cannot read: the moment is one of another region', {
+    hint: 'Begin again',
+  });
+}

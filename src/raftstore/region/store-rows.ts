@@ -1,0 +1,95 @@
+/**
+ * What a store keeps in the engine beside its regions: who it is, and how far its raft log was synced. Keys and bytes:
+ * docs/internals/formats/cluster-rows.md. All of it lies in the system family, which no scan of a user shows.
+ */
+import { ByteReader } from '../../base/byte-reader.js';
+import { ByteWriter } from '../../base/byte-writer.js';
+import { CorruptionError } from '../../base/errors.js';
+import type { LogPosition } from '../../log/record-log.js';
+import { checkRowFormat } from './metadata.js';
+
+const utf8 = new TextEncoder();
+
+export const STORE_KEY = utf8.encode('cluster/store');
+export const LOG_KEY = utf8.encode('cluster/log');
+/** Exists only in a cluster whose time was realigned. */
+export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
+
+/** In a standalone database that was a replica: its region kept all history when it was rolled back. */
+export const KEPT_HISTORY_KEY = utf8.encode('cluster/kept-history');
+
+export function regionKey(regionId: number): Uint8Array {
+  return utf8.encode(`cluster/region/${regionId}`);
+}
+
+const FORMAT = 1;
+/** The store row once the cluster version is raised. Its fields are the same; the number makes older builds refuse the workdir. */
+const UPGRADED_FORMAT = 2;
+
+export interface StoreRow {
+  /** As the topology file has it. */
+  readonly clusterId: string;
+  readonly storeId: number;
+  /** Regions that have a row here. */
+  readonly regions: readonly number[];
+}
+
+export function encodeStoreRow(
+  { clusterId, storeId, regions }: StoreRow,
+  isUpgraded = false,
+): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(isUpgraded ? UPGRADED_FORMAT : FORMAT);
+  writer.sized(utf8.encode(clusterId));
+  writer.varint(storeId);
+  writer.varint(regions.length);
+  for (const id of regions) writer.varint(id);
+  return writer.copy();
+}
+
+/** `file` says where the bytes were found. @throws FormatError, CorruptionError */
+export function decodeStoreRow(bytes: Uint8Array, file: string): StoreRow {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  const format = reader.u8();
+  if (format !== FORMAT) checkRowFormat(format, UPGRADED_FORMAT, file);
+  const clusterId = new TextDecoder().decode(reader.sized());
+  const storeId = reader.read();
+  const regions: number[] = [];
+  for (let left = reader.read(); left > 0 && reader.ok; left--) regions.push(reader.read());
+  if (!reader.isDone) throw new CorruptionError('store row does not decode', { file, offset: 0 });
+  return { clusterId, storeId, regions };
+}
+
+export function encodeLogRow({ fileNumber, bytes, chain }: LogPosition): Uint8Array {
+  const writer = new ByteWriter(32);
+  writer.u8(FORMAT);
+  writer.varint(fileNumber);
+  writer.varint(bytes);
+  writer.varint(chain);
+  return writer.copy();
+}
+
+/** @throws FormatError, CorruptionError */
+export function decodeLogRow(bytes: Uint8Array, file: string): LogPosition {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  checkRowFormat(reader.u8(), FORMAT, file);
+  const position = { fileNumber: reader.read(), bytes: reader.read(), chain: reader.read() };
+  if (!reader.isDone) throw new CorruptionError('log row does not decode', { file, offset: 0 });
+  return position;
+}
+
+export function encodeTimeOffset(offsetMs: number): Uint8Array {
+  const writer = new ByteWriter(16);
+  writer.u8(FORMAT);
+  writer.varint(offsetMs);
+  return writer.copy();
+}
+
+/** @throws FormatError, CorruptionError */
+export function decodeTimeOffset(bytes: Uint8Array, file: string): number {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  checkRowFormat(reader.u8(), FORMAT, file);
+  const offsetMs = reader.read();
+  if (!reader.isDone) throw new CorruptionError('time offset does not decode', { file, offset: 0 });
+  return offsetMs;
+}

@@ -1,0 +1,46 @@
+/**
+ * Finds a row of a range in an unsorted list, such as the locks of a region or its changes in flight. A transaction may have read
+ * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
+ */
+import { compareArrays } from '../base/bytes.js';
+import type { RowKey, RowRange } from '../rpc/messages/calls.js';
+
+/** Sorting costs about as much as this many linear searches. */
+const LINEAR_SEARCHES_MAX = 16;
+const NO_KEY = new Uint8Array(0);
+
+export class RowIndex<T extends RowKey> {
+  readonly #load: () => T[];
+  #rows: T[] | undefined;
+  #searches: number;
+
+  /** The first search calls `load`. The index owns the returned array. */
+  constructor(load: () => T[]) {
+    this.#load = load;
+    this.#rows = undefined;
+    this.#searches = 0;
+  }
+
+  /** Returns one of the rows in the range, or undefined. */
+  find({ family, start = NO_KEY, end }: RowRange): T | undefined {
+    const rows = (this.#rows ??= this.#load());
+    const first = { family, key: start };
+    const isBelowEnd = (row: T): boolean =>
+      row.family === family && (end === undefined || compareArrays(row.key, end) < 0);
+    if (++this.#searches < LINEAR_SEARCHES_MAX) {
+      return rows.find((row) => isBelowEnd(row) && compareRows(row, first) >= 0);
+    }
+    if (this.#searches === LINEAR_SEARCHES_MAX) rows.sort(compareRows);
+    let [low, high] = [0, rows.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (compareRows(rows[middle] as T, first) < 0) low = middle + 1;
+      else high = middle;
+    }
+    const row = rows[low];
+    return row !== undefined && isBelowEnd(row) ? row : undefined;
+  }
+}
+
+const compareRows = (a: RowKey, b: RowKey): number =>
+  a.family - b.family || compareArrays(a.key, b.key);

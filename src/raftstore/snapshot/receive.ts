@@ -1,0 +1,201 @@
+/**
+ * Takes over a whole copy of a region from the leader's store, when this replica is further behind than the log reaches: the tables are
+ * pulled piece by piece, and installed when all of them are here. Until then the replica is as it was. Messages may be lost: the same
+ * piece is asked for again. One region at a time: offers for others wait, for as long as their leaders hold them.
+ */
+import type { Env, FsFile } from '../../base/env.js';
+import { writeWhole } from '../../log/write-whole.js';
+import type { Transport } from '../../rpc/services.js';
+import type { PieceNote } from '../../rpc/messages/peer.js';
+import type { Message } from '../../raft/core/index.js';
+import { clearDirectory } from './clear-directory.js';
+import { decodeTicket } from './ticket.js';
+import type { Peer } from '../peer.js';
+import type { RegionRow } from '../region/metadata.js';
+
+const ASK_TICKS = 10;
+/** Without a new piece; and while others wait. */
+const SILENT_TICKS = 100;
+const IMPATIENT_TICKS = 30;
+
+interface Incoming {
+  readonly peer: Peer;
+  readonly store: number;
+  readonly ticket: number;
+  readonly row: RegionRow;
+  readonly paths: string[];
+  at: number;
+  handle: FsFile | undefined;
+  ticks: number;
+  silentTicks: number;
+  isInstalling: boolean;
+}
+
+export interface CopyReceiverHost {
+  readonly env: Pick<Env, 'fs' | 'log'>;
+  readonly transport: Transport;
+  /** In the workdir. */
+  readonly directory: string;
+  /** Do its rows belong to no other region here? */
+  isFree(row: RegionRow): boolean;
+  /** Takes the files. False: it is not needed any more. Rejects: the replica is as it was. */
+  install(peer: Peer, row: RegionRow, paths: readonly string[]): Promise<boolean>;
+}
+
+export class CopyReceiver {
+  readonly #host: CopyReceiverHost;
+  #incoming: Incoming | undefined;
+  /** In the order in which they came, one of a region. */
+  #waiting: Incoming[];
+
+  constructor(host: CopyReceiverHost) {
+    this.#host = host;
+    this.#incoming = undefined;
+    this.#waiting = [];
+    clearDirectory(host.env.fs, host.directory);
+  }
+
+  get isInstalling(): boolean {
+    return this.#incoming?.isInstalling === true;
+  }
+
+  /** A leader offers a copy. It takes the place of an earlier one of the region. */
+  offered(store: number, peer: Peer, { snapshot }: Message): void {
+    if (snapshot === undefined) return;
+    const { ticket, row } = decodeTicket(snapshot.data);
+    const known = [this.#incoming, ...this.#waiting];
+    if (known.some((one) => one?.ticket === ticket)) return;
+    const incoming: Incoming = {
+      peer,
+      store,
+      ticket,
+      row,
+      paths: [],
+      at: 0,
+      handle: undefined,
+      ticks: 0,
+      silentTicks: 0,
+      isInstalling: false,
+    };
+    if (peer.has(row)) {
+      this.#ask(incoming, true);
+      return;
+    }
+    const isOther = (one: Incoming): boolean => one.row.regionId !== row.regionId;
+    this.#waiting = [...this.#waiting.filter(isOther), incoming];
+    if (!this.isInstalling && this.#incoming?.row.regionId === row.regionId) this.#end();
+    this.#beginNext();
+  }
+
+  #beginNext(): void {
+    if (this.#incoming !== undefined) return;
+    const next = this.#waiting.find(({ row }) => this.#host.isFree(row));
+    if (next === undefined) return;
+    this.#waiting = this.#waiting.filter((one) => one !== next);
+    next.silentTicks = 0;
+    const { directory, env } = this.#host;
+    clearDirectory(env.fs, directory);
+    env.fs.makeDirectory(directory);
+    this.#incoming = next;
+    this.#ask(next, false);
+  }
+
+  piece(store: number, note: PieceNote): void {
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.isInstalling) return;
+    if (store !== incoming.store || note.ticket !== incoming.ticket) return;
+    if (note.state === 'gone') {
+      this.#end();
+      return;
+    }
+    const isNext = note.file === fileOf(incoming) && note.at === incoming.at;
+    if (note.state === 'waits' || isNext) incoming.silentTicks = 0;
+    if (note.state === 'waits' || !isNext) return;
+    try {
+      this.#take(incoming, note);
+    } catch (error) {
+      this.#giveUp(error);
+    }
+  }
+
+  tick(): void {
+    this.#waiting = this.#waiting.filter((one) => ++one.silentTicks <= SILENT_TICKS);
+    this.#beginNext();
+    const incoming = this.#incoming;
+    if (incoming === undefined || incoming.isInstalling) return;
+    const silentTicks = this.#waiting.length > 0 ? IMPATIENT_TICKS : SILENT_TICKS;
+    if (++incoming.silentTicks > silentTicks) this.#end();
+    else if (++incoming.ticks >= ASK_TICKS) this.#ask(incoming, false);
+  }
+
+  close(): void {
+    this.#incoming?.handle?.close();
+    this.#incoming = undefined;
+    this.#waiting = [];
+  }
+
+  #take(incoming: Incoming, { files, file, fileBytes, data }: PieceNote): void {
+    if (file < files) {
+      const { fs } = this.#host.env;
+      if (incoming.handle === undefined) {
+        const path = fs.join(this.#host.directory, `${incoming.ticket}-${file}.sst`);
+        incoming.handle = fs.open(path, 'create');
+        incoming.paths.push(path);
+      }
+      writeWhole(incoming.handle, data, 0, data.length, incoming.at);
+      incoming.at += data.length;
+      if (incoming.at >= fileBytes) {
+        incoming.handle.close();
+        incoming.handle = undefined;
+        incoming.at = 0;
+      }
+    }
+    if (incoming.handle === undefined && incoming.paths.length >= files) {
+      void this.#install(incoming);
+    } else this.#ask(incoming, false);
+  }
+
+  async #install(incoming: Incoming): Promise<void> {
+    const { peer, row, paths } = incoming;
+    incoming.isInstalling = true;
+    try {
+      const isInstalled = await this.#host.install(peer, row, paths);
+      const { regionId: region, applied } = row;
+      const event = isInstalled ? 'copy of a region installed' : 'copy of a region not needed';
+      this.#host.env.log.write('info', event, { region, applied });
+      if (this.#incoming === incoming) this.#end();
+      this.#ask(incoming, true);
+    } catch (error) {
+      if (this.#incoming === incoming) this.#giveUp(error);
+    }
+  }
+
+  #giveUp(error: unknown): void {
+    const peer = this.#incoming?.peer;
+    const reason = error instanceof Error ? error.message : String(error);
+    if (peer !== undefined) peer.failedCopy = { applied: peer.row.applied, reason };
+    const region = peer?.regionId;
+    this.#host.env.log.write('warn', 'copy not installed', { region, reason: String(error) });
+    this.#end();
+  }
+
+  #end(): void {
+    if (this.#incoming === undefined) return;
+    this.#incoming.handle?.close();
+    this.#incoming = undefined;
+    clearDirectory(this.#host.env.fs, this.#host.directory);
+  }
+
+  #ask(incoming: Incoming, isDone: boolean): void {
+    incoming.ticks = 0;
+    const { ticket, at, store, row } = incoming;
+    const file = fileOf(incoming);
+    const note = { regionId: row.regionId, ticket, file, at, isDone };
+    this.#host.transport.send(store, { kind: 'pull', note });
+  }
+}
+
+/** Which one comes next, or goes on. */
+function fileOf({ paths, handle }: Incoming): number {
+  return paths.length - (handle === undefined ? 0 : 1);
+}

@@ -1,0 +1,66 @@
+/** How much a store holds, and how much room it has: looked up anew every few seconds, when somebody asks. */
+import type { Env } from '../../base/env.js';
+import { ClosedError, IoError } from '../../base/errors.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { freeBytes } from '../../engine/write/free-bytes.js';
+import type { RangeSizes } from '../../engine/read/range-sizes.js';
+import type { RegionRow } from '../region/metadata.js';
+
+const FRESH_MS = 5_000;
+
+interface KnownSize {
+  readonly rangeVersion: number;
+  readonly bytes: number;
+}
+
+export class StoreSizes {
+  readonly #env: Env;
+  readonly #db: ClusterDb;
+  #sizes: RangeSizes | undefined;
+  /** By region. */
+  #known: Map<number, KnownSize>;
+  #freeBytes: number;
+  #lookedMs: number;
+
+  constructor(env: Env, db: ClusterDb) {
+    this.#env = env;
+    this.#db = db;
+    this.#sizes = undefined;
+    this.#known = new Map();
+    this.#freeBytes = 0;
+    this.#lookedMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Of the disk; 0: not known. */
+  get freeBytes(): number {
+    this.#look();
+    return this.#freeBytes;
+  }
+
+  /** About what the rows of a region take. */
+  bytesOf({ regionId, rangeVersion, start, end }: RegionRow): number {
+    // It has no range yet, and so no bounds.
+    if (rangeVersion === 0) return 0;
+    this.#look();
+    const known = this.#known.get(regionId);
+    if (known?.rangeVersion === rangeVersion) return known.bytes;
+    const bytes = Math.round(this.#sizes?.bytesIn(start, end) ?? 0);
+    this.#known.set(regionId, { rangeVersion, bytes });
+    return bytes;
+  }
+
+  #look(): void {
+    const nowMs = this.#env.clock.monotonicMs();
+    if (nowMs - this.#lookedMs < FRESH_MS) return;
+    this.#lookedMs = nowMs;
+    try {
+      this.#sizes = this.#db.sizes();
+      this.#known = new Map();
+    } catch (error) {
+      // What was known before has to do.
+      if (!(error instanceof IoError) && !(error instanceof ClosedError)) throw error;
+    }
+    const free = freeBytes(this.#env, this.#db.db.workdir);
+    this.#freeBytes = Number.isFinite(free) ? free : 0;
+  }
+}

@@ -1,0 +1,131 @@
+/** How a node is doing, from memory: for its clients, `nokv regions --cluster`, metrics and health checks. */
+import {
+  type Member,
+  NO_REPLICA,
+  type NodeClock,
+  type NodeStatus,
+  type RegionStatus,
+} from '../../rpc/messages/calls.js';
+import {
+  STATE_CANDIDATE,
+  STATE_FOLLOWER,
+  STATE_LEADER,
+  STATE_PRE_CANDIDATE,
+  type StateType,
+} from '../../raft/core/index.js';
+import type { RegionRow } from '../region/metadata.js';
+import type { FollowerActivity } from '../admin/follower-activity.js';
+import type { Peer } from '../peer.js';
+import type { Regions } from '../regions.js';
+import type { AddressBook } from '../cluster/address-book.js';
+import type { StoreSizes } from './store-sizes.js';
+
+const ROLES: Readonly<Record<StateType, RegionStatus['role']>> = {
+  [STATE_FOLLOWER]: 'follower',
+  [STATE_CANDIDATE]: 'candidate',
+  [STATE_PRE_CANDIDATE]: 'candidate',
+  [STATE_LEADER]: 'leader',
+};
+
+export interface StatusHost {
+  readonly regions: Regions;
+  readonly book: AddressBook;
+  readonly activity: FollowerActivity;
+  readonly sizes: StoreSizes;
+  /** As NodeStatus has it. */
+  readonly host: string;
+  readonly nodeClock: () => NodeClock;
+  /** Monotonic. */
+  readonly nowMs: () => number;
+  /** Why the store cannot write. */
+  readonly trouble: () => string;
+}
+
+export function nodeStatus(from: StatusHost): NodeStatus {
+  const { regions, book, sizes, host } = from;
+  const { clusterId, storeId } = regions.store;
+  const [trouble, nowMs] = [from.trouble(), from.nowMs()];
+  const peers = [...regions.peers.values()];
+  const stores = book.list(new Set(peers.flatMap(({ row }) => [...row.stores.values()])));
+  const running = peers.map((peer) => {
+    const status = regionStatus(peer, from);
+    const bytes = sizes.bytesOf(peer.row);
+    const traffic = peer.traffic.rates(nowMs);
+    return { ...status, bytes, traffic, problem: status.problem || trouble };
+  });
+  const waiting = regions.starting.map(({ regionId, peerId, problem, role }) => ({
+    ...NO_REPLICA,
+    regionId,
+    peerId,
+    role,
+    problem: problem === '' ? 'waits for the other members' : problem,
+  }));
+  const { freeBytes } = sizes;
+  return {
+    clusterId,
+    storeId,
+    host,
+    freeBytes,
+    stores,
+    regions: [...running, ...waiting],
+    clock: from.nodeClock(),
+  };
+}
+
+/** True for the leader itself, and for a follower that answers it. A broken connection shows sooner than silence does. */
+function isActive({ book, activity }: StatusHost, leader: Peer, peerId: number): boolean {
+  if (peerId === leader.row.peerId) return true;
+  return book.isConnected(leader.storeOf(peerId)) && !activity.isSilent(leader, peerId);
+}
+
+export function membersOf({ members, stores }: RegionRow): Member[] {
+  const ids = [...new Set([...members.voters, ...members.votersOutgoing, ...members.learners])];
+  return ids.map((peerId) => ({
+    peerId,
+    storeId: stores.get(peerId) ?? 0,
+    role: members.learners.includes(peerId) ? 'learner' : 'voter',
+  }));
+}
+
+/** A copy that failed counts as long as the replica got no further. */
+export function problemOf({ problem, failedCopy, waitsFor, row }: Peer): string {
+  if (problem !== '') return problem;
+  if (waitsFor !== 0) return `waits for region ${waitsFor}, which takes it in or sets it free`;
+  return failedCopy?.applied === row.applied ? `no copy came: ${failedCopy.reason}` : '';
+}
+
+function roleOf({ problem, role, row }: Peer): RegionStatus['role'] {
+  if (problem !== '') return 'failed';
+  return row.members.learners.includes(row.peerId) ? 'learner' : ROLES[role];
+}
+
+function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' | 'traffic'> {
+  const { row, log } = peer;
+  const { progress } = peer.node.status();
+  return {
+    regionId: row.regionId,
+    start: row.start,
+    end: row.end,
+    rangeVersion: row.rangeVersion,
+    memberVersion: row.memberVersion,
+    members: membersOf(row),
+    peerId: row.peerId,
+    role: roleOf(peer),
+    term: peer.term,
+    leaderStore: peer.storeOf(peer.leader),
+    firstIndex: log.firstIndex(),
+    lastIndex: log.lastIndex(),
+    committed: log.hardState.commit,
+    applied: row.applied,
+    progress: progress.all.map(({ id, match }) => {
+      const storeId = row.stores.get(id) ?? 0;
+      return { storeId, match, isActive: isActive(from, peer, id) };
+    }),
+    keepsHistory: row.keepsHistory,
+    maxVersion: row.maxVersion,
+    safePoint: row.safePoint,
+    oldestLock: peer.locks.oldest,
+    mergesInto: row.tie?.regionId ?? 0,
+    problem: problemOf(peer),
+  };
+}

@@ -1,0 +1,336 @@
+/**
+ * What a leader makes of the writes that wait: one entry of plain row changes for as many as fit, each with its name and its answer.
+ * Decided on top of what is applied and what is in flight, without waiting: a key that everybody writes costs no round trip each.
+ */
+import { compareArrays, equalBytes } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { KEY_BYTES_MAX, MIB } from '../../base/limits.js';
+import type { BatchOperation } from '../../engine/batch.js';
+import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
+import {
+  CLEAR_BYTES_MAX,
+  CLEAR_REFUSED,
+  CLEAR_ROWS_MAX,
+  type Condition,
+  type LockCall,
+  type PutOperation,
+  type RowKey,
+  type RowOperation,
+  type RowRange,
+  type TransactionId,
+  type Unchanged,
+  UNCHANGED_BYTES_MAX,
+  UNCHANGED_MAX,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+  type WriteCall,
+} from '../../rpc/messages/calls.js';
+import { FRAME_BYTES_MAX_CALL } from '../../rpc/format.js';
+import type { NamedCommand } from '../region/entry.js';
+import type { RegionRow } from '../region/metadata.js';
+import { keyLocked, type LockView } from '../txn/lock-view.js';
+import type { Proposals } from './proposals.js';
+import { type HeldLock, TransactionChanges } from '../txn/lock-table.js';
+import { familyNameOf, type RegionReader, TIME_UNKNOWN } from '../read/region-reader.js';
+import { RowIndex } from '../row-index.js';
+
+const NOTHING = new Uint8Array(0);
+/** Ranges that one write may clear. The leader scans each of them. */
+const CLEARS_MAX = 1_000;
+/** An entry must fit one frame to the followers, together with the smaller writes that share it. */
+const ENTRY_BYTES_MAX = FRAME_BYTES_MAX_CALL - 2 * MIB;
+/** The most that an entry needs for a locked row, beside keys and value. */
+const LOCK_OVERHEAD_BYTES = 56;
+
+/** Also of one that locks. */
+export type Write = Omit<WriteCall, 'kind'>;
+
+/** Checks what a client sent, so that what is in the log can be applied everywhere. @throws NokvError NOKV_INVALID */
+export function checkWrite(call: Write): number {
+  const { conditions, unchanged = [], clears = [], operations } = call;
+  if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
+    throw invalid(`more than ${WRITE_OPERATIONS_MAX} operations`);
+  }
+  if (unchanged.length > UNCHANGED_MAX) throw invalid(`more than ${UNCHANGED_MAX} reads`);
+  if (clears.length > CLEARS_MAX) throw invalid(`more than ${CLEARS_MAX} ranges to clear`);
+  let bytes = 0;
+  for (const { family, key, value } of conditions) {
+    checkKey(family, key);
+    bytes += key.length + (value?.length ?? 0);
+  }
+  let readBytes = 0;
+  for (const { family, rows } of unchanged) {
+    familyNameOf(family);
+    for (const key of 'key' in rows ? [rows.key] : [rows.start, rows.end]) {
+      if (key === undefined) continue;
+      checkKey(family, key);
+      readBytes += key.length;
+    }
+  }
+  for (const { family, start, end } of clears) {
+    for (const key of [start, end]) if (key !== undefined) checkKey(family, key);
+    familyNameOf(family);
+  }
+  for (const operation of operations) {
+    checkKey(operation.family, operation.key);
+    bytes += operation.key.length;
+    if (operation.type !== 'put') continue;
+    bytes += operation.value.length;
+    if (!isTime(operation.ttlMs) || !isTime(operation.expiresAt)) throw invalid('bad expiry');
+  }
+  if (bytes > WRITE_BYTES_MAX) throw invalid(`${bytes} bytes exceed ${WRITE_BYTES_MAX}`);
+  if (readBytes > UNCHANGED_BYTES_MAX) {
+    throw invalid(`${readBytes} bytes of keys that were read exceed ${UNCHANGED_BYTES_MAX}`);
+  }
+  return bytes + readBytes;
+}
+
+/** The primary key becomes the key of a commit record, and startTs its version. @throws NokvError NOKV_INVALID */
+export function checkTransaction({ start, primary }: TransactionId): void {
+  checkKey(primary.family, primary.key);
+  if (start === 0) throw invalid('a transaction without a start timestamp');
+}
+
+/**
+ * Every lock repeats the primary key, and the commit names every key twice. So both entries may be far larger than the request.
+ * @throws NokvError NOKV_INVALID when the followers could not receive one of them
+ */
+function checkLockBytes(
+  { transaction, clears = [] }: LockCall,
+  operations: readonly RowOperation[],
+): void {
+  const primaryBytes = transaction.primary.key.length;
+  let [prewriteBytes, commitBytes] = [0, 0];
+  for (const operation of operations) {
+    const { length } = operation.key;
+    const bytes =
+      LOCK_OVERHEAD_BYTES + length + (operation.type === 'put' ? operation.value.length : 0);
+    prewriteBytes += bytes + primaryBytes;
+    commitBytes += bytes + length;
+  }
+  const bytes = Math.max(prewriteBytes, commitBytes);
+  if (bytes <= ENTRY_BYTES_MAX) return;
+  if (clears.length > 0) throw tooManyToClear();
+  throw invalid(`the locks of the transaction take ${bytes} bytes, more than ${ENTRY_BYTES_MAX}`);
+}
+
+function checkKey(family: number, key: Uint8Array): void {
+  familyNameOf(family);
+  if (key.length <= KEY_BYTES_MAX) return;
+  throw invalid(`a key of ${key.length} bytes, more than ${KEY_BYTES_MAX}`);
+}
+
+function isTime(value: number): boolean {
+  return Number.isSafeInteger(value) && value >= 0;
+}
+
+function tooManyToClear(): NokvError {
+  return new NokvError('NOKV_INVALID', 'Cannot clear a range in one write: it has too many rows', {
+    details: { reason: CLEAR_REFUSED, rowsMax: CLEAR_ROWS_MAX },
+    hint: 'Clear smaller ranges, one after another',
+  });
+}
+
+function invalid(reason: string): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot write: ${reason}`);
+}
+
+/** An entry in the making. */
+export class EntryDraft {
+  readonly version: number;
+  readonly timeMs: number;
+  readonly commands: NamedCommand[];
+  readonly operations: BatchOperation[];
+  readonly changes: TransactionChanges;
+  /** Rows of locks that it sets, by the name of the locked row. */
+  readonly lockRows: Map<string, Uint8Array>;
+  bytes: number;
+
+  constructor(version: number, timeMs: number) {
+    this.version = version;
+    this.timeMs = timeMs;
+    this.commands = [];
+    this.operations = [];
+    this.changes = new TransactionChanges();
+    this.lockRows = new Map();
+    this.bytes = 0;
+  }
+
+  add(operation: BatchOperation): void {
+    this.operations.push(operation);
+    this.bytes += operation.key.length + operation.value.length;
+  }
+}
+
+export class WriteDecider {
+  readonly #reader: RegionReader;
+  readonly #proposals: Proposals;
+  readonly #locks: LockView;
+
+  constructor(reader: RegionReader, proposals: Proposals, locks: LockView) {
+    this.#reader = reader;
+    this.#proposals = proposals;
+    this.#locks = locks;
+  }
+
+  /**
+   * Adds a checked write to the draft; returns the position of the first condition that does not hold, or -1.
+   * @throws NokvError NOKV_INVALID when it clears too many rows, NOKV_KEY_LOCKED; then nothing was added
+   */
+  decide(call: Write, draft: EntryDraft, row: RegionRow): number {
+    this.mustBeFree(call, draft, 0);
+    const unmet = this.firstUnmet(call, draft, row);
+    if (unmet >= 0) return unmet;
+    for (const operation of this.operationsOf(call, draft, row)) {
+      draft.add(changeOf(operation, draft));
+    }
+    return -1;
+  }
+
+  /** `own`: the transaction whose locks do not count. @throws NokvError NOKV_KEY_LOCKED */
+  mustBeFree(call: Write, draft: EntryDraft, own: number): void {
+    const { changes, timeMs } = draft;
+    if (this.#locks.isEmpty(changes)) return;
+    const check = (lock: HeldLock | undefined): void => {
+      if (lock !== undefined && lock.start !== own) throw keyLocked(lock, timeMs);
+    };
+    const others = new RowIndex(() => this.#locks.ofOthers(changes, own));
+    const checkRange = (range: RowRange): void => {
+      check(others.find(range));
+    };
+    for (const row of [...call.conditions, ...call.operations]) check(this.#locks.on(row, changes));
+    for (const { family, rows } of call.unchanged ?? []) {
+      if ('key' in rows) check(this.#locks.on({ family, key: rows.key }, changes));
+      else checkRange({ family, ...rows });
+    }
+    for (const range of call.clears ?? []) checkRange(range);
+  }
+
+  /** The position of the first condition that does not hold, or -1. */
+  firstUnmet({ conditions, unchanged = [] }: Write, draft: EntryDraft, row: RegionRow): number {
+    const unmet = conditions.findIndex((condition) => !this.#holds(condition, draft, row));
+    if (unmet >= 0) return unmet;
+    const inFlight = new RowIndex(() => this.#inFlight(draft));
+    const changed = unchanged.findIndex((read) => !this.#isUnchanged(read, draft, row, inFlight));
+    return changed < 0 ? -1 : conditions.length + changed;
+  }
+
+  /** The operations of a write, after a delete for each row that it clears. @throws NokvError NOKV_INVALID when they do not fit an entry */
+  operationsOf(call: Write | LockCall, draft: EntryDraft, row: RegionRow): readonly RowOperation[] {
+    const { clears = [] } = call;
+    const operations =
+      clears.length === 0
+        ? call.operations
+        : [...this.#cleared(clears, draft, row), ...call.operations];
+    if ('transaction' in call) checkLockBytes(call, operations);
+    return operations;
+  }
+
+  /** A delete for each row that the ranges have, or get from a change in flight. The limits count for all ranges together. */
+  #cleared(ranges: readonly RowRange[], draft: EntryDraft, row: RegionRow): RowOperation[] {
+    const puts = this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT);
+    const index = new RowIndex(() => [...puts]);
+    const deletes: RowOperation[] = [];
+    let bytes = 0;
+    for (const range of ranges) {
+      const { family } = range;
+      const stored = this.#reader.keysIn(range, row);
+      if (stored === undefined) throw tooManyToClear();
+      const pending =
+        index.find(range) === undefined ? [] : puts.filter((put) => covers(range, put));
+      for (const key of [...stored, ...pending.map((put) => put.key)]) {
+        deletes.push({ type: 'del', family, key });
+        bytes += key.length;
+      }
+      // A scan ends after the key that passes its limit.
+      if (deletes.length > CLEAR_ROWS_MAX || bytes > CLEAR_BYTES_MAX + KEY_BYTES_MAX)
+        throw tooManyToClear();
+    }
+    return deletes;
+  }
+
+  /** The changes that are decided and not applied yet, in a new array. The keys of a region's changes are always bytes. */
+  #inFlight(draft: EntryDraft): (BatchOperation & RowKey)[] {
+    return this.#proposals.operations().concat(draft.operations) as (BatchOperation & RowKey)[];
+  }
+
+  #holds({ family, key, value }: Condition, draft: EntryDraft, row: RegionRow): boolean {
+    const found = this.#find(family, key, draft, row);
+    if (found === undefined || value === undefined) return found === value;
+    return found.length === value.length && equalBytes(found, 0, value, 0, value.length);
+  }
+
+  /** What is in the draft, or in flight, comes after every read. */
+  #isUnchanged(
+    read: Unchanged,
+    draft: EntryDraft,
+    { safePoint }: RegionRow,
+    inFlight: RowIndex<RowKey>,
+  ): boolean {
+    const { family, rows, since, expiresAt } = read;
+    // Of deletes below it nothing may be left.
+    if (since < safePoint || !isLive(expiresAt, draft.timeMs)) return false;
+    const isWritten =
+      'key' in rows
+        ? this.#proposals.row(family, rows.key) !== undefined ||
+          draft.operations.some(
+            (one) => one.family === family && isSameKey(one.key as Uint8Array, rows.key),
+          )
+        : inFlight.find({ family, ...rows }) !== undefined;
+    return !isWritten && this.#reader.isUnchanged(read);
+  }
+
+  /** The value as the draft would find it, at its time. */
+  #find(
+    family: number,
+    key: Uint8Array,
+    draft: EntryDraft,
+    row: RegionRow,
+  ): Uint8Array | undefined {
+    for (let i = draft.operations.length - 1; i >= 0; i--) {
+      const operation = draft.operations[i] as BatchOperation;
+      if (operation.family !== family || !isSameKey(operation.key as Uint8Array, key)) continue;
+      return operation.kind === KIND_PUT && isLive(operation.expiresAt, draft.timeMs)
+        ? operation.value
+        : undefined;
+    }
+    const pending = this.#proposals.row(family, key);
+    if (pending !== undefined) {
+      return isLive(pending.expiresAt, draft.timeMs) ? pending.value : undefined;
+    }
+    // The entry carries the draft's time: what has expired by then is gone for every replica.
+    const times = { regionMs: row.nowMs, leaderMs: draft.timeMs };
+    const stored = this.#reader.value(family, key, times);
+    return stored === TIME_UNKNOWN ? undefined : stored?.value;
+  }
+}
+
+function covers({ family, start, end }: RowRange, row: RowKey): boolean {
+  const isBefore = start !== undefined && compareArrays(row.key, start) < 0;
+  return (
+    row.family === family && !isBefore && (end === undefined || compareArrays(row.key, end) < 0)
+  );
+}
+
+function isSameKey(a: Uint8Array, b: Uint8Array): boolean {
+  return a.length === b.length && equalBytes(a, 0, b, 0, a.length);
+}
+
+function isLive(expiresAt: number, nowMs: number): boolean {
+  return expiresAt === 0 || expiresAt > nowMs;
+}
+
+function changeOf(operation: RowOperation, { version, timeMs }: EntryDraft): BatchOperation {
+  const { family, key } = operation;
+  if (operation.type === 'del') return deletion(family, key, version);
+  const { value } = operation;
+  return { kind: KIND_PUT, family, key, value, expiresAt: expiryOf(operation, timeMs), version };
+}
+
+export function deletion(family: number, key: Uint8Array, version: number): BatchOperation {
+  return { kind: KIND_DELETE, family, key, value: NOTHING, expiresAt: 0, version };
+}
+
+/** Wall milliseconds; 0: never. A time beyond what an entry can store becomes the latest one that it can. */
+export const expiryOf = ({ ttlMs, expiresAt }: PutOperation, timeMs: number): number =>
+  ttlMs > 0 ? Math.min(timeMs + ttlMs, Number.MAX_SAFE_INTEGER) : expiresAt;

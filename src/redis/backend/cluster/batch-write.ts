@@ -1,0 +1,86 @@
+/** What bodies have changed, as one write that depends on what they have read. */
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { NO_EXPIRY } from '../../backend.js';
+import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
+import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/calls.js';
+import type { Changes } from './changes.js';
+import { familyIn, rowKeyIn } from './cluster-reader.js';
+import type { Dependencies } from './cluster-view.js';
+import type { Job } from './request.js';
+import type { MomentReads } from './snapshot-reads.js';
+
+export interface BatchWrite {
+  readonly call: WriteCall;
+  /** Whose watch each of the first conditions is. */
+  readonly watchers: readonly Job[];
+}
+
+export function writeOf(
+  { changes, dependencies }: { readonly changes: Changes; readonly dependencies: Dependencies },
+  reads: MomentReads,
+  watching: readonly Job[],
+): BatchWrite {
+  const unchanged: Unchanged[] = [];
+  const watchers: Job[] = [];
+  for (const job of watching) {
+    for (const [name, stamp] of job.watched ?? []) {
+      unchanged.push(unchangedSince(Buffer.from(name, 'latin1'), stamp));
+      watchers.push(job);
+    }
+  }
+  const since = reads.at?.version ?? 0;
+  for (const [name, key] of dependencies.rows) {
+    const expiresAt = reads.rows.get(name)?.expiresAt ?? NO_EXPIRY;
+    unchanged.push({ family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt });
+  }
+  for (const { family, ...rows } of rangesOf(dependencies.databases)) {
+    unchanged.push({ family, rows, since, expiresAt: NO_EXPIRY });
+  }
+  const start = reads.at?.regionId === 0 ? { start: since } : {};
+  const call = { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) } as const;
+  return { call, watchers };
+}
+
+const EMPTY = new Uint8Array(0);
+
+/** All keys of a set of databases, but the empty one. */
+function rangesOf(databases: number): RowRange[] {
+  return databasesIn(databases)
+    .flatMap(spansOf)
+    .map((span) => ({ family: FAMILY_DEFAULT, ...span }));
+}
+
+function changed({ byName, cleared }: Changes): Pick<WriteCall, 'clears' | 'operations'> {
+  const operations: RowOperation[] = [];
+  const emptyRow = { family: familyIn(EMPTY), key: rowKeyIn(EMPTY) };
+  if (hasDatabase(cleared, 0)) operations.push({ type: 'del', ...emptyRow });
+  for (const { key, value } of byName.values()) {
+    const row = { family: familyIn(key), key: rowKeyIn(key) };
+    if (value === undefined) operations.push({ type: 'del', ...row });
+    else {
+      const { bytes, expiresAt } = value;
+      operations.push({ type: 'put', ...row, value: bytes, ttlMs: 0, expiresAt });
+    }
+  }
+  return { clears: rangesOf(cleared), operations };
+}
+
+/** Of what a client keeps of a key that it watches. */
+export function stampOf(version: number, expiresAt: number): string {
+  return `${version} ${expiresAt}`;
+}
+
+/** A stamp that is none of ours stands for a key that has changed. */
+function unchangedSince(key: Uint8Array, stamp: string | number): Unchanged {
+  const [since = 0, expiresAt = 0] = typeof stamp === 'string' ? stamp.split(' ').map(Number) : [0];
+  return { family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt };
+}
+
+/** What goes over the wire, about. */
+export function bytesOf({ unchanged = [], operations }: WriteCall): number {
+  let bytes = 0;
+  for (const { rows } of unchanged) if ('key' in rows) bytes += rows.key.length;
+  for (const one of operations)
+    bytes += one.key.length + (one.type === 'put' ? one.value.length : 0);
+  return bytes;
+}

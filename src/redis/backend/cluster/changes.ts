@@ -1,0 +1,62 @@
+/** What bodies have changed and nobody has written yet, by the names of keys. */
+import type { StoredValue } from '../../backend.js';
+import { databaseOf, databasesIn } from '../../keyspace/row-keys.js';
+
+export interface Change {
+  readonly key: Uint8Array;
+  /** undefined: it is deleted. */
+  readonly value: StoredValue | undefined;
+}
+
+export class Changes {
+  readonly byName: Map<string, Change>;
+  /** The databases whose other keys are all deleted, a bit for each. */
+  cleared: number;
+  /** Of keys and values. */
+  bytes: number;
+
+  constructor() {
+    this.byName = new Map();
+    this.cleared = 0;
+    this.bytes = 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.byName.size === 0 && this.cleared === 0;
+  }
+
+  set(name: string, key: Uint8Array, value: StoredValue | undefined): void {
+    const before = this.byName.get(name);
+    if (before !== undefined) this.bytes -= sizeOf(before);
+    const change = { key, value };
+    this.byName.set(name, change);
+    this.bytes += sizeOf(change);
+  }
+
+  /** Deletes all keys of a database. */
+  clear(db: number): void {
+    for (const [name, change] of this.byName) {
+      if (databaseOf(change.key) !== db) continue;
+      this.byName.delete(name);
+      this.bytes -= sizeOf(change);
+    }
+    this.cleared |= 1 << db;
+  }
+
+  /** Nothing is changed after all. */
+  discard(): void {
+    this.byName.clear();
+    this.cleared = 0;
+    this.bytes = 0;
+  }
+
+  /** `later` come after these. */
+  add(later: Changes): void {
+    for (const db of databasesIn(later.cleared)) this.clear(db);
+    for (const [name, { key, value }] of later.byName) this.set(name, key, value);
+  }
+}
+
+function sizeOf({ key, value }: Change): number {
+  return key.length + (value?.bytes.length ?? 0);
+}

@@ -1,0 +1,61 @@
+/** Deleting more rows than one write can: in the order of keys, each step a write of its own. */
+import { NokvError } from '../../../base/errors.js';
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { keyAfter } from '../../../engine/key-range.js';
+import { watchName } from '../../backend.js';
+import type { RowSpan } from '../../keyspace/row-keys.js';
+import { CLEAR_REFUSED } from '../../../rpc/messages/calls.js';
+import type { ClusterReader } from './cluster-reader.js';
+
+const STEP_ROWS = 10_000;
+const STEP_BYTES = 1024 * 1024;
+
+/** True if a region has refused a write because it clears too many rows, and no part of the write had an effect. */
+export function isTooMuchToClear(error: unknown): boolean {
+  if (!(error instanceof NokvError)) return false;
+  return error.details['reason'] === CLEAR_REFUSED && error.outcome === 'none';
+}
+
+export interface ClearHost {
+  readonly calls: ClusterCalls;
+  readonly reader: ClusterReader;
+}
+
+/** Deletes the rows of `spans` in one write where that is possible, and else in steps. */
+export async function clearRows(host: ClearHost, spans: readonly RowSpan[]): Promise<void> {
+  const clears = spans.map((span) => ({ family: FAMILY_DEFAULT, ...span }));
+  try {
+    await host.calls.run('write', { kind: 'write', conditions: [], clears, operations: [] }, 0);
+  } catch (error) {
+    if (!isTooMuchToClear(error)) throw error;
+    await clearInSteps(host, spans, new Set());
+  }
+}
+
+/**
+ * Deletes the rows of `spans`, except those whose names (`watchName`) are in `spared`. Other clients see some of the rows gone before the
+ * rest. Rows that are written meanwhile may stay.
+ */
+export async function clearInSteps(
+  { calls, reader }: ClearHost,
+  spans: readonly RowSpan[],
+  spared: ReadonlySet<string>,
+): Promise<void> {
+  for (const span of spans) {
+    let start: Uint8Array | undefined = span.start;
+    while (start !== undefined) {
+      const step = { start, end: span.end, rowsMax: STEP_ROWS, bytesMax: STEP_BYTES };
+      const { rows, isEnd } = await reader.scan(step, reader.begin());
+      const operations = rows
+        .filter(({ key }) => spared.size === 0 || !spared.has(watchName(key)))
+        .map(({ key }) => ({ type: 'del', family: FAMILY_DEFAULT, key }) as const);
+      if (operations.length > 0) {
+        const bytes = operations.reduce((sum, { key }) => sum + key.length, 0);
+        await calls.run('write', { kind: 'write', conditions: [], operations }, bytes);
+      }
+      const last = rows.at(-1);
+      start = isEnd || last === undefined ? undefined : keyAfter(last.key);
+    }
+  }
+}

@@ -1,0 +1,217 @@
+/** Fetches from the cluster what bodies want, all as of the moment of the first answer. Where keys lie: docs/internals/redis-storage.md. */
+import { compareArrays } from '../../../base/bytes.js';
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { keyAfter } from '../../../engine/key-range.js';
+import { MIB } from '../../../base/limits.js';
+import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../engine/key.js';
+import { NO_EXPIRY } from '../../backend.js';
+import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
+import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
+import type { FoundRow, FoundValue, Result, ScanCall } from '../../../rpc/messages/calls.js';
+import { EMPTY_KEY } from '../embedded/layout.js';
+import { READ_BYTES_MAX } from './command-limits.js';
+import { drawKey } from './draw-key.js';
+import { MomentReads, type RunStart, type Wants } from './snapshot-reads.js';
+
+/** Of values in one answer. */
+const PAGE_BYTES = 4 * MIB;
+/** Of keys in one request. */
+const KEYS_BYTES = MIB;
+/** No more values are fetched for all batches than this and a page for each, unless one command wants them. */
+const READ_BYTES = 64 * MIB;
+const RUN_KEYS_FIRST = 256;
+const PAGE_ROWS = 10_000;
+/** How long a time that was heard from the leader is good for the next one. */
+const TIME_MS = 500;
+
+type Named = readonly [name: string, key: Uint8Array];
+type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
+
+/** The family of a Redis key in a cluster. */
+export function familyIn(key: Uint8Array): number {
+  return key.length === 0 ? FAMILY_NOTES : FAMILY_DEFAULT;
+}
+
+export function rowKeyIn(key: Uint8Array): Uint8Array {
+  return key.length === 0 ? EMPTY_KEY : key;
+}
+
+export class ClusterReader {
+  readonly #calls: ClusterCalls;
+  /** The latest time of the leader that was heard, and when by the monotonic clock. */
+  #heardMs: number;
+  #heardAtMs: number;
+  /** Under way. */
+  batches: number;
+
+  constructor(calls: ClusterCalls) {
+    this.#calls = calls;
+    this.batches = 0;
+    this.#heardMs = 0;
+    this.#heardAtMs = 0;
+  }
+
+  /** Of values, for each batch. */
+  get batchBytes(): number {
+    return READ_BYTES / Math.max(1, this.batches);
+  }
+
+  /** Nothing read yet. It knows the time if that was heard just now. */
+  begin(onMoment = (): void => undefined): MomentReads {
+    const sinceMs = this.#calls.nowMs() - this.#heardAtMs;
+    return new MomentReads(sinceMs < TIME_MS ? this.#heardMs + Math.floor(sinceMs) : 0, onMoment);
+  }
+
+  /** `needed`: of the keys, the first ones that have to be read however large they are. @throws (rejects) as the calls of a client */
+  async fetch(wants: Wants, reads: MomentReads, needed: number): Promise<void> {
+    const keys = [...wants.keys].filter(([name]) => name !== '');
+    if (keys.length > 0) await this.#get(keys, reads, needed);
+    if (wants.keys.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
+    if (wants.hasTime && !reads.hasAnswer) await this.#get([], reads, 0);
+    for (const [name, start] of wants.runs) await this.#extend(name, start, reads);
+    for (const db of wants.counts) await this.#count(db, reads);
+    for (const [db, random] of wants.draws) {
+      const [span] = spansOf(db);
+      reads.drawn.set(db, await drawKey((scan) => this.scan({ ...span, ...scan }, reads), random));
+    }
+  }
+
+  async #get(keys: readonly Named[], reads: MomentReads, needed: number): Promise<void> {
+    const family = keys[0]?.[0] === '' ? FAMILY_NOTES : FAMILY_DEFAULT;
+    // A command that needs more than a batch may read runs again after each fetch. Doubling keeps its cost linear.
+    const bytesMax = reads.bytes < this.batchBytes ? 0 : Math.min(2 * reads.bytes, READ_BYTES_MAX);
+    let done = 0;
+    do {
+      const page = pageOf(keys, done);
+      const bytes = page.reduce((sum, key) => sum + key.length, 0);
+      const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at: reads.at } as const;
+      const result = await this.#calls.run('read', call, bytes);
+      if (result.kind !== 'get') throw new TypeError('cluster reader: another answer');
+      this.#hear(result, reads);
+      for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
+    } while (
+      done < keys.length &&
+      (done < needed || reads.bytes < Math.max(bytesMax, this.batchBytes))
+    );
+  }
+
+  #hear({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {
+    // Only a realignment of the cluster time sets the leader's wall time back so far.
+    const isRealigned = nowMs < this.#heardMs - LEAD_MS_MAX;
+    this.#heardMs = isRealigned ? nowMs : Math.max(nowMs, this.#heardMs);
+    this.#heardAtMs = this.#calls.nowMs();
+    if (reads.at === undefined) reads.begin(at, nowMs);
+    // The time of a timestamp is ahead of wall time in a realigned cluster. Otherwise the leader's time is never earlier.
+    else if (!reads.hasAnswer) reads.nowMs = Math.min(reads.nowMs, nowMs);
+    reads.hasAnswer = true;
+  }
+
+  #add([name]: Named, found: FoundValue | undefined, reads: MomentReads): void {
+    const isThere = found !== undefined && isLive(found, reads.nowMs);
+    reads.rows.set(name, isThere ? { bytes: found.value, expiresAt: found.expiresAt } : undefined);
+    reads.bytes += found?.value.length ?? 0;
+  }
+
+  /** A page of live rows, as of the moment of the reads. */
+  async scan(
+    {
+      start,
+      end,
+      isReverse = false,
+      rowsMax = PAGE_ROWS,
+      bytesMax = PAGE_BYTES,
+    }: Partial<ScanCall>,
+    reads: MomentReads,
+  ): Promise<ScanResult> {
+    const range = { family: FAMILY_DEFAULT, start, end, isReverse, isKeysOnly: true };
+    const limits = { rowsMax, bytesMax, at: reads.at };
+    const result = await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
+    if (result.kind !== 'scan') throw new TypeError('cluster reader: another answer');
+    this.#hear(result, reads);
+    return result;
+  }
+
+  /** Four times as long as before, at least. */
+  async #extend(name: string, { db, after }: RunStart, reads: MomentReads): Promise<void> {
+    const run = reads.runs.get(name) ?? { keys: [], isEnd: false };
+    reads.runs.set(name, run);
+    const length = Math.max(RUN_KEYS_FIRST, 4 * run.keys.length);
+    const visit = ({ key }: FoundRow): boolean => run.keys.push(key) < length;
+    run.isEnd = await this.visit(spansOf(db), run.keys.at(-1) ?? after, length, reads, visit);
+  }
+
+  async #count(db: number, reads: MomentReads): Promise<void> {
+    let [keys, expiring] = [0, 0];
+    const count = ({ expiresAt }: FoundRow): boolean => {
+      keys++;
+      if (expiresAt !== NO_EXPIRY) expiring++;
+      return true;
+    };
+    await this.visit(spansOf(db), undefined, Infinity, reads, count);
+    if (db === 0 && !reads.rows.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
+    const empty = db === 0 ? reads.rows.get('') : undefined;
+    if (empty !== undefined) keys++;
+    if (empty !== undefined && empty.expiresAt !== NO_EXPIRY) expiring++;
+    reads.counts.set(db, { keys, expiring });
+  }
+
+  /**
+   * Calls `visit` for the live rows of spans behind a key, until it says false. `about`: how many will be wanted. True
+   * when there are no more.
+   */
+  async visit(
+    spans: readonly RowSpan[],
+    after: Uint8Array | undefined,
+    about: number,
+    reads: MomentReads,
+    visit: (row: FoundRow) => boolean,
+  ): Promise<boolean> {
+    const least = after === undefined ? new Uint8Array(0) : keyAfter(after);
+    if (least === undefined) return true;
+    for (const { start, end } of spans) {
+      if (end !== undefined && compareArrays(least, end) >= 0) continue;
+      const rest = { start: compareArrays(least, start) > 0 ? least : start, end };
+      if (!(await this.#visitSpan(rest, about, reads, visit))) return false;
+    }
+    return true;
+  }
+
+  async #visitSpan(
+    span: RowSpan,
+    about: number,
+    reads: MomentReads,
+    visit: (row: FoundRow) => boolean,
+  ): Promise<boolean> {
+    let start: Uint8Array | undefined = span.start;
+    for (;;) {
+      const page = await this.scan(
+        { start, end: span.end, rowsMax: Math.min(about, PAGE_ROWS) },
+        reads,
+      );
+      let isWanted = true;
+      for (const row of page.rows) {
+        if (isLive(row, reads.nowMs)) isWanted = visit(row);
+        if (!isWanted) return false;
+      }
+      const last = page.rows.at(-1);
+      start = last === undefined ? undefined : keyAfter(last.key);
+      if (page.isEnd || start === undefined) return true;
+    }
+  }
+}
+
+function isLive({ expiresAt }: FoundValue, nowMs: number): boolean {
+  return expiresAt === NO_EXPIRY || expiresAt > nowMs;
+}
+
+/** The keys of one request, from `first` on. */
+function pageOf(keys: readonly Named[], first: number): Uint8Array[] {
+  const page: Uint8Array[] = [];
+  let bytes = 0;
+  for (let i = first; i < keys.length && bytes < KEYS_BYTES; i++) {
+    const [, key] = keys[i] as Named;
+    page.push(key);
+    bytes += key.length + 8;
+  }
+  return page;
+}

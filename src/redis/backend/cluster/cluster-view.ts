@@ -1,0 +1,299 @@
+/**
+ * What the bodies of a batch see: rows of one moment, with the changes of the batch on top. Notes which of them a body has depended
+ * on. A body that wants what was not read yet is left by MISSING; nothing of it stays.
+ */
+import { compareArrays } from '../../../base/bytes.js';
+import { KEY_BYTES_MAX } from '../../../base/limits.js';
+import {
+  COUNT_ALL,
+  COUNT_NONE,
+  type Counting,
+  type CursorStore,
+  type KeyCounts,
+  type KeyspaceView,
+  NO_EXPIRY,
+  type StoredValue,
+  watchName,
+} from '../../backend.js';
+import { COLLECTION_PREFIX_BYTES } from '../../keyspace/element-keys.js';
+import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
+import { checkChanges, WRITE_ROWS_MAX } from './command-limits.js';
+import { type Change, Changes } from './changes.js';
+import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
+
+/** The latest time of expiry. */
+const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
+const EMPTY_KEY = new Uint8Array(0);
+
+/** Rows that the result of a body depends on. */
+export class Dependencies {
+  readonly rows: Map<string, Uint8Array>;
+  /** The databases in which any key matters, a bit for each. */
+  databases: number;
+
+  constructor() {
+    this.rows = new Map();
+    this.databases = 0;
+  }
+
+  add({ rows, databases }: Dependencies): void {
+    for (const [name, key] of rows) this.rows.set(name, key);
+    this.databases |= databases;
+  }
+}
+
+export interface ViewParts {
+  readonly reads: MomentReads;
+  readonly wants: Wants;
+  /** Of the bodies before this one. */
+  readonly before: Changes;
+  readonly cursors: CursorStore;
+  readonly random: () => number;
+  /**
+   * So many reads of what is missing answer "absent", and the body goes on to say what else it wants. Such a run is thrown
+   * away. A script that reads a thousand keys in a loop then runs a few times, not a thousand.
+   */
+  readonly guesses: number;
+}
+
+export class ClusterView implements KeyspaceView {
+  counting: Counting;
+  readonly writeRowsMax = WRITE_ROWS_MAX;
+  readonly cursors: CursorStore;
+  readonly #reads: MomentReads;
+  readonly #wants: Wants;
+  readonly #before: Changes;
+  /** Of this body. */
+  readonly changes: Changes;
+  readonly dependencies: Dependencies;
+  hits: number;
+  misses: number;
+  readonly random: () => number;
+  /** It has wanted something that was not read yet. */
+  hasMissed: boolean;
+  /** The rows that this body has added to the wants. */
+  readonly wanted: Uint8Array[];
+  #guesses: number;
+
+  /** One for each body. */
+  constructor({ reads, wants, before, cursors, random, guesses }: ViewParts) {
+    this.counting = COUNT_NONE;
+    this.cursors = cursors;
+    this.#reads = reads;
+    this.#wants = wants;
+    this.#before = before;
+    this.changes = new Changes();
+    this.dependencies = new Dependencies();
+    this.hits = 0;
+    this.misses = 0;
+    this.random = random;
+    this.hasMissed = false;
+    this.wanted = [];
+    this.#guesses = guesses;
+  }
+
+  get nowMs(): number {
+    if (this.#reads.nowMs > 0) return this.#reads.nowMs;
+    this.#wants.hasTime = true;
+    throw MISSING;
+  }
+
+  get(key: Uint8Array): StoredValue | undefined {
+    const value = this.#find(key);
+    if (this.counting !== COUNT_NONE) this.#count(value !== undefined);
+    return value;
+  }
+
+  peek(key: Uint8Array): StoredValue | undefined {
+    const value = this.#find(key);
+    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    return value;
+  }
+
+  has(key: Uint8Array): boolean {
+    return this.peek(key) !== undefined;
+  }
+
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    const name = watchName(key);
+    const change = this.changes.byName.get(name) ?? this.#before.byName.get(name);
+    return (change === undefined ? this.#fetched(name, key) : change.value)?.bytes;
+  }
+
+  putRow(key: Uint8Array, bytes: Uint8Array): void {
+    this.changes.set(watchName(key), key, { bytes, expiresAt: NO_EXPIRY });
+    checkChanges(this.changes);
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.changes.set(watchName(key), key, undefined);
+    checkChanges(this.changes);
+  }
+
+  /** They come along when anything is missing. */
+  prefetch(keys: readonly Uint8Array[]): void {
+    for (const key of keys) {
+      if (key.length > KEY_BYTES_MAX) continue;
+      const name = watchName(key);
+      if (!this.#isKnown(name)) this.#want(name, key);
+    }
+  }
+
+  markUnused({ start }: BoundedSpan): void {
+    this.#reads.unused.add(watchName(start).slice(0, COLLECTION_PREFIX_BYTES));
+  }
+
+  #want(name: string, key: Uint8Array): void {
+    this.#wants.keys.set(name, key);
+    this.wanted.push(key);
+  }
+
+  #isKnown(name: string): boolean {
+    const { rows, unused } = this.#reads;
+    return (
+      rows.has(name) || (unused.size > 0 && unused.has(name.slice(0, COLLECTION_PREFIX_BYTES)))
+    );
+  }
+
+  #count(isThere: boolean): void {
+    if (isThere) this.hits++;
+    else this.misses++;
+  }
+
+  #find(key: Uint8Array): StoredValue | undefined {
+    checkRowKey(key);
+    const name = watchName(key);
+    for (const changes of [this.changes, this.#before]) {
+      const change = changes.byName.get(name);
+      if (change !== undefined) return change.value;
+      if (hasDatabase(changes.cleared, databaseOf(key))) return undefined;
+    }
+    return this.#stored(name, key);
+  }
+
+  #stored(name: string, key: Uint8Array): StoredValue | undefined {
+    this.dependencies.rows.set(name, key);
+    return this.#fetched(name, key);
+  }
+
+  #fetched(name: string, key: Uint8Array): StoredValue | undefined {
+    const value = this.#reads.rows.get(name);
+    if (value !== undefined || this.#isKnown(name)) return value;
+    this.#want(name, key);
+    this.hasMissed = true;
+    if (this.#guesses-- > 0) return undefined;
+    throw MISSING;
+  }
+
+  set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    checkRowKey(key);
+    const isLive = expiresAt === NO_EXPIRY || expiresAt > this.nowMs;
+    const until = Math.min(expiresAt, EXPIRES_AT_MAX);
+    this.changes.set(watchName(key), key, isLive ? { bytes: value, expiresAt: until } : undefined);
+  }
+
+  delete(key: Uint8Array): boolean {
+    if (this.#find(key) === undefined) return false;
+    this.changes.set(watchName(key), key, undefined);
+    return true;
+  }
+
+  size(db: number): number {
+    return this.#counts(db).keys;
+  }
+
+  expiring(db: number): number {
+    return this.#counts(db).expiring;
+  }
+
+  /** Those that are stored, and what the changes make of them. */
+  #counts(db: number): KeyCounts {
+    const { isCleared, byName } = this.#allChanges(db);
+    let { keys, expiring } = isCleared ? { keys: 0, expiring: 0 } : this.#storedCounts(db);
+    if (!isCleared) this.prefetch(Array.from(byName.values(), ({ key }) => key));
+    for (const [name, { key, value }] of byName) {
+      const before = isCleared ? undefined : this.#stored(name, key);
+      keys += countOf(value) - countOf(before);
+      expiring += countOfExpiring(value) - countOfExpiring(before);
+    }
+    return { keys, expiring };
+  }
+
+  #storedCounts(db: number): KeyCounts {
+    this.dependencies.databases |= 1 << db;
+    const counts = this.#reads.counts.get(db);
+    if (counts !== undefined) return counts;
+    this.#wants.counts.add(db);
+    throw MISSING;
+  }
+
+  #allChanges(db: number): { isCleared: boolean; byName: Map<string, Change> } {
+    const all = new Changes();
+    all.add(this.#before);
+    all.add(this.changes);
+    const byName = new Map([...all.byName].filter(([, { key }]) => databaseOf(key) === db));
+    return { isCleared: hasDatabase(all.cleared, db), byName };
+  }
+
+  *keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    const { isCleared, byName } = this.#allChanges(db);
+    const isBehind = ({ key, value }: Change): boolean =>
+      value !== undefined && (after === undefined || compareArrays(key, after) > 0);
+    const added = Array.from(byName.values())
+      .filter(isBehind)
+      .map(({ key }) => key)
+      .sort(compareArrays);
+    let next = 0;
+    if (!isCleared) {
+      for (const key of this.#storedAfter(db, after)) {
+        while (next < added.length && compareArrays(added[next] as Uint8Array, key) < 0) {
+          yield added[next++] as Uint8Array;
+        }
+        // One that was written again is among those that were added.
+        if (!byName.has(watchName(key))) yield key;
+      }
+    }
+    while (next < added.length) yield added[next++] as Uint8Array;
+  }
+
+  *#storedAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    this.dependencies.databases |= 1 << db;
+    if (db === 0 && after === undefined && this.#stored('', EMPTY_KEY) !== undefined)
+      yield EMPTY_KEY;
+    const name = `${db} ${after === undefined ? '' : watchName(after)}`;
+    const run = this.#reads.runs.get(name);
+    if (run !== undefined) {
+      yield* run.keys;
+      if (run.isEnd) return;
+    }
+    this.#wants.runs.set(name, { db, after });
+    throw MISSING;
+  }
+
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    const { isCleared } = this.#allChanges(db);
+    if (!isCleared) {
+      const { drawn } = this.#reads;
+      if (!drawn.has(db)) {
+        this.#wants.draws.set(db, random);
+        throw MISSING;
+      }
+      const key = drawn.get(db);
+      if (key !== undefined && this.#find(key) !== undefined) return key;
+    }
+    for (const key of this.keysAfter(db, undefined)) return key;
+    return undefined;
+  }
+
+  clear(db: number): void {
+    this.changes.clear(db);
+  }
+}
+
+function countOf(value: StoredValue | undefined): number {
+  return value === undefined ? 0 : 1;
+}
+
+function countOfExpiring(value: StoredValue | undefined): number {
+  return value === undefined || value.expiresAt === NO_EXPIRY ? 0 : 1;
+}

@@ -1,0 +1,39 @@
+/** How much one command, transaction or script may read and write on a cluster. Page: docs/reference/redis.md. */
+import { MIB } from '../../../base/limits.js';
+import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
+import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/calls.js';
+import type { Changes } from './changes.js';
+
+/** The batch adds a few operations of its own. */
+export const WRITE_ROWS_MAX = WRITE_OPERATIONS_MAX - 100;
+/** Fetched rows stay in memory between the runs of a body, where MemoryGuard does not see them. */
+const READ_ROWS_MAX = 2_500_000;
+export const READ_BYTES_MAX = 1024 * MIB;
+
+const TOO_MANY_BYTES = tooLargeForCluster(
+  `keys and values exceed the ${WRITE_BYTES_MAX / MIB} MiB of one write`,
+  'write them in smaller parts',
+);
+export const TOO_MUCH_READ = tooLargeForCluster(
+  `one command reads up to ${READ_ROWS_MAX} rows and ${READ_BYTES_MAX / MIB} MiB`,
+  'read ranges, or use HSCAN, SSCAN or ZSCAN',
+);
+
+/** `dependencies`: the keys that the write names as its conditions. @throws AbortedError */
+export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, Uint8Array>): void {
+  if (changes.isEmpty) return;
+  let { bytes } = changes;
+  for (const key of dependencies.values()) bytes += key.length;
+  if (bytes > WRITE_BYTES_MAX) throw TOO_MANY_BYTES;
+  if (changes.byName.size + dependencies.size > WRITE_ROWS_MAX) throw TOO_MANY_ROWS;
+}
+
+/** While a body runs. It may still delete what it has written, so bytes get some room. @throws AbortedError */
+export function checkChanges({ byName, bytes }: Changes): void {
+  if (byName.size > WRITE_ROWS_MAX) throw TOO_MANY_ROWS;
+  if (bytes > 2 * WRITE_BYTES_MAX) throw TOO_MANY_BYTES;
+}
+
+export function canRead(rows: number, bytes: number): boolean {
+  return rows <= READ_ROWS_MAX && bytes <= READ_BYTES_MAX;
+}

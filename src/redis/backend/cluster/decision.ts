@@ -1,0 +1,195 @@
+/**
+ * What the bodies of a batch come to, on the rows of one moment. It grows in rounds: bodies run in order until one misses
+ * a row, the batch fetches what is wanted, and the next round goes on with that body.
+ */
+import type { Random } from '../../../base/env.js';
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import { CHANGED, type CursorStore, type Stamp } from '../../backend.js';
+import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
+import { Postponed } from '../../postponed.js';
+import { canRead, checkWrite, TOO_MUCH_READ } from './command-limits.js';
+import { Changes } from './changes.js';
+import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
+import { ClusterView, Dependencies } from './cluster-view.js';
+import { type Job, SEVERAL_REGIONS } from './request.js';
+import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
+
+/** Changes of a batch; a single command may have more. */
+const BATCH_BYTES = 4 * 1024 * 1024;
+const BATCH_CHANGES = 10_000;
+/** Bodies behind one that misses a row run to say what they want, until so many in a row have wanted nothing new. */
+const IDLE_LOOKS_MAX = 16;
+/** A batch fetches up to so many rows ahead, so they hardly count against the limit of another job. */
+const LOOK_ROWS_MAX = 100_000;
+/** A body that has missed rows so often is let go on past them (ViewParts.guesses). */
+const MISSES_BEFORE_GUESSING = 3;
+const GUESSES_MAX = 65_536;
+
+export interface Outcome {
+  readonly job: Job;
+  readonly view: ClusterView | undefined;
+  readonly result: unknown;
+  readonly error: unknown;
+}
+
+export interface DecisionHost {
+  readonly calls: ClusterCalls;
+  readonly random: Random;
+  readonly reader: ClusterReader;
+  readonly cursors: CursorStore;
+}
+
+export class Decision {
+  /** Of the first jobs. */
+  readonly outcomes: Outcome[];
+  readonly changes: Changes;
+  readonly dependencies: Dependencies;
+  /** From here on answers wait for the write. */
+  firstWaiting: number;
+  readonly reads: MomentReads;
+  readonly #host: DecisionHost;
+  readonly #jobs: readonly Job[];
+  /** How often the next job has missed something. */
+  #misses: number;
+  /** The job at this position wants too many rows to fetch them ahead of its turn. */
+  #looksBefore: number;
+
+  constructor(host: DecisionHost, jobs: readonly Job[], reads: MomentReads) {
+    this.outcomes = [];
+    this.changes = new Changes();
+    this.dependencies = new Dependencies();
+    this.firstWaiting = 0;
+    this.reads = reads;
+    this.#host = host;
+    this.#jobs = jobs;
+    this.#misses = 0;
+    this.#looksBefore = jobs.length;
+  }
+
+  /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing, or the first job is postponed. */
+  advance(wants: Wants): boolean {
+    const { outcomes } = this;
+    for (
+      let job = this.#jobs[outcomes.length];
+      job !== undefined;
+      job = this.#jobs[outcomes.length]
+    ) {
+      // A flush has a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
+      if (this.changes.cleared !== 0) return true;
+      if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
+      const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
+      const outcome = this.#run(
+        job,
+        wants,
+        isGuessing ? Math.min(GUESSES_MAX, 4 ** this.#misses) : 0,
+      );
+      if (job.postponed !== undefined) return outcomes.length > 0;
+      if (outcome === undefined) {
+        if (!canRead(this.reads.rows.size + wants.keys.size, this.reads.bytes)) {
+          // A later job gets another try, as the first of a batch.
+          if (outcomes.length === 0)
+            this.#add({ job, view: undefined, result: undefined, error: TOO_MUCH_READ });
+          wants.keys.clear();
+          return true;
+        }
+        this.#misses++;
+        this.#lookAhead(wants);
+        return false;
+      }
+      if (outcomes.length > 0 && !this.#hasRoomFor(outcome)) return true;
+      this.#add(outcome);
+    }
+    return true;
+  }
+
+  #hasRoomFor({ view }: Outcome): boolean {
+    if (view === undefined) return true;
+    if (view.changes.cleared !== 0) return false;
+    const rows = rowsOf(this) + rowsOf(view);
+    return this.changes.bytes + view.changes.bytes <= BATCH_BYTES && rows <= 2 * BATCH_CHANGES;
+  }
+
+  #add(outcome: Outcome): void {
+    const { job, view } = outcome;
+    const isWaiting =
+      this.firstWaiting < this.outcomes.length ||
+      job.watched !== undefined ||
+      view?.changes.isEmpty === false;
+    if (!isWaiting) this.firstWaiting++;
+    else if (view !== undefined) {
+      this.dependencies.add(view.dependencies);
+      this.changes.add(view.changes);
+    }
+    this.outcomes.push(outcome);
+    this.#misses = 0;
+  }
+
+  #lookAhead(wants: Wants): void {
+    // In the first round nothing is read yet, and each body ends at its first key.
+    const idleMax = this.reads.rows.size === 0 ? Infinity : IDLE_LOOKS_MAX;
+    const roomForRows = LOOK_ROWS_MAX - this.reads.rows.size;
+    let idle = 0;
+    for (let i = this.outcomes.length + 1; i < this.#looksBefore && idle < idleMax; i++) {
+      const wanted = wants.keys.size;
+      const job = this.#jobs[i] as Job;
+      this.#run(job, wants, 0);
+      if (wants.keys.size > Math.max(wanted, roomForRows)) {
+        for (const name of [...wants.keys.keys()].slice(wanted)) wants.keys.delete(name);
+        this.#looksBefore = i;
+        return;
+      }
+      if (job.postponed !== undefined) return;
+      idle = wants.keys.size > wanted ? 0 : idle + 1;
+    }
+  }
+
+  /** undefined: it misses something, or is postponed. */
+  #run(job: Job, wants: Wants, guesses: number): Outcome | undefined {
+    if (job.postponed !== undefined) return undefined;
+    const { reads, changes: before } = this;
+    if (job.watched !== undefined && hasTouched(before, job.watched)) {
+      return { job, view: undefined, result: CHANGED, error: undefined };
+    }
+    let draws = 0;
+    const random = (): number => (job.drawn[draws++] ??= this.#host.random.u32() / 2 ** 32);
+    const { cursors } = this.#host;
+    const view = new ClusterView({ reads, wants, before, cursors, random, guesses });
+    try {
+      const result = job.body(view);
+      checkWrite(view.changes, view.dependencies.rows);
+      if (!view.hasMissed) return { job, view, result, error: undefined };
+    } catch (error) {
+      // It changes nothing; what it says may come from what it has read.
+      view.changes.discard();
+      if (error instanceof Postponed) job.postponed = error;
+      else if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
+    } finally {
+      if (this.#leavesRegion(job, view)) job.widen();
+    }
+    view.prefetch(job.keys);
+    return undefined;
+  }
+
+  /** The rows of a collection, and the keys of a script, may lie in another region than the keys that were named. */
+  #leavesRegion({ regionId }: Job, { wanted, changes, dependencies }: ClusterView): boolean {
+    const { calls } = this.#host;
+    if (!calls.isSplit || regionId === SEVERAL_REGIONS) return false;
+    if (changes.cleared !== 0 || dependencies.databases !== 0) return true;
+    const isOutside = (key: Uint8Array): boolean => calls.regionOf(rowKeyIn(key)) !== regionId;
+    for (const { key } of changes.byName.values()) if (isOutside(key)) return true;
+    return wanted.some(isOutside);
+  }
+}
+
+function rowsOf({ changes, dependencies }: ClusterView | Decision): number {
+  return changes.byName.size + dependencies.rows.size;
+}
+
+function hasTouched(changes: Changes, watched: ReadonlyMap<string, Stamp>): boolean {
+  if (changes.isEmpty) return false;
+  for (const name of watched.keys()) {
+    if (changes.byName.has(name)) return true;
+    if (hasDatabase(changes.cleared, databaseOf(Buffer.from(name, 'latin1')))) return true;
+  }
+  return false;
+}

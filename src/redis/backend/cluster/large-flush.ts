@@ -1,0 +1,92 @@
+/**
+ * A command, transaction or script that flushes more keys than one write can delete. It takes three steps:
+ *
+ *   1. check   A write without changes checks the watched keys and the reads. A failure here has no effect.
+ *   2. sweep   Several writes delete the keys, except those that were watched or read.
+ *   3. commit  The original write checks those keys again, deletes what is left, and applies the other changes atomically.
+ *
+ * The sweep cannot be taken back. So once it has begun, the body never runs again, and every failure has the outcome `unknown`.
+ */
+import { NokvError } from '../../../base/errors.js';
+import { MIB } from '../../../base/limits.js';
+import { resultOf } from '../../../client/routing/cluster-calls.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import { watchName } from '../../backend.js';
+import { databaseOf, databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
+import { tooLargeForCluster } from '../../keyspace/write-limit.js';
+import { partlyDone } from '../../partly-done.js';
+import {
+  CLEAR_BYTES_MAX,
+  CLEAR_ROWS_MAX,
+  type Unchanged,
+  type WriteCall,
+} from '../../../rpc/messages/calls.js';
+import { bytesOf } from './batch-write.js';
+import { type ClearHost, clearInSteps, isTooMuchToClear } from './clear-steps.js';
+
+/** The commit deletes the spared keys. The other half of its limit is for keys that others write during the sweep. */
+const SPARED_ROWS_MAX = CLEAR_ROWS_MAX / 2;
+const SPARED_BYTES_MAX = CLEAR_BYTES_MAX / 2;
+/** The sweep is repeated when others have written too many new keys for the commit. */
+const SWEEPS_MAX = 10;
+
+const TOO_MANY_SPARED = tooLargeForCluster(
+  `a flush of over ${CLEAR_ROWS_MAX} keys may watch or read up to ${SPARED_ROWS_MAX} of them, with ${SPARED_BYTES_MAX / MIB} MiB of names`,
+  'send FLUSHDB or FLUSHALL as a command of its own',
+);
+const SWEPT =
+  'The flush may have deleted some or all keys. Check them, and the other changes of the transaction, before you send it again';
+
+/**
+ * Carries out `call`, which a region has refused because it clears too many rows. `cleared`: the flushed databases, a bit for each.
+ * Returns -1 when it is done, or the position of a condition that did not hold; then nothing was changed.
+ * @throws (rejects) NokvError, with the outcome `unknown` once the sweep has begun; AbortedError before it
+ */
+export async function flushInSteps(
+  host: ClearHost,
+  { unchanged = [], clears, operations }: WriteCall,
+  cleared: number,
+): Promise<number> {
+  const spared = sparedKeys(unchanged, cleared);
+  const unmet = unchanged.length === 0 ? -1 : await write(host, { unchanged, operations: [] });
+  if (unmet >= 0) return unmet;
+  // A read of a whole flushed database, such as DBSIZE, cannot be checked again: the sweep itself changes its result.
+  const checkable = unchanged.filter(
+    ({ rows }) =>
+      'key' in rows || rows.start === undefined || !hasDatabase(cleared, databaseOf(rows.start)),
+  );
+  for (let sweeps = 1; ; sweeps++) {
+    try {
+      await clearInSteps(host, databasesIn(cleared).flatMap(spansOf), spared);
+      // The commit gets a new startTs, because the refused write may have left a rollback record under the old one.
+      if ((await write(host, { unchanged: checkable, clears, operations })) < 0) return -1;
+      throw new NokvError(
+        'NOKV_CONFLICT',
+        'Cannot commit: a key that was watched or read has changed during the flush',
+      );
+    } catch (error) {
+      if (!isTooMuchToClear(error) || sweeps === SWEEPS_MAX) throw partlyDone(error, SWEPT);
+    }
+  }
+}
+
+/** The names of the watched and read keys in the flushed databases. @throws AbortedError when they are too many */
+function sparedKeys(unchanged: readonly Unchanged[], cleared: number): ReadonlySet<string> {
+  const names = new Set<string>();
+  for (const { family, rows } of unchanged) {
+    if (family !== FAMILY_DEFAULT || !('key' in rows)) continue;
+    if (hasDatabase(cleared, databaseOf(rows.key))) names.add(watchName(rows.key));
+  }
+  let bytes = 0;
+  for (const name of names) bytes += name.length;
+  if (names.size > SPARED_ROWS_MAX || bytes > SPARED_BYTES_MAX) throw TOO_MANY_SPARED;
+  return names;
+}
+
+async function write(
+  { calls }: ClearHost,
+  parts: Pick<WriteCall, 'unchanged' | 'clears' | 'operations'>,
+): Promise<number> {
+  const call = { kind: 'write', conditions: [], ...parts } as const;
+  return resultOf('write', await calls.run('write', call, bytesOf(call))).unmet;
+}

@@ -1,0 +1,142 @@
+/**
+ * Sends batches of pending writes to the database, one after another. A batch waits for the end of the event loop's
+ * turn, so that what all connections sent in it shares one record of the log and one sync; while one is on its way,
+ * the next one fills.
+ *
+ * Every batch ends with the counts of keys. So the count is right after a crash at any moment, and its own sequence
+ * number says whether anybody else has written since (stored-count.ts).
+ */
+import type { Clock } from '../../../base/env.js';
+import type { BatchOperation } from '../../../engine/batch.js';
+import type { Db } from '../../../engine/db.js';
+import { KIND_PUT } from '../../../engine/entry.js';
+import { FORMAT_REDIS_TYPES } from '../../../engine/write/format-gate.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../engine/key.js';
+import { nothingWritten } from '../../../engine/write/nothing-written.js';
+import type { Durability } from '../../../engine/options.js';
+import { rejectedWith } from '../../../engine/requests.js';
+import { isHead } from '../../keyspace/head.js';
+import { databasesIn, hasReservedPrefix, spansOf } from '../../keyspace/row-keys.js';
+import { COUNT_KEY, EMPTY_KEY, encodeCount, expiryBound, type Counts } from './layout.js';
+import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
+import type { PendingBatch, PendingWrites } from './pending.js';
+import type { PendingWrite } from './pending-write.js';
+
+export class CommitLine {
+  /** Of the batches sent from now on. */
+  durability: Durability;
+  /** The last batch failed. */
+  hasFailed: boolean;
+  readonly #db: Db;
+  readonly #clock: Clock;
+  readonly #pending: PendingWrites;
+  readonly #nowMs: () => number;
+  /** Called when nothing that was pending will ever be there. */
+  readonly #onFailure: () => void;
+  readonly #onLargeCommitted: (write: PendingWrite) => void;
+  /** Of the database. */
+  #committed: Counts;
+  #isScheduled: boolean;
+  #isSending: boolean;
+
+  constructor(
+    parts: { db: Db; clock: Clock; pending: PendingWrites; counts: Counts; nowMs: () => number },
+    onFailure: () => void,
+    onLargeCommitted: (write: PendingWrite) => void,
+  ) {
+    this.durability = parts.db.options.durability;
+    this.hasFailed = false;
+    this.#db = parts.db;
+    this.#clock = parts.clock;
+    this.#pending = parts.pending;
+    this.#nowMs = parts.nowMs;
+    this.#onFailure = onFailure;
+    this.#onLargeCommitted = onLargeCommitted;
+    this.#committed = parts.counts;
+    this.#isScheduled = false;
+    this.#isSending = false;
+  }
+
+  /** There is something to send. */
+  schedule(): void {
+    if (this.#isScheduled || this.#isSending) return;
+    this.#isScheduled = true;
+    void this.#clock.nextTurn().then(() => {
+      this.#isScheduled = false;
+      this.#sendNext();
+    });
+  }
+
+  /** Resolves when everything that is pending now has been committed, or has failed. */
+  async settled(): Promise<void> {
+    await this.#pending.batches.at(-1)?.promise.catch(() => undefined);
+  }
+
+  #sendNext(): void {
+    const batch = this.#pending.batches[0];
+    if (batch === undefined || this.#isSending) return;
+    this.#isSending = true;
+    batch.isSent = true;
+    const counts = this.#committed.map((count, at) => count + (batch.added[at] as number));
+    this.#commit(this.#operationsOf(batch, counts)).then(
+      () => this.#onCommitted(batch, counts),
+      (error: unknown) => this.#failed(error),
+    );
+  }
+
+  /** A workdir of an older format stays usable by its build for as long as it holds only strings of database 0. */
+  #commit(operations: readonly BatchOperation[]): Promise<void> {
+    const { tree } = this.#db.parts;
+    try {
+      if (tree.formatVersion < FORMAT_REDIS_TYPES && operations.some(isBeyondStrings)) {
+        this.#db.parts.mustWrite('commit');
+        tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
+      }
+    } catch (error) {
+      return rejectedWith(nothingWritten(error));
+    }
+    return this.#db.commit(operations, this.durability);
+  }
+
+  #onCommitted(batch: PendingBatch, counts: Counts): void {
+    this.#isSending = false;
+    this.hasFailed = false;
+    this.#committed = counts;
+    this.#pending.committed();
+    for (const write of batch.large) {
+      if (batch.writes.has(write)) this.#onLargeCommitted(write);
+    }
+    batch.resolve();
+    this.#sendNext();
+  }
+
+  /** Later batches were decided on what this one would have changed: none of them may happen. */
+  #failed(error: unknown): void {
+    this.#isSending = false;
+    this.hasFailed = true;
+    this.#pending.fail(error, this.#committed);
+    this.#onFailure();
+  }
+
+  #operationsOf(batch: PendingBatch, counts: Counts): BatchOperation[] {
+    const operations = batch.clearing === 0 ? [] : databasesIn(batch.clearing).flatMap(clearingOf);
+    for (const write of batch.writes.all) operations.push(write);
+    const value = encodeCount(counts, this.#nowMs());
+    operations.push(putOf(FAMILY_SYSTEM, COUNT_KEY, value));
+    return operations;
+  }
+}
+
+/** Deletes all keys of a database. */
+function clearingOf(db: number): BatchOperation[] {
+  return [
+    ...(db === 0 ? [deleteOf(FAMILY_SYSTEM, EMPTY_KEY)] : []),
+    rangeDeleteOf(FAMILY_SYSTEM, expiryBound(db, 0), expiryBound(db + 1, 0)),
+    ...spansOf(db).map(({ start, end }) => rangeDeleteOf(FAMILY_DEFAULT, start, end)),
+  ];
+}
+
+function isBeyondStrings({ kind, key, value }: BatchOperation): boolean {
+  if (kind !== KIND_PUT) return false;
+  return isHead(value) || (typeof key !== 'string' && hasReservedPrefix(key, 0, key.length));
+}

@@ -1,0 +1,433 @@
+/**
+ * What commands see of an embedded database: what is stored, with the changes on top that are decided and not yet
+ * committed. One view serves all commands, one after another.
+ */
+import type { Random } from '../../../base/env.js';
+import { VALUE_BYTES_MAX } from '../../../base/limits.js';
+import { pooledCopy } from '../../../base/pooled-bytes.js';
+import type { Db } from '../../../engine/db.js';
+import { KIND_DELETE, KIND_PUT } from '../../../engine/entry.js';
+import type { EntryReader } from '../../../engine/read/entry-reader.js';
+import { FAMILY_DEFAULT } from '../../../engine/key.js';
+import {
+  COUNT_ALL,
+  COUNT_NONE,
+  type Counting,
+  type FoundBytes,
+  type KeyspaceView,
+  type Lookups,
+  NO_EXPIRY,
+  PassedKeys,
+  type StoredValue,
+  UNSETTLED,
+  watchName,
+} from '../../backend.js';
+import { HEAD_BYTES_MAX, HEAD_BYTES_MIN, isHead, isHeadWith } from '../../keyspace/head.js';
+import { checkRowKey, databaseOf, type RowSpan, spansOf } from '../../keyspace/row-keys.js';
+import { BorrowedBytes, RedisError } from '../../protocol/reply.js';
+import type { ScanCursors } from '../../scan-cursors.js';
+import type { ExpiryIndex } from './expiry-index.js';
+import { KnownKeys } from './known-keys.js';
+import { LARGE_BYTES_MIN, LargeValues } from './large-values.js';
+import { EXPIRING, familyOfKey, KEYS, rangeOfSpan, storedKey } from './layout.js';
+import { liveKeysAfter, PASSED_MAX } from './live-keys.js';
+import { NOTHING } from './operations.js';
+import type { PendingWrites } from './pending.js';
+import type { PendingWrite } from './pending-write.js';
+import { randomLiveKey } from './random-key.js';
+import type { WatchedKeys } from './watched-keys.js';
+
+/** "Not there", where else an expiry time is told. */
+const ABSENT = -1;
+/** Up to so many keys are deleted one by one: a range tombstone would stay on the way of every read for a while. */
+const CLEAR_ONE_BY_ONE_MAX = 1000;
+/** Of expiry times; the engine's numbers end here, in the year 287396. */
+const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
+const TOO_LONG = new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
+
+export interface ViewParts {
+  readonly db: Db;
+  readonly reader: EntryReader;
+  readonly pending: PendingWrites;
+  /** By database. */
+  readonly expiry: readonly ExpiryIndex[];
+  readonly random: Random;
+  readonly watched: WatchedKeys;
+  readonly cursors: ScanCursors;
+}
+
+class LiveValue implements StoredValue {
+  constructor(
+    readonly bytes: Uint8Array,
+    readonly expiresAt: number,
+  ) {}
+}
+
+export class EmbeddedView implements KeyspaceView {
+  nowMs: number;
+  counting: Counting;
+  /** Backend.clears. */
+  clears: number;
+  readonly lookups: Lookups;
+  readonly cursors: ScanCursors;
+  /** What `borrow` returns. */
+  readonly #borrowed: BorrowedBytes;
+  readonly #db: Db;
+  readonly #reader: EntryReader;
+  readonly #pending: PendingWrites;
+  readonly #expiry: readonly ExpiryIndex[];
+  readonly #random: Random;
+  readonly #watched: WatchedKeys;
+  readonly #known: KnownKeys;
+  readonly #large: LargeValues;
+  /** The key read last in this body, and its expiry or ABSENT: a write of it need not look again. */
+  #seenKey: Uint8Array | undefined;
+  #seenExpiresAt: number;
+  /** The key hashed last in this body: most writes follow a read. */
+  #hashedKey: Uint8Array | undefined;
+  #hash: number;
+
+  constructor(parts: ViewParts) {
+    this.nowMs = 0;
+    this.counting = COUNT_NONE;
+    this.clears = 0;
+    this.lookups = { hits: 0, misses: 0 };
+    this.cursors = parts.cursors;
+    this.#borrowed = new BorrowedBytes();
+    this.#db = parts.db;
+    this.#reader = parts.reader;
+    this.#pending = parts.pending;
+    this.#expiry = parts.expiry;
+    this.#random = parts.random;
+    this.#watched = parts.watched;
+    this.#known = new KnownKeys();
+    this.#large = new LargeValues();
+    this.#seenKey = undefined;
+    this.#seenExpiresAt = ABSENT;
+    this.#hashedKey = undefined;
+    this.#hash = 0;
+  }
+
+  /** Before each body. */
+  begin(nowMs: number): void {
+    this.nowMs = nowMs;
+    this.#seenKey = undefined;
+    this.#hashedKey = undefined;
+  }
+
+  #hashOf(key: Uint8Array): number {
+    if (key !== this.#hashedKey) {
+      this.#hashedKey = key;
+      this.#hash = this.#pending.hashOf(storedKey(key));
+    }
+    return this.#hash;
+  }
+
+  #pendingWrite(key: Uint8Array): PendingWrite | undefined {
+    if (this.#pending.isEmpty) return undefined;
+    return this.#pending.find(familyOfKey(key), storedKey(key), this.#hashOf(key));
+  }
+
+  /** Changes were taken back: nothing that was learned from them holds. */
+  forget(): void {
+    this.#known.clear();
+  }
+
+  get(key: Uint8Array): StoredValue | undefined {
+    const value = this.#get(key);
+    if (this.counting !== COUNT_NONE) this.#count(value !== undefined);
+    return value;
+  }
+
+  #count(isThere: boolean): void {
+    if (isThere) this.lookups.hits++;
+    else this.lookups.misses++;
+  }
+
+  #get(key: Uint8Array): StoredValue | undefined {
+    checkRowKey(key);
+    let value: StoredValue | undefined;
+    const write = this.#pendingWrite(key);
+    if (write !== undefined) {
+      write.isFresh = false;
+      value =
+        write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs)
+          ? new LiveValue(write.value, write.expiresAt)
+          : undefined;
+    } else {
+      value = this.#large.isEmpty ? this.#stored(key) : this.#storedOrLarge(key);
+    }
+    this.#seenKey = key;
+    this.#seenExpiresAt = value === undefined ? ABSENT : value.expiresAt;
+    return value;
+  }
+
+  #stored(key: Uint8Array): StoredValue | undefined {
+    const reader = this.#reader;
+    const bytes = this.#read(familyOfKey(key), storedKey(key));
+    if (bytes === undefined) return undefined;
+    if (bytes.length >= LARGE_BYTES_MIN) this.#large.keep(watchName(key), reader.seq, bytes);
+    return new LiveValue(bytes, reader.expiresAt);
+  }
+
+  /** The engine would give each value memory of its own, which costs more than the lookup. */
+  #read(family: number, key: Uint8Array): Uint8Array | undefined {
+    const found = this.#reader.borrow(family, key, this.nowMs);
+    if (found === undefined) return undefined;
+    const { bytes, start, length } = found;
+    return length === bytes.length ? bytes : pooledCopy(bytes, start, length);
+  }
+
+  /** As #stored, without reading a value that is at hand. */
+  #storedOrLarge(key: Uint8Array): StoredValue | undefined {
+    const name = watchName(key);
+    if (!this.#large.has(name)) return this.#stored(key);
+    const reader = this.#reader;
+    if (!reader.has(familyOfKey(key), storedKey(key), this.nowMs)) return undefined;
+    const bytes = this.#large.find(name, reader.seq);
+    return bytes === undefined ? this.#stored(key) : new LiveValue(bytes, reader.expiresAt);
+  }
+
+  /** It has just been committed: the newest entry of its key is this one. */
+  keepLarge({ family, key, name, value }: PendingWrite, nowMs: number): void {
+    if (this.#reader.has(family, key, nowMs)) this.#large.keep(name, this.#reader.seq, value);
+  }
+
+  borrow(key: Uint8Array): Uint8Array | BorrowedBytes | undefined {
+    // What is pending, and the empty key, are rare.
+    if (!this.#pending.isEmpty || key.length === 0) return this.get(key)?.bytes;
+    checkRowKey(key);
+    const found = this.#reader.borrow(FAMILY_DEFAULT, key, this.nowMs);
+    if (this.counting !== COUNT_NONE) this.#count(found !== undefined);
+    if (found === undefined) return undefined;
+    // Read from the disk: it is nobody else's already.
+    if (found.length === found.bytes.length) return found.bytes;
+    const borrowed = this.#borrowed;
+    borrowed.bytes = found.bytes;
+    borrowed.start = found.start;
+    borrowed.length = found.length;
+    return borrowed;
+  }
+
+  /** GET alone, without a body: Backend.find. */
+  find(
+    bytes: Uint8Array,
+    start: number,
+    length: number,
+    nowMs: number,
+  ): FoundBytes | typeof UNSETTLED | undefined {
+    const found = this.#reader.borrowPart(FAMILY_DEFAULT, bytes, start, length, nowMs);
+    if (found !== undefined && isHead(found.bytes, found.start, found.length)) return UNSETTLED;
+    this.#count(found !== undefined);
+    return found;
+  }
+
+  peek(key: Uint8Array): StoredValue | undefined {
+    checkRowKey(key);
+    const family = familyOfKey(key);
+    const reader = this.#reader;
+    let value: StoredValue | undefined;
+    if (this.#pendingWrite(key) !== undefined) value = this.#get(key);
+    else if (reader.has(family, storedKey(key), this.nowMs)) {
+      const { valueBytes, expiresAt } = reader;
+      const mayBeHead = valueBytes >= HEAD_BYTES_MIN && valueBytes <= HEAD_BYTES_MAX;
+      value = mayBeHead ? this.#stored(key) : new LiveValue(NOTHING, expiresAt);
+    }
+    this.#seenKey = key;
+    this.#seenExpiresAt = value === undefined ? ABSENT : value.expiresAt;
+    if (this.counting === COUNT_ALL) this.#count(value !== undefined);
+    return value;
+  }
+
+  has(key: Uint8Array): boolean {
+    checkRowKey(key);
+    const isThere = this.#expiryOf(key) !== ABSENT;
+    if (this.counting === COUNT_ALL) this.#count(isThere);
+    return isThere;
+  }
+
+  setFresh(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    this.set(key, value, expiresAt);
+    const write = this.#pending.peek(familyOfKey(key), storedKey(key));
+    if (write !== undefined) write.isFresh = true;
+  }
+
+  alterByte(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined {
+    const pending = this.#pending;
+    if (pending.isEmpty) return undefined;
+    const write = pending.find(familyOfKey(key), storedKey(key));
+    if (write === undefined || write.kind !== KIND_PUT || at >= write.value.length)
+      return undefined;
+    if (!isLive(write.expiresAt, this.nowMs)) return undefined;
+    const before = write.value[at] as number;
+    const after = isOn ? before | mask : before & ~mask;
+    if (isHeadWith(write.value, at, after)) return undefined;
+    if (after === before) return before;
+    if (!pending.alterByte(write, at, after)) return undefined;
+    this.#changed(key, write.expiresAt);
+    return before;
+  }
+
+  set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    checkRowKey(key);
+    if (value.length > VALUE_BYTES_MAX) throw TOO_LONG;
+    if (!isLive(expiresAt, this.nowMs)) {
+      this.delete(key);
+      return;
+    }
+    const own = storedKey(key);
+    const hash = this.#hashOf(key);
+    const wasRead = this.#seenKey === key;
+    const isKnown = !wasRead && this.#known.has(key, hash);
+    const before = isKnown ? NO_EXPIRY : this.#expiryOf(key);
+    const after = Math.min(expiresAt, EXPIRES_AT_MAX);
+    this.#pending.write(KIND_PUT, familyOfKey(key), own, value, after, hash);
+    const db = databaseOf(key);
+    if (before === ABSENT) this.#pending.addCount(KEYS + db, 1);
+    else if (before !== NO_EXPIRY && before !== after) this.#indexOf(db).remove(before, key);
+    if (after !== NO_EXPIRY && before !== after) this.#indexOf(db).add(after, key);
+    if (after !== NO_EXPIRY) this.#known.remove(key, hash);
+    else if (!isKnown && !wasRead) this.#known.add(key, hash);
+    this.#changed(key, after);
+  }
+
+  delete(key: Uint8Array): boolean {
+    checkRowKey(key);
+    const own = storedKey(key);
+    const hash = this.#hashOf(key);
+    const before = this.#expiryOf(key);
+    if (before === ABSENT) return false;
+    this.#pending.write(KIND_DELETE, familyOfKey(key), own, NOTHING, NO_EXPIRY, hash);
+    const db = databaseOf(key);
+    this.#pending.addCount(KEYS + db, -1);
+    this.#known.remove(key, hash);
+    if (before !== NO_EXPIRY) this.#indexOf(db).remove(before, key);
+    this.#changed(key, NO_EXPIRY);
+    return true;
+  }
+
+  getRow(key: Uint8Array): Uint8Array | undefined {
+    const write = this.#pending.isEmpty ? undefined : this.#pending.find(FAMILY_DEFAULT, key);
+    if (write === undefined) return this.#read(FAMILY_DEFAULT, key);
+    return write.kind === KIND_PUT ? write.value : undefined;
+  }
+
+  putRow(key: Uint8Array, value: Uint8Array): void {
+    if (value.length > VALUE_BYTES_MAX) throw TOO_LONG;
+    this.#pending.write(KIND_PUT, FAMILY_DEFAULT, key, value, NO_EXPIRY);
+  }
+
+  deleteRow(key: Uint8Array): void {
+    this.#pending.write(KIND_DELETE, familyOfKey(key), storedKey(key), NOTHING, NO_EXPIRY);
+  }
+
+  random(): number {
+    return this.#random.u32() / 2 ** 32;
+  }
+
+  #indexOf(db: number): ExpiryIndex {
+    return this.#expiry[db] as ExpiryIndex;
+  }
+
+  size(db: number): number {
+    this.#pending.meetAll();
+    return this.#pending.count(KEYS + db) - this.#indexOf(db).dueCount(this.nowMs);
+  }
+
+  expiring(db: number): number {
+    return this.#pending.count(EXPIRING + db) - this.#indexOf(db).dueCount(this.nowMs);
+  }
+
+  keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
+    this.#pending.meetAll();
+    // With no bound there is nothing but keys.
+    return this.#steps(db, after, Infinity) as Iterable<Uint8Array>;
+  }
+
+  stepsAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys> {
+    this.#pending.meetAll();
+    return this.#steps(db, after, PASSED_MAX);
+  }
+
+  #steps(
+    db: number,
+    after: Uint8Array | undefined,
+    passedMax: number,
+  ): Iterable<Uint8Array | PassedKeys> {
+    const source = { reader: this.#reader, pending: this.#pending };
+    return liveKeysAfter(source, db, after, this.nowMs, passedMax);
+  }
+
+  randomKey(db: number, random: () => number): Uint8Array | undefined {
+    const size = this.size(db);
+    if (size === 0) return undefined;
+    return randomLiveKey(
+      () => this.#db.iterator(rangeOfSpan(spansOf(db)[0] as RowSpan)),
+      (after) => this.keysAfter(db, after),
+      size,
+      random,
+      (key) => this.has(key),
+    );
+  }
+
+  clear(db: number): void {
+    this.clears++;
+    const few = this.#fewKeys(db);
+    if (few !== undefined) {
+      for (const key of few) this.delete(key);
+      return;
+    }
+    for (const name of this.#watched.names()) {
+      const key = Buffer.from(name, 'latin1');
+      if (databaseOf(key) === db && this.has(key)) this.#watched.touch(name, NO_EXPIRY);
+    }
+    this.#pending.clear(db);
+    this.#known.clear();
+    this.#indexOf(db).reset();
+    this.#seenKey = undefined;
+  }
+
+  /** All keys, when there are few and they are soon found. */
+  #fewKeys(db: number): Uint8Array[] | undefined {
+    const size = this.size(db);
+    if (size > CLEAR_ONE_BY_ONE_MAX) return undefined;
+    const keys: Uint8Array[] = [];
+    if (size === 0) return keys;
+    for (const one of this.stepsAfter(db, undefined)) {
+      if (one instanceof PassedKeys) return undefined;
+      keys.push(one);
+    }
+    return keys;
+  }
+
+  /** When a key expires, wall milliseconds or NO_EXPIRY; NO_EXPIRY also when it is not there. */
+  expiryOf(key: Uint8Array): number {
+    checkRowKey(key);
+    return Math.max(NO_EXPIRY, this.#expiryOf(key));
+  }
+
+  /** As expiryOf, or ABSENT. */
+  #expiryOf(key: Uint8Array): number {
+    if (this.#seenKey === key) return this.#seenExpiresAt;
+    const write = this.#pendingWrite(key);
+    let expiresAt = ABSENT;
+    if (write !== undefined) {
+      if (write.kind === KIND_PUT && isLive(write.expiresAt, this.nowMs))
+        expiresAt = write.expiresAt;
+    } else if (this.#reader.has(familyOfKey(key), storedKey(key), this.nowMs)) {
+      expiresAt = this.#reader.expiresAt;
+    }
+    this.#seenKey = key;
+    this.#seenExpiresAt = expiresAt;
+    return expiresAt;
+  }
+
+  #changed(key: Uint8Array, expiresAt: number): void {
+    this.#seenKey = undefined;
+    if (!this.#watched.isEmpty) this.#watched.touch(watchName(key), expiresAt);
+  }
+}
+
+function isLive(expiresAt: number, nowMs: number): boolean {
+  return expiresAt === NO_EXPIRY || expiresAt > nowMs;
+}

@@ -1,0 +1,36 @@
+/** Listing and deleting spans of rows that are not keys, in an embedded database. */
+import { KIND_DELETE, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
+import type { EntryReader } from '../../../engine/read/entry-reader.js';
+import { encodeKey, FAMILY_DEFAULT } from '../../../engine/key.js';
+import { AT_END, AT_KEY } from '../../../engine/read/key-walk.js';
+import type { RowPage } from '../../backend.js';
+import type { BoundedSpan } from '../../keyspace/row-keys.js';
+import { rangeOfSpan } from './layout.js';
+import { type KeySource, PASSED_MAX } from './live-keys.js';
+import { NOTHING } from './operations.js';
+
+/** So many rows are deleted one by one: a range tombstone for each small collection would slow all reads. */
+const ONE_BY_ONE_MAX = 256;
+
+export function listStoredRows(reader: EntryReader, span: BoundedSpan, max: number): RowPage {
+  const keys: Uint8Array[] = [];
+  const walk = reader.walk(rangeOfSpan(span));
+  try {
+    let step = walk.step(PASSED_MAX);
+    for (; step === AT_KEY && keys.length < max; step = walk.step(PASSED_MAX)) keys.push(walk.key);
+    return { keys, next: step === AT_END ? undefined : walk.key };
+  } finally {
+    walk.close();
+  }
+}
+
+/** Changes of the current body. Requires that no write to the span is pending. */
+export function dropStoredRows({ reader, pending }: KeySource, span: BoundedSpan): void {
+  const { keys, next } = listStoredRows(reader, span, ONE_BY_ONE_MAX);
+  if (next === undefined) {
+    for (const key of keys) pending.write(KIND_DELETE, FAMILY_DEFAULT, key, NOTHING, NO_EXPIRY);
+    return;
+  }
+  const upper = encodeKey(FAMILY_DEFAULT, span.end);
+  pending.write(KIND_RANGE_DELETE, FAMILY_DEFAULT, span.start, upper, NO_EXPIRY);
+}

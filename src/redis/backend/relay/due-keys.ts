@@ -1,0 +1,70 @@
+/** Keys by the time at which they expire, in slots of a tenth of a second, within bounded memory. */
+import { MIB } from '../../../base/limits.js';
+
+const SLOT_MS = 100;
+const BYTES_MAX = 256 * MIB;
+/** What a key takes beside its name, about. */
+const KEY_BYTES = 200;
+
+export interface DueKey {
+  readonly name: string;
+  /** Wall milliseconds. */
+  readonly expiresAt: number;
+  readonly slot: number;
+}
+
+export class DueKeys {
+  readonly #byName = new Map<string, DueKey>();
+  readonly #bySlot = new Map<number, Set<DueKey>>();
+  #bytes = 0;
+  /** All slots before it are empty. */
+  #firstSlot: number;
+
+  constructor(nowMs: number) {
+    this.#firstSlot = Math.floor(nowMs / SLOT_MS);
+  }
+
+  get size(): number {
+    return this.#byName.size;
+  }
+
+  /** It was neither deleted nor added again. */
+  has(key: DueKey): boolean {
+    return this.#byName.get(key.name) === key;
+  }
+
+  /** Requires that it is not there. False: there is no room. */
+  add(name: string, expiresAt: number): boolean {
+    if (this.#bytes > BYTES_MAX) return false;
+    const slot = Math.max(this.#firstSlot, Math.ceil(expiresAt / SLOT_MS));
+    const key = { name, expiresAt, slot };
+    this.#byName.set(name, key);
+    this.#bySlot.set(slot, (this.#bySlot.get(slot) ?? new Set<DueKey>()).add(key));
+    this.#bytes += name.length + KEY_BYTES;
+    return true;
+  }
+
+  delete(name: string): void {
+    const key = this.#byName.get(name);
+    if (key === undefined) return;
+    const slot = this.#bySlot.get(key.slot) as Set<DueKey>;
+    slot.delete(key);
+    if (slot.size === 0) this.#bySlot.delete(key.slot);
+    this.#byName.delete(name);
+    this.#bytes -= name.length + KEY_BYTES;
+  }
+
+  /** The first keys whose time has come. They stay until they are deleted. */
+  due(nowMs: number, countMax: number, bytesMax: number): DueKey[] {
+    const due: DueKey[] = [];
+    let bytes = 0;
+    for (let slot = this.#firstSlot; slot * SLOT_MS <= nowMs; slot++) {
+      if (due.length === 0) this.#firstSlot = slot;
+      for (const key of this.#bySlot.get(slot) ?? []) {
+        bytes += key.name.length;
+        if (due.push(key) === countMax || bytes >= bytesMax) return due;
+      }
+    }
+    return due;
+  }
+}

@@ -1,0 +1,82 @@
+/** Follows the changes of a range of the cluster until it is stopped, across changes of leaders and regions. */
+import type { Clock, Log, Timer } from '../../../base/env.js';
+import { ClosedError } from '../../../base/errors.js';
+import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
+import type { PendingCall } from '../../../client/routing/pending-call.js';
+import { type FeedRange, RangeFeed } from '../../../client/watch/range-feed.js';
+import type { Questioner, WatchCalls } from '../../../client/watch/watch-calls.js';
+import type { ChangedRow } from '../../../rpc/messages/changes.js';
+
+/** After an error that the feed cannot get over by itself. */
+const RESTART_MS = 1000;
+
+export interface RelayHost {
+  readonly calls: ClusterCalls;
+  readonly watchCalls: WatchCalls;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+export interface RowListener {
+  onRow(row: ChangedRow): void;
+  /** It begins again after an error: changes up to now may be lost. */
+  onGap(): void;
+  /** Called at each beginning. Changes wait until it is done. */
+  prepare?(): Promise<void>;
+}
+
+export class Follower implements Questioner {
+  readonly questions: Map<PendingCall, (reason: Error) => void>;
+  isStopped: boolean;
+  readonly #host: RelayHost;
+  readonly #range: FeedRange;
+  readonly #listener: RowListener;
+  #restart: Timer | undefined;
+  #hasFailed: boolean;
+
+  /** The listener gets every change that is written after this call. */
+  constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
+    this.questions = new Map();
+    this.isStopped = false;
+    this.#host = host;
+    this.#range = range;
+    this.#listener = listener;
+    this.#restart = undefined;
+    this.#hasFailed = false;
+    this.#start();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.#restart?.cancel();
+    this.#host.watchCalls.leave(this);
+  }
+
+  #start(): void {
+    this.#follow().catch((error: unknown) => {
+      const { clock, log, watchCalls } = this.#host;
+      if (this.isStopped || error instanceof ClosedError) return;
+      if (!this.#hasFailed) log.write('warn', 'redis_watch_failed', { message: String(error) });
+      this.#hasFailed = true;
+      watchCalls.leave(this);
+      this.#restart = clock.setTimer(RESTART_MS, () => {
+        this.#start();
+        this.#listener.onGap();
+      });
+    });
+  }
+
+  async #follow(): Promise<void> {
+    const { watchCalls } = this.#host;
+    watchCalls.enter(this);
+    const feed = new RangeFeed(watchCalls, this, this.#range);
+    await feed.beginNow(watchCalls.nowMs);
+    await this.#listener.prepare?.();
+    const batches = feed.batches();
+    while (!this.isStopped) {
+      const { rows } = (await batches.next()).value;
+      this.#hasFailed = false;
+      for (const row of rows) if (!this.isStopped) this.#listener.onRow(row);
+    }
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Watches the rows that blocked clients wait for. A wake-up comes from the write itself, so it does not depend on the gateway
+ * of the writer, and writers pay nothing for it.
+ *
+ * A leader checks each watch at each write, so their number is bounded: the first rows get a watch each, and further ones
+ * share watches of ever shorter prefixes.
+ */
+import type { Timer } from '../../../base/env.js';
+import type { FeedRange } from '../../../client/watch/range-feed.js';
+import { keyAfter, keyRangeOf } from '../../../engine/key-range.js';
+import { watchName } from '../../backend.js';
+import { hasReservedPrefix, SECTION_BYTES } from '../../keyspace/row-keys.js';
+import type { StopListening } from '../../relay.js';
+import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
+import { Follower, type RelayHost } from './follower.js';
+
+/** While there are fewer watches than `below`, a new one covers the keys that share so many first bytes. */
+const WIDTHS = [
+  { below: 128, keyBytes: Infinity },
+  { below: 160, keyBytes: 12 },
+  { below: 192, keyBytes: 4 },
+  { below: Infinity, keyBytes: 1 },
+] as const;
+/** A watch is kept without rows for so long: a worker blocks again when its job is done. */
+const LINGER_MS = 2000;
+
+interface Watch {
+  readonly name: string;
+  readonly follower: Follower;
+  /** By the name of the row. */
+  readonly listeners: Map<string, () => void>;
+  linger: Timer | undefined;
+}
+
+export class RowWatches {
+  readonly #host: RelayHost;
+  readonly #watches: Map<string, Watch>;
+
+  constructor(host: RelayHost) {
+    this.#host = host;
+    this.#watches = new Map();
+  }
+
+  /** As Relay.watch. */
+  add(row: Uint8Array, onChange: () => void): StopListening {
+    const name = watchName(rowKeyIn(row));
+    const watch = this.#watchOf(row);
+    watch.linger?.cancel();
+    watch.listeners.set(name, onChange);
+    return () => {
+      watch.listeners.delete(name);
+      if (watch.listeners.size > 0) return;
+      watch.linger = this.#host.clock.setTimer(LINGER_MS, () => {
+        watch.follower.stop();
+        this.#watches.delete(watch.name);
+      });
+    };
+  }
+
+  #watchOf(row: Uint8Array): Watch {
+    const keyStart = hasReservedPrefix(row, 0, row.length) ? SECTION_BYTES : 0;
+    const choices = WIDTHS.map(({ below, keyBytes }) => {
+      const prefix = row.subarray(0, keyStart + keyBytes);
+      const isExact = prefix.length < keyStart + keyBytes;
+      return { below, prefix, isExact, name: `${isExact ? '=' : '*'}${watchName(prefix)}` };
+    });
+    for (const { name } of choices) {
+      const known = this.#watches.get(name);
+      if (known !== undefined) return known;
+    }
+    const { size } = this.#watches;
+    const { name, prefix, isExact } = choices.find(
+      ({ below }) => size < below,
+    ) as (typeof choices)[0];
+    return this.#open(
+      name,
+      isExact ? rangeOfRow(row) : { family: familyIn(row), ...keyRangeOf({ prefix }) },
+    );
+  }
+
+  #open(name: string, range: FeedRange): Watch {
+    const listeners = new Map<string, () => void>();
+    const follower = new Follower(this.#host, range, {
+      onRow: ({ key }) => listeners.get(watchName(key))?.(),
+      onGap: () => listeners.forEach((onChange) => onChange()),
+    });
+    const watch = { name, follower, listeners, linger: undefined };
+    this.#watches.set(name, watch);
+    return watch;
+  }
+}
+
+export function rangeOfRow(row: Uint8Array): FeedRange {
+  const start = rowKeyIn(row);
+  return { family: familyIn(row), start, end: keyAfter(start) };
+}

@@ -1,0 +1,113 @@
+/**
+ * The clients that wait in a blocking command: how a wait begins and ends. When a key changes, the commands in its line run
+ * again, each in a body of its own (serve-at-once.ts, serve-in-passes.ts).
+ */
+import { runSoon } from '../../base/microtask.js';
+import type { CommitSignal, CommitWaiter } from '../backend.js';
+import { setLongTimer } from '../long-timer.js';
+import type { Reply } from '../protocol/reply.js';
+import type { LineServer, ServingHost } from './line-server.js';
+import { ServeAtOnce } from './serve-at-once.js';
+import { ServeInPasses } from './serve-in-passes.js';
+import type { WaitLine } from './wait-lines.js';
+import type { Waiter, WaitingClient } from './waiter.js';
+
+interface Wait {
+  readonly waiter: Waiter;
+  readonly lines: readonly WaitLine[];
+}
+
+export class BlockedClients implements CommitWaiter {
+  readonly #host: ServingHost;
+  readonly #server: LineServer;
+  readonly #waits: Map<WaitingClient, Wait>;
+  /** The newest commit that waiting clients depend on. */
+  #signal: CommitSignal | undefined;
+
+  constructor(host: ServingHost) {
+    const Server = host.backend.updateAtOnce === undefined ? ServeInPasses : ServeAtOnce;
+    this.#host = host;
+    this.#server = new Server(host, (waiter, reply, signal) => this.#finish(waiter, reply, signal));
+    this.#waits = new Map();
+    this.#signal = undefined;
+  }
+
+  has(client: WaitingClient): boolean {
+    return this.#waits.has(client);
+  }
+
+  /** `signal`: the commit of changes that its command has seen. */
+  add(waiter: Waiter, signal: CommitSignal | undefined): void {
+    const { backend, clock, waitLines } = this.#host;
+    const { client, blocked } = waiter;
+    const lines = waitLines.add(waiter);
+    this.#waits.set(client, { waiter, lines });
+    if (blocked.timeoutMs > 0) {
+      waiter.timer = setLongTimer(clock, blocked.timeoutMs, () => this.unblock(client));
+    }
+    this.#dependOn(signal);
+    // Its keys may have changed since the command has read them.
+    if (backend.updateAtOnce === undefined) void this.serve(lines);
+  }
+
+  /** Ends a wait with a reply; by default that of its timeout. False: the client does not wait. */
+  unblock(client: WaitingClient, reply?: Reply): boolean {
+    const waiter = this.#waits.get(client)?.waiter;
+    if (waiter !== undefined) this.#end(waiter, reply ?? waiter.blocked.timeoutReply);
+    return waiter !== undefined;
+  }
+
+  /** Ends a wait, if there is one, without a reply. */
+  cancel(client: WaitingClient): void {
+    const waiter = this.#waits.get(client)?.waiter;
+    if (waiter !== undefined) this.#end(waiter, undefined);
+  }
+
+  /** As LineServer.serve. While clients are paused nothing is taken: call `serveAll` afterwards. */
+  serve(lines: Iterable<WaitLine>): Promise<void> | undefined {
+    return this.#host.pause.mode === 'none' ? this.#server.serve(lines) : undefined;
+  }
+
+  serveAll(): void {
+    void this.serve([...this.#host.waitLines.all()]);
+  }
+
+  onExpired(row: Uint8Array): void {
+    const line = this.#host.waitLines.find(row);
+    if (line !== undefined) runSoon(() => void this.serve([line]));
+  }
+
+  onCommitted(): void {
+    this.#signal = undefined;
+  }
+
+  /** Elements that seemed to be taken are back. */
+  onCommitFailed(): void {
+    this.#signal = undefined;
+    runSoon(() => this.serveAll());
+  }
+
+  #dependOn(signal: CommitSignal | undefined): void {
+    if (signal === undefined || signal === this.#signal) return;
+    this.#signal = signal;
+    signal.notify(this);
+  }
+
+  #end(waiter: Waiter, reply: Reply | undefined): void {
+    waiter.ending ??= { reply };
+    if (waiter.trying === undefined) this.#finish(waiter, reply, undefined);
+  }
+
+  #finish(waiter: Waiter, reply: Reply | undefined, signal: CommitSignal | undefined): void {
+    const { client } = waiter;
+    const wait = this.#waits.get(client);
+    // A client may be cut off by an event of the very body that serves it.
+    if (wait?.waiter !== waiter) return;
+    this.#waits.delete(client);
+    this.#host.waitLines.remove(waiter, wait.lines);
+    waiter.ending = { reply };
+    waiter.timer?.cancel();
+    this.#dependOn(signal);
+    client.onUnblocked(reply, signal);
+  }
+}

@@ -1,0 +1,89 @@
+/** A client whose blocking command has found nothing, and one more try of that command. */
+import { type CommitSignal, COUNT_NONE, NO_EXPIRY, watchName } from '../backend.js';
+import type { Timer } from '../../base/env.js';
+import { type DataCommand, runData } from '../command.js';
+import type { Blocked } from '../keyspace/blocked.js';
+import type { ValueType } from '../keyspace/head.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { ownArguments } from '../protocol/own-arguments.js';
+import { kept, type Reply } from '../protocol/reply.js';
+import type { Protocol } from '../protocol/resp-writer.js';
+
+export interface WaitingClient {
+  readonly db: number;
+  readonly protocol: Protocol;
+  /** The wait is over. `reply`: undefined when it was cancelled. `signal`: the commit that the reply waits for. */
+  onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void;
+}
+
+/** A try has found nothing. It says what the key holds. */
+export class NotServed {
+  constructor(
+    readonly type: ValueType | undefined,
+    readonly expiresAt: number,
+  ) {}
+}
+
+export class Waiter {
+  readonly client: WaitingClient;
+  readonly command: DataCommand;
+  readonly args: readonly Buffer[];
+  readonly blocked: Blocked;
+  /** The same for waiters that compete: when one finds nothing, so would the others. undefined: it takes nothing away. */
+  readonly rivalry: string | undefined;
+  timer: Timer | undefined;
+  /** A try is under way in a cluster: it may take an element, so the wait cannot end before it. */
+  trying: Promise<unknown> | undefined;
+  /** How the wait has ended, or will end unless that try serves the client. */
+  ending: { readonly reply: Reply | undefined } | undefined;
+
+  /** Copies keys and arguments. */
+  constructor(
+    client: WaitingClient,
+    command: DataCommand,
+    args: readonly Buffer[],
+    blocked: Blocked,
+  ) {
+    this.client = client;
+    this.command = command;
+    this.args = ownArguments(blocked.args ?? args);
+    const { group, ...rest } = blocked;
+    this.blocked = { ...rest, keys: ownArguments(blocked.keys), args: this.args };
+    this.rivalry = blocked.type === 'stream' ? group && `group ${watchName(group)}` : blocked.type;
+    this.timer = undefined;
+    this.trying = undefined;
+    this.ending = undefined;
+  }
+
+  /** It gets an answer when its key is gone. */
+  get needsKey(): boolean {
+    return this.blocked.goneReply !== undefined;
+  }
+
+  /** The first of its keys that has an element to pop, if `key` has one; else `key`. */
+  preferredKey(keyspace: Keyspace, key: Buffer): Buffer {
+    const { keys, type } = this.blocked;
+    keyspace.view.counting = COUNT_NONE;
+    const isReady = (one: Buffer): boolean => keyspace.facts(one)?.type === type;
+    if (keys.length === 1 || type === 'stream' || !isReady(key)) return key;
+    return keys.find(isReady) ?? key;
+  }
+
+  /**
+   * The body of a try for one of its keys. `isBehind`: a rival before it is still waiting.
+   * @throws NotServed too, and what the command throws
+   */
+  tryKey(keyspace: Keyspace, key: Buffer, isBehind = false): Reply | NotServed {
+    keyspace.view.counting = COUNT_NONE;
+    const facts = keyspace.facts(key);
+    const nothing = new NotServed(facts?.type, facts?.expiresAt ?? NO_EXPIRY);
+    if (isBehind || this.ending !== undefined) return nothing;
+    if (facts?.type !== this.blocked.type) return this.blocked.goneReply ?? nothing;
+    keyspace.readyKey = key;
+    const reply = kept(runData(this.command, keyspace, this.args));
+    if (keyspace.blocked === undefined) return reply;
+    // Its writes are taken back: they would wake it again, without end.
+    if (keyspace.writes > 0) throw nothing;
+    return nothing;
+  }
+}

@@ -1,0 +1,64 @@
+/** The commands of the gateway in one table, and how they compare with those of Redis. */
+import type { DataCommand } from '../command.js';
+import type { Command } from '../session/client.js';
+import { CommandTable } from '../command-table.js';
+import { scriptCommands } from '../scripting/script-commands.js';
+import type { Scripts } from '../scripting/scripts.js';
+import { CLIENT_COMMANDS } from './client.js';
+import { COMMAND_COMMANDS } from './command-info.js';
+import { CONFIG_COMMANDS } from './config.js';
+import { CONNECTION_COMMANDS } from './connection.js';
+import { INFO_COMMANDS } from './info.js';
+import type { MemoryFigures } from './memory-stats.js';
+import { objectCommands } from './object.js';
+import { PUBSUB_COMMANDS } from './pubsub.js';
+import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
+import { SERVER_COMMANDS } from './server.js';
+import { TRANSACTION_COMMANDS } from './transactions.js';
+
+/** With the commands on keys that the host brings. A table that is only listed needs nothing else. */
+export function commandTable(
+  dataCommands: readonly DataCommand[],
+  scripts?: Scripts,
+  memory = (): MemoryFigures => ({ rss: 0, heapUsed: 0, heapTotal: 0 }),
+): CommandTable<Command> {
+  return new CommandTable<Command>([
+    ...dataCommands,
+    ...scriptCommands(scripts),
+    ...objectCommands(memory),
+    ...CONNECTION_COMMANDS,
+    ...TRANSACTION_COMMANDS,
+    ...CLIENT_COMMANDS,
+    ...COMMAND_COMMANDS,
+    ...CONFIG_COMMANDS,
+    ...INFO_COMMANDS,
+    ...PUBSUB_COMMANDS,
+    ...SERVER_COMMANDS,
+  ]);
+}
+
+/** Why Redis has commands that are not in the table, by name. */
+export function missingCommands(table: CommandTable): ReadonlyMap<string, string> {
+  const missing = redisCommands().filter(({ name }) => table.find(Buffer.from(name)) === undefined);
+  return new Map(missing.map((command) => [command.name, reasonOf(command)]));
+}
+
+export interface Compatibility {
+  readonly name: string;
+  readonly group: string;
+  readonly support: 'yes' | 'partly' | 'no';
+  /** What is missing, or why it is; empty for `yes`. */
+  readonly note: string;
+}
+
+/** Every command of Redis 7.0. */
+export function compatibility(table: CommandTable): Compatibility[] {
+  const missing = missingCommands(table);
+  return redisCommands().map(({ name, group }) => {
+    const reason = missing.get(name);
+    if (reason !== undefined) return { name, group, support: 'no', note: reason };
+    const partly = PARTLY[name];
+    if (partly !== undefined) return { name, group, support: 'partly', note: partly };
+    return { name, group, support: 'yes', note: '' };
+  });
+}

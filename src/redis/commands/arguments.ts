@@ -1,0 +1,72 @@
+/** Arguments of the commands of a connection, read. */
+import { NOT_AN_INTEGER, unknownSubcommand, wrongArity } from '../protocol/error-text.js';
+import { type RedisError, type Reply, SimpleString } from '../protocol/reply.js';
+
+/** An argument as an upper-case word. */
+export function word(arg: Buffer | undefined): string {
+  return (arg ?? Buffer.alloc(0)).toString('latin1', 0, 64).toUpperCase();
+}
+
+/** A decimal integer below 2^53. @throws RedisError */
+export function integer(arg: Buffer | undefined, error: RedisError = NOT_AN_INTEGER): number {
+  const text = (arg ?? Buffer.alloc(0)).toString('latin1', 0, 32);
+  const value = Number(text);
+  if (!/^(0|-?[1-9]\d*)$/.test(text) || !Number.isSafeInteger(value)) throw error;
+  return value;
+}
+
+/** What `CLIENT HELP` and the like answer. */
+export function helpReply(command: string, lines: readonly string[]): Reply {
+  return [
+    `${command} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
+    ...lines.flatMap((line) => {
+      const [usage = '', what = ''] = line.split(' -- ');
+      return [usage, `    ${what}`];
+    }),
+    'HELP',
+    '    Print this help.',
+  ].map((line) => new SimpleString(line));
+}
+
+/** Subcommands by their upper-case name: arity with both names (negative: at least), and what runs. */
+export type Subcommands<T> = Readonly<Record<string, readonly [arity: number, run: T]>>;
+
+type SubcommandFault = 'unknown' | 'arity';
+
+function findSubcommand<T>(
+  table: Subcommands<T>,
+  args: readonly Buffer[],
+): Subcommands<T>[string] | SubcommandFault {
+  const name = word(args[1]);
+  const found = Object.hasOwn(table, name) ? table[name] : undefined;
+  if (found === undefined) return 'unknown';
+  const [arity] = found;
+  return (arity < 0 ? args.length < -arity : args.length !== arity) ? 'arity' : found;
+}
+
+/** Undefined for a good call, and for one without a subcommand. */
+export function subcommandFault(
+  table: Subcommands<unknown> | undefined,
+  args: readonly Buffer[],
+): SubcommandFault | undefined {
+  if (table === undefined || args.length < 2) return undefined;
+  const found = findSubcommand(table, args);
+  return typeof found === 'string' ? found : undefined;
+}
+
+export function subcommandError(
+  command: string,
+  fault: SubcommandFault,
+  args: readonly Buffer[],
+): RedisError {
+  return fault === 'unknown'
+    ? unknownSubcommand(command, args[1])
+    : wrongArity(`${command}|${word(args[1]).toLowerCase()}`);
+}
+
+/** @throws RedisError as Redis says it */
+export function subcommand<T>(command: string, table: Subcommands<T>, args: readonly Buffer[]): T {
+  const found = findSubcommand(table, args);
+  if (typeof found === 'string') throw subcommandError(command, found, args);
+  return found[1];
+}

@@ -1,0 +1,126 @@
+/** Values as numbers: INCR and its relatives, in exact 64-bit integers, and INCRBYFLOAT. */
+import { NO_EXPIRY } from '../backend.js';
+import type { KeyCommand } from '../command.js';
+import { EVENT_STRING } from '../keyspace/events.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { RedisError, type Reply } from '../protocol/reply.js';
+import {
+  arg,
+  INT64_MAX,
+  INT64_MIN,
+  integerArg,
+  integerBytes,
+  narrow,
+  NOT_AN_INTEGER,
+  parseInteger,
+} from './data-arguments.js';
+import { GROW_FAST, keyCommand, ONE_KEY } from './command-specs.js';
+import {
+  addLongDoubles,
+  formatLongDouble,
+  type LongDouble,
+  parseLongDouble,
+  ZERO,
+} from './long-double.js';
+
+const OVERFLOW = new RedisError('ERR increment or decrement would overflow');
+export const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
+
+function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply {
+  const old = keyspace.get(key);
+  const before = old === undefined ? 0 : parseInteger(old.bytes);
+  if (before === undefined) throw NOT_AN_INTEGER;
+  const after = sumOf(before, increment);
+  keyspace.set(key, integerBytes(after), old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.notify(EVENT_STRING, 'incrby', key);
+  return after;
+}
+
+/** @throws RedisError beyond 64 bits */
+export function sumOf(a: number | bigint, b: number | bigint): number | bigint {
+  if (typeof a === 'number' && typeof b === 'number') {
+    const sum = a + b;
+    if (Number.isSafeInteger(sum)) return sum;
+  }
+  const sum = BigInt(a) + BigInt(b);
+  if (sum > INT64_MAX || sum < INT64_MIN) throw OVERFLOW;
+  return narrow(sum);
+}
+
+/** As text. @throws RedisError unless it is finite */
+export function floatSumOf(a: LongDouble, b: LongDouble): Buffer {
+  const sum = addLongDoubles(a, b);
+  if (sum === undefined) throw new RedisError('ERR increment would produce NaN or Infinity');
+  return Buffer.from(formatLongDouble(sum), 'latin1');
+}
+
+function decrby(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const decrement = integerArg(args, 2);
+  if (decrement === INT64_MIN) throw new RedisError('ERR decrement would overflow');
+  return add(keyspace, arg(args, 1), -decrement);
+}
+
+function incrbyfloat(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const key = arg(args, 1);
+  const old = keyspace.get(key);
+  const before = old === undefined ? ZERO : parseLongDouble(old.bytes);
+  const increment = parseLongDouble(arg(args, 2));
+  if (before === undefined || increment === undefined) throw NOT_A_FLOAT;
+  const bytes = floatSumOf(before, increment);
+  keyspace.set(key, bytes, old === undefined ? NO_EXPIRY : old.expiresAt);
+  keyspace.notify(EVENT_STRING, 'incrbyfloat', key);
+  return bytes;
+}
+
+export const COUNTER_COMMANDS: readonly KeyCommand[] = [
+  keyCommand(
+    'string',
+    'incr',
+    2,
+    GROW_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Increment the integer value of a key by one',
+    (keyspace, args) => add(keyspace, arg(args, 1), 1),
+  ),
+  keyCommand(
+    'string',
+    'decr',
+    2,
+    GROW_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Decrement the integer value of a key by one',
+    (keyspace, args) => add(keyspace, arg(args, 1), -1),
+  ),
+  keyCommand(
+    'string',
+    'incrby',
+    3,
+    GROW_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Increment the integer value of a key by the given amount',
+    (keyspace, args) => add(keyspace, arg(args, 1), integerArg(args, 2)),
+  ),
+  keyCommand(
+    'string',
+    'decrby',
+    3,
+    GROW_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Decrement the integer value of a key by the given number',
+    decrby,
+  ),
+  keyCommand(
+    'string',
+    'incrbyfloat',
+    3,
+    GROW_FAST,
+    ONE_KEY,
+    '2.6.0',
+    'Increment the float value of a key by the given amount',
+    incrbyfloat,
+  ),
+];

@@ -1,0 +1,149 @@
+/**
+ * Arguments of commands: words in any case, integers as Redis reads them, and the errors about them. Nothing is
+ * allocated for an argument that is as expected; integers are numbers where these are exact, else bigints.
+ */
+import { pooledBytes } from '../../base/pooled-bytes.js';
+import { RedisError } from '../protocol/reply.js';
+import { parseLongDouble } from './long-double.js';
+
+export const SYNTAX_ERROR = new RedisError('ERR syntax error');
+export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
+
+export const INT64_MAX = 9_223_372_036_854_775_807n;
+export const INT64_MIN = -9_223_372_036_854_775_808n;
+
+/** Longest value, bytes: proto-max-bulk-len. */
+export const STRING_BYTES_MAX = 512 * 1024 * 1024;
+
+/** Integers of at most so many digits are exact as numbers. */
+const EXACT_DIGITS = 15;
+const INT64_CHARACTERS_MAX = 20;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+
+/** The argument at `i`, which the arity says is there. */
+export function arg(args: readonly Buffer[], i: number): Buffer {
+  return args[i] as Buffer;
+}
+
+/** Is it this word, in any case? `word` is in lower case. */
+export function isWord(bytes: Uint8Array, word: string): boolean {
+  const { length } = bytes;
+  if (length !== word.length) return false;
+  for (let i = 0; i < length; i++) {
+    const byte = bytes[i] as number;
+    const lower = byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte;
+    if (lower !== word.charCodeAt(i)) return false;
+  }
+  return true;
+}
+
+/**
+ * A 64-bit integer in the one way to write it: no sign but a minus, no leading zero, no blanks. A bigint beyond the safe
+ * integers. undefined when it is none.
+ */
+export function parseInteger(bytes: Uint8Array): number | bigint | undefined {
+  const { length } = bytes;
+  const isNegative = bytes[0] === MINUS;
+  const first = isNegative ? 1 : 0;
+  if (length === first || length > INT64_CHARACTERS_MAX) return undefined;
+  if (bytes[first] === ZERO) return length === 1 ? 0 : undefined;
+  let value = 0;
+  for (let i = first; i < length; i++) {
+    const digit = (bytes[i] as number) - ZERO;
+    if (digit < 0 || digit > 9) return undefined;
+    value = value * 10 + digit;
+  }
+  if (length - first <= EXACT_DIGITS) return isNegative ? -value : value;
+  return bigInteger(bytes);
+}
+
+/** Of digits, maybe with a minus. */
+function bigInteger(bytes: Uint8Array): number | bigint | undefined {
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  const value = BigInt(text);
+  if (value > INT64_MAX || value < INT64_MIN) return undefined;
+  return narrow(value);
+}
+
+/** A number when that is exact. */
+export function narrow(value: bigint): number | bigint {
+  const number = Number(value);
+  return Number.isSafeInteger(number) ? number : value;
+}
+
+/** @throws RedisError "value is not an integer", or `error` */
+export function integerArg(
+  args: readonly Buffer[],
+  i: number,
+  error: RedisError = NOT_AN_INTEGER,
+): number | bigint {
+  const value = parseInteger(arg(args, i));
+  if (value === undefined) throw error;
+  return value;
+}
+
+/** As integerArg, for positions and lengths: what is beyond the safe integers is as good as their ends. */
+export function positionArg(args: readonly Buffer[], i: number): number {
+  return clamp(integerArg(args, i));
+}
+
+/** As positionArg, for an integer from `min` on. @throws `error` for anything else */
+export function countArg(
+  args: readonly Buffer[],
+  i: number,
+  min: number,
+  error: RedisError,
+): number {
+  const count = clamp(integerArg(args, i, error));
+  if (count < min) throw error;
+  return count;
+}
+
+export function clamp(value: number | bigint): number {
+  if (typeof value === 'number') return value;
+  return value > 0n ? Number.MAX_SAFE_INTEGER : Number.MIN_SAFE_INTEGER;
+}
+
+const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
+const FLOAT_CHARACTERS_MAX = 64 * 1024;
+
+/** A double as C reads it, all of the argument. undefined when it is none, NaN, or out of range. */
+export function parseDouble(bytes: Uint8Array): number | undefined {
+  const integer = parseInteger(bytes);
+  if (integer !== undefined) return Number(integer);
+  if (bytes.length > FLOAT_CHARACTERS_MAX) return undefined;
+  const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
+  if (DECIMAL.test(text)) return inRange(Number(text), !/^[+-]?[0.]*[1-9]/.test(text));
+  // Hexadecimal, or an infinity.
+  const long = parseLongDouble(bytes);
+  if (long === undefined) return undefined;
+  if (long.infinite !== 0) return long.infinite * Infinity;
+  const half = long.exponent >> 1;
+  return inRange(
+    Number(long.mantissa) * 2 ** half * 2 ** (long.exponent - half),
+    long.mantissa === 0n,
+  );
+}
+
+function inRange(value: number, isZero: boolean): number | undefined {
+  return Number.isFinite(value) && (value !== 0 || isZero) ? value : undefined;
+}
+
+export function integerBytes(value: number | bigint): Buffer {
+  const text = String(value);
+  const bytes = pooledBytes(text.length);
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
+}
+
+export function wrongNumberOfArguments(name: string): RedisError {
+  return new RedisError(`ERR wrong number of arguments for '${name}' command`);
+}
+
+/** @throws RedisError when a string of so many bytes is too long */
+export function checkStringLength(bytes: number): void {
+  if (bytes > STRING_BYTES_MAX) {
+    throw new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
+  }
+}

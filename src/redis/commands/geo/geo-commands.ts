@@ -1,0 +1,105 @@
+/** The geospatial commands. Their keys are sorted sets (geohash.ts). */
+import type { KeyCommand } from '../../command.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { NIL_ARRAY, type Reply } from '../../protocol/reply.js';
+import { SortedSet } from '../../types/zset/sorted-set.js';
+import { word } from '../arguments.js';
+import { GROW, keyCommand, ONE_KEY, READ, TWO_KEYS } from '../command-specs.js';
+import { arg, integerBytes, SYNTAX_ERROR } from '../data-arguments.js';
+import { zadd } from '../zset/add.js';
+import { distanceBetween } from './area.js';
+import { coordinatesArg, coordinatesReply, distanceReply, unitArg } from './geo-values.js';
+import { decodePosition, encodePosition, geohashText } from './geohash.js';
+import { search } from './search.js';
+
+function geoadd(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  let first = 2;
+  while (['NX', 'XX', 'CH'].includes(word(args[first]))) first++;
+  const options = args.slice(2, first).map(word);
+  const isContradictory = options.includes('NX') && options.includes('XX');
+  if (isContradictory || (args.length - first) % 3 !== 0) throw SYNTAX_ERROR;
+  const scored = args.slice(0, first);
+  for (let at = first; at < args.length; at += 3) {
+    scored.push(integerBytes(encodePosition(coordinatesArg(args, at))), arg(args, at + 2));
+  }
+  return zadd(keyspace, scored);
+}
+
+/** Of the members that follow the key. */
+function scoresOf(keyspace: Keyspace, args: readonly Buffer[]): (number | undefined)[] {
+  const set = SortedSet.open(keyspace, arg(args, 1));
+  const members = args.slice(2);
+  set.prefetchScores(() => members);
+  return members.map((member) => set.score(member));
+}
+
+function geopos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return scoresOf(keyspace, args).map((score) =>
+    score === undefined ? NIL_ARRAY : coordinatesReply(score),
+  );
+}
+
+function geohash(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return scoresOf(keyspace, args).map((score) =>
+    score === undefined ? null : geohashText(decodePosition(score)),
+  );
+}
+
+function geodist(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  if (args.length > 5) throw SYNTAX_ERROR;
+  const unitMeters = args.length === 5 ? unitArg(args, 4) : 1;
+  const [from, to] = scoresOf(keyspace, args.slice(0, 4));
+  if (from === undefined || to === undefined) return null;
+  return distanceReply(distanceBetween(decodePosition(from), decodePosition(to)) / unitMeters);
+}
+
+/** The source, and the destination of the last STORE or STOREDIST. */
+function radiusKeys(args: readonly Buffer[]): Buffer[] {
+  const keys = [arg(args, 1)];
+  for (let at = 5; at + 1 < args.length; at++) {
+    if (['STORE', 'STOREDIST'].includes(word(args[at]))) keys[1] = arg(args, ++at);
+  }
+  return keys;
+}
+
+const command = keyCommand.bind(undefined, 'geo');
+
+/** The form that may store, and the read-only one. */
+function radiusCommands(
+  name: string,
+  arity: number,
+  center: 'coordinates' | 'member',
+): KeyCommand[] {
+  const summary = `Finds the members around a ${center === 'member' ? 'member' : 'position'}.`;
+  const read = search({ center, mayStore: false });
+  const store = search({ center, mayStore: true });
+  return [
+    {
+      ...command(name, arity, [...GROW, 'movablekeys'], ONE_KEY, '3.2.0', summary, store),
+      findKeys: radiusKeys,
+    },
+    command(`${name}_ro`, arity, READ, ONE_KEY, '3.2.10', summary, read),
+  ];
+}
+
+const geosearch = search({ center: 'option', mayStore: false });
+const geosearchstore = search({ center: 'option', mayStore: true });
+
+export const GEO_COMMANDS: readonly KeyCommand[] = [
+  command('geoadd', -5, GROW, ONE_KEY, '3.2.0', 'Adds members with their positions.', geoadd),
+  command('geopos', -2, READ, ONE_KEY, '3.2.0', 'Returns the positions of members.', geopos),
+  command('geohash', -2, READ, ONE_KEY, '3.2.0', 'Returns the geohashes of members.', geohash),
+  command('geodist', -4, READ, ONE_KEY, '3.2.0', 'Returns the distance of two members.', geodist),
+  command('geosearch', -7, READ, ONE_KEY, '6.2.0', 'Finds the members in an area.', geosearch),
+  command(
+    'geosearchstore',
+    -8,
+    GROW,
+    TWO_KEYS,
+    '6.2.0',
+    'Stores the members in an area.',
+    geosearchstore,
+  ),
+  ...radiusCommands('georadius', -6, 'coordinates'),
+  ...radiusCommands('georadiusbymember', -5, 'member'),
+];

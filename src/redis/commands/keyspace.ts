@@ -1,0 +1,231 @@
+/** Commands on all keys: KEYS, SCAN, RANDOMKEY, DBSIZE, FLUSHDB, FLUSHALL, SWAPDB. */
+import { MIB } from '../../base/limits.js';
+import { ALL_KEYS, type Backend, PassedKeys, type StoredValue } from '../backend.js';
+import type { DataCommand } from '../command.js';
+import { matchesGlob } from '../protocol/glob-pattern.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { DATABASES, databaseOf, keyOfRow } from '../keyspace/row-keys.js';
+import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
+import {
+  keyCommand,
+  keyspaceCommand,
+  NO_KEYS,
+  READ,
+  READ_FAST,
+  WRITE,
+  WRITE_FAST,
+} from './command-specs.js';
+import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
+import { cursorNumber, patternOf, scanOptionsOf } from './scan-arguments.js';
+
+const FEW_KEYS = 128;
+const SWAP_KEYS_MAX = 1_000_000;
+const SWAP_BYTES_MAX = 256 * MIB;
+const TOO_MUCH_TO_SWAP = new RedisError(
+  'ERR too large for SWAPDB: it moves up to 1,000,000 keys, and 256 MiB of each database',
+);
+
+function keys({ view, db }: Keyspace, args: readonly Buffer[]): Reply {
+  const pattern = patternOf(arg(args, 1));
+  const found: Uint8Array[] = [];
+  for (const row of view.keysAfter(db, undefined)) {
+    const key = keyOfRow(row);
+    if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
+  }
+  return found;
+}
+
+function keysSlowly(
+  backend: Backend,
+  db: number,
+  args: readonly Buffer[],
+  _random: () => number,
+  isWanted: () => boolean,
+): Promise<Reply> | undefined {
+  const pattern = patternOf(arg(args, 1));
+  const found: Uint8Array[] = [];
+  const visit = (row: Uint8Array): boolean => {
+    const key = keyOfRow(row);
+    if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
+    return isWanted();
+  };
+  return backend.visitKeys?.(db, visit, () => (found.length = 0)).then(() => found);
+}
+
+/** A few keys may lie behind very many that are gone. With more of them the view finds one at once. */
+function randomSlowly(
+  backend: Backend,
+  db: number,
+  _args: readonly Buffer[],
+  random: () => number,
+): Promise<Reply> | undefined {
+  if (backend.drawKey !== undefined) return backend.drawKey(db, random).then(keyReply);
+  return backend.visitKeys === undefined ? undefined : randomKey(backend, db, random);
+}
+
+async function randomKey(backend: Backend, db: number, random: () => number): Promise<Reply> {
+  const size = await backend.update(ALL_KEYS, (view) => view.size(db));
+  if (size > FEW_KEYS) {
+    return keyReply(await backend.update(ALL_KEYS, (view) => view.randomKey(db, random)));
+  }
+  const keys: Uint8Array[] = [];
+  const visit = (key: Uint8Array): boolean => keys.push(key) > 0;
+  if (size > 0) await backend.visitKeys?.(db, visit, () => (keys.length = 0));
+  return keyReply(keys[Math.floor(random() * keys.length)]);
+}
+
+function keyReply(row: Uint8Array | undefined): Reply {
+  return row === undefined ? null : keyOfRow(row);
+}
+
+/**
+ * COUNT keys are looked at. A cursor stands for the last of them, so that a key that is there all the time is told
+ * whatever comes and goes around it. A store that keeps no cursors tells all at once.
+ */
+function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const before = cursorNumber(arg(args, 1));
+  const { pattern, count, type } = scanOptionsOf(args, 2);
+  const { cursors } = keyspace.view;
+  const place = cursors?.find(before);
+  const after = place !== undefined && databaseOf(place) === keyspace.db ? place : undefined;
+  const { rows, last } = scanStep(keyspace, after, count);
+  let found = rows.map(keyOfRow);
+  if (pattern !== undefined) found = found.filter((key) => matchesGlob(pattern, key));
+  if (type !== undefined) {
+    keyspace.prefetch(() => found);
+    found = found.filter((key) => isWord(type, keyspace.facts(key)?.type ?? 'none'));
+  }
+  if (last === undefined || cursors === undefined) return ['0', found];
+  return [cursors.keep(last, after === undefined ? 0 : before), found];
+}
+
+/** `last`: where the next step goes on, if there is one. */
+function scanStep(
+  { view, db }: Keyspace,
+  after: Uint8Array | undefined,
+  count: number,
+): { rows: Uint8Array[]; last: Uint8Array | undefined } {
+  if (view.cursors === undefined) return { rows: [...view.keysAfter(db, after)], last: undefined };
+  const rows: Uint8Array[] = [];
+  for (const row of view.stepsAfter?.(db, after) ?? view.keysAfter(db, after)) {
+    // Fewer keys than asked for, or none: the client comes again.
+    if (row instanceof PassedKeys) return { rows, last: row.key };
+    if (rows.length === count) return { rows, last: rows.at(-1) };
+    rows.push(row);
+  }
+  return { rows, last: undefined };
+}
+
+function checkFlushMode(args: readonly Buffer[]): void {
+  const isKnown =
+    args.length === 1 ||
+    (args.length === 2 && (isWord(arg(args, 1), 'sync') || isWord(arg(args, 1), 'async')));
+  if (!isKnown) throw SYNTAX_ERROR;
+}
+
+function flushdb(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  checkFlushMode(args);
+  keyspace.clear(keyspace.db);
+  return OK;
+}
+
+function flushall(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  checkFlushMode(args);
+  for (let db = 0; db < DATABASES; db++) keyspace.clear(db);
+  return OK;
+}
+
+/** The database is part of the row of a key, so every key moves. The rows of collections stay. */
+function swapdb(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const first = int32Arg(args, 1, new RedisError('ERR invalid first DB index'));
+  const second = int32Arg(args, 2, new RedisError('ERR invalid second DB index'));
+  if (!isDatabase(first) || !isDatabase(second)) throw NO_SUCH_DATABASE;
+  if (first === second) return OK;
+  const { view } = keyspace;
+  if (view.size(first) + view.size(second) > SWAP_KEYS_MAX) throw TOO_MUCH_TO_SWAP;
+  const taken = [first, second].map((db) => keyspace.inDatabase(db, () => detachAll(keyspace)));
+  [second, first].forEach((db, i) =>
+    keyspace.inDatabase(db, () => taken[i]?.forEach((value, key) => keyspace.attach(key, value))),
+  );
+  return OK;
+}
+
+function detachAll(keyspace: Keyspace): Map<Uint8Array, StoredValue> {
+  const keys = Array.from(keyspace.view.keysAfter(keyspace.db, undefined), keyOfRow);
+  keyspace.prefetch(() => keys);
+  const values = new Map<Uint8Array, StoredValue>();
+  let bytes = 0;
+  for (const key of keys) {
+    const value = keyspace.detach(key) as StoredValue;
+    bytes += value.bytes.length;
+    if (bytes > SWAP_BYTES_MAX) throw TOO_MUCH_TO_SWAP;
+    values.set(key, value);
+  }
+  return values;
+}
+
+export const KEYSPACE_COMMANDS: readonly DataCommand[] = [
+  {
+    ...keyspaceCommand(
+      'generic',
+      'keys',
+      2,
+      READ,
+      '1.0.0',
+      'Find all keys matching the given pattern',
+      keys,
+    ),
+    runSlowly: keysSlowly,
+  },
+  keyspaceCommand(
+    'generic',
+    'scan',
+    -2,
+    READ,
+    '2.8.0',
+    'Incrementally iterate the keys space',
+    scan,
+  ),
+  {
+    ...keyspaceCommand(
+      'generic',
+      'randomkey',
+      1,
+      READ,
+      '1.0.0',
+      'Return a random key from the keyspace',
+      ({ view, db }) => keyReply(view.randomKey(db, () => view.random())),
+    ),
+    runSlowly: randomSlowly,
+  },
+  keyspaceCommand(
+    'server',
+    'dbsize',
+    1,
+    READ_FAST,
+    '1.0.0',
+    'Return the number of keys in the selected database',
+    ({ view, db }) => view.size(db),
+  ),
+  keyspaceCommand(
+    'server',
+    'flushdb',
+    -1,
+    WRITE,
+    '1.0.0',
+    'Remove all keys from the current database',
+    flushdb,
+  ),
+  keyspaceCommand(
+    'server',
+    'flushall',
+    -1,
+    WRITE,
+    '1.0.0',
+    'Remove all keys from all databases',
+    flushall,
+  ),
+  // It reads and then writes: as a command on all keys, later ones could overtake it on a cluster.
+  keyCommand('server', 'swapdb', 3, WRITE_FAST, NO_KEYS, '4.0.0', 'Swap two databases', swapdb),
+];

@@ -1,0 +1,143 @@
+/** SUBSCRIBE and its kin, PUBSUB and MONITOR. PUBLISH is a data command: publish.ts. */
+import type { Asker, Client, SessionCommand } from '../session/client.js';
+import { shown } from '../protocol/error-text.js';
+import { matchesGlob } from '../protocol/glob-pattern.js';
+import type { TopicKind } from '../push/channels.js';
+import { OK, Pushes, RedisError, type Reply } from '../protocol/reply.js';
+import { helpReply, type Subcommands, subcommand } from './arguments.js';
+import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
+import { scriptableCommand, sessionCommand } from './session-command.js';
+
+type Question = (asker: Asker, args: readonly Buffer[]) => Reply;
+type Run = (client: Client, args: readonly Buffer[]) => Reply;
+
+/** Shard channels are counted apart. */
+function countOf({ subscriptions }: Client, kind: TopicKind): number {
+  if (subscriptions === undefined) return 0;
+  const { channel, pattern, shard } = subscriptions;
+  return kind === 'shard' ? shard.size : channel.size + pattern.size;
+}
+
+function subscribe(command: string, kind: TopicKind): Run {
+  return (client, args) => {
+    const { channels } = client.server.broker;
+    const names = args.slice(1);
+    channels.checkRoom(client, names);
+    const confirm = (name: Buffer): Reply => {
+      channels.subscribe(client, kind, name);
+      return [command, name, countOf(client, kind)];
+    };
+    return new Pushes(names.map(confirm));
+  };
+}
+
+function unsubscribe(command: string, kind: TopicKind): Run {
+  return (client, args) => {
+    const names =
+      args.length > 1
+        ? args.slice(1)
+        : Array.from(client.subscriptions?.[kind] ?? [], (name) => Buffer.from(name, 'latin1'));
+    if (names.length === 0) return new Pushes([[command, null, countOf(client, kind)]]);
+    const confirm = (name: Buffer): Reply => {
+      client.server.broker.channels.unsubscribe(client, kind, name);
+      return [command, name, countOf(client, kind)];
+    };
+    return new Pushes(names.map(confirm));
+  };
+}
+
+/** The two commands of one kind of subscription. */
+function pairOf(prefix: string, kind: TopicKind, since: string, what: string): SessionCommand[] {
+  const flags = ['pubsub', 'noscript', 'loading', 'stale'] as const;
+  const [on, off] = [`${prefix}subscribe`, `${prefix}unsubscribe`];
+  return [
+    sessionCommand(on, -2, flags, 'pubsub', since, `Listens to ${what}.`, subscribe(on, kind)),
+    sessionCommand(off, -1, flags, 'pubsub', since, `Leaves ${what}.`, unsubscribe(off, kind)),
+  ].map((command) => ({ ...command, keys: kind === 'shard' ? ALL_ARGUMENTS : NO_KEYS }));
+}
+
+function listChannels(kind: TopicKind): Question {
+  return ({ server }, args) => {
+    if (args.length > 3) {
+      return new RedisError(
+        `ERR unknown subcommand or wrong number of arguments for '${shown(args[1], 128)}'. Try PUBSUB HELP.`,
+      );
+    }
+    const pattern = args[2];
+    const names = Array.from(server.broker.channels.topics(kind).values(), ({ name }) => name);
+    return pattern === undefined ? names : names.filter((name) => matchesGlob(pattern, name));
+  };
+}
+
+function countSubscribers(isShard: boolean): Question {
+  return ({ server }, args) =>
+    args.slice(2).flatMap((channel) => [channel, server.broker.countHere({ channel, isShard })]);
+}
+
+const SUBCOMMANDS: Subcommands<Question> = {
+  CHANNELS: [-2, listChannels('channel')],
+  NUMPAT: [2, ({ server }) => server.broker.channels.topics('pattern').size],
+  NUMSUB: [-2, countSubscribers(false)],
+  SHARDCHANNELS: [-2, listChannels('shard')],
+  SHARDNUMSUB: [-2, countSubscribers(true)],
+  HELP: [
+    2,
+    () =>
+      helpReply('PUBSUB', [
+        'CHANNELS [<pattern>] -- List the channels that have subscribers.',
+        'NUMPAT -- Count the patterns that have subscribers.',
+        'NUMSUB [<channel> ...] -- Count the subscribers of each channel, without patterns.',
+        'SHARDCHANNELS [<pattern>] -- List the shard channels that have subscribers.',
+        'SHARDNUMSUB [<shardchannel> ...] -- Count the subscribers of each shard channel.',
+      ]),
+  ],
+};
+
+const askHere: Question = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
+
+/** Programs wait for one answer from each subscriber, so counts cover the cluster. A script cannot wait for that. */
+function askEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  const word = shown(args[1], 16).toUpperCase();
+  const isShard = word === 'SHARDNUMSUB';
+  if (!isShard && word !== 'NUMSUB') return askHere(client, args);
+  const names = args.slice(2).map((name) => ({ channel: Buffer.from(name), isShard }));
+  const replyOf = (counts: number[]): Reply =>
+    names.flatMap(({ channel }, i) => [channel, counts[i] ?? 0]);
+  return client.server.broker.countEverywhere(names)?.then(replyOf) ?? askHere(client, args);
+}
+
+function monitor(client: Client): Reply {
+  const { monitors } = client.server;
+  // Redis does not answer a second time.
+  if (monitors.has(client)) return new Pushes([]);
+  monitors.add(client);
+  return OK;
+}
+
+export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
+  ...pairOf('', 'channel', '2.0.0', 'channels'),
+  ...pairOf('p', 'pattern', '2.0.0', 'channels that match patterns'),
+  ...pairOf('s', 'shard', '7.0.0', 'shard channels'),
+  {
+    ...scriptableCommand(
+      'pubsub',
+      -2,
+      [],
+      'pubsub',
+      '2.8.0',
+      'Lists channels and counts subscribers.',
+      askHere,
+    ),
+    subcommands: SUBCOMMANDS,
+    run: askEverywhere,
+  },
+  sessionCommand(
+    'monitor',
+    1,
+    ['admin', 'noscript', 'loading', 'stale'],
+    'server',
+    '1.0.0',
+    'Shows the commands of all clients as they run.',
+    monitor,
+  ),
+];

@@ -1,0 +1,61 @@
+/** The arguments of SCAN, HSCAN, SSCAN and ZSCAN. */
+import { RedisError } from '../protocol/reply.js';
+import { arg, isWord, positionArg, SYNTAX_ERROR } from './data-arguments.js';
+
+const STAR = 0x2a;
+const PLUS = 0x2b;
+const MINUS = 0x2d;
+const ZERO = 0x30;
+const COUNT_DEFAULT = 10;
+/** 2^64 - 1. */
+const CURSOR_MAX = 18_446_744_073_709_551_615n;
+const CURSOR_DIGITS_MAX = 20;
+
+/** undefined: everything fits. */
+export function patternOf(bytes: Uint8Array): Uint8Array | undefined {
+  return bytes.length === 1 && bytes[0] === STAR ? undefined : bytes;
+}
+
+export interface ScanOptions {
+  readonly pattern: Uint8Array | undefined;
+  readonly count: number;
+  /** The word behind TYPE, which only SCAN takes. */
+  readonly type: Uint8Array | undefined;
+}
+
+/** The options from argument `first` on: 2 for SCAN, 3 for the commands with a key. */
+export function scanOptionsOf(args: readonly Buffer[], first: 2 | 3): ScanOptions {
+  let pattern: Uint8Array | undefined;
+  let count = COUNT_DEFAULT;
+  let type: Uint8Array | undefined;
+  for (let i = first; i < args.length; i += 2) {
+    const word = arg(args, i);
+    if (i + 1 === args.length) throw SYNTAX_ERROR;
+    if (isWord(word, 'count')) {
+      count = positionArg(args, i + 1);
+      if (count < 1) throw SYNTAX_ERROR;
+    } else if (isWord(word, 'match')) pattern = patternOf(arg(args, i + 1));
+    else if (isWord(word, 'type') && first === 2) type = arg(args, i + 1);
+    else throw SYNTAX_ERROR;
+  }
+  return { pattern, count, type };
+}
+
+/**
+ * The number of a cursor. Read as by strtoul: nothing is 0, a sign may be there. A negative number is none that was given
+ * out. @throws RedisError unless it is a 64-bit number
+ */
+export function cursorNumber(cursor: Uint8Array): number {
+  const hasSign = cursor[0] === PLUS || cursor[0] === MINUS;
+  const digits = hasSign ? cursor.subarray(1) : cursor;
+  const isNumber =
+    digits.length <= CURSOR_DIGITS_MAX && isDigits(digits) && !(hasSign && digits.length === 0);
+  const value = isNumber ? BigInt(Buffer.from(digits).toString('latin1')) : CURSOR_MAX + 1n;
+  if (value > CURSOR_MAX) throw new RedisError('ERR invalid cursor');
+  return cursor[0] === MINUS ? 0 : Number(value);
+}
+
+function isDigits(bytes: Uint8Array): boolean {
+  for (const byte of bytes) if (byte < ZERO || byte > ZERO + 9) return false;
+  return true;
+}

@@ -1,0 +1,150 @@
+/** The commands on the members of a set. */
+import type { KeyCommand } from '../../command.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { RedisError, type Reply, ReplySet } from '../../protocol/reply.js';
+import { MemberTable } from '../../types/table/member-table.js';
+import {
+  GROW_FAST,
+  keyCommand,
+  ONE_KEY,
+  READ,
+  READ_FAST,
+  TWO_KEYS,
+  WRITE_FAST,
+} from '../command-specs.js';
+import { arg, clamp, integerArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { randomCountArg, randomMembers, randomNames, randomSlot } from '../table/random-members.js';
+import { allNames } from '../table/reply-size.js';
+import { deleteMembers, saveTable } from '../table/table-changes.js';
+import { scanTable } from '../table/table-scan.js';
+
+const NOT_POSITIVE = new RedisError('ERR value is out of range, must be positive');
+
+function setOf(keyspace: Keyspace, args: readonly Buffer[]): MemberTable {
+  return MemberTable.open(keyspace, arg(args, 1), 'set');
+}
+
+function sadd(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const set = setOf(keyspace, args);
+  const before = set.size;
+  set.rows?.prefetch(() => args.slice(2));
+  for (let i = 2; i < args.length; i++) set.add(arg(args, i));
+  if (set.size > before) saveTable(keyspace, arg(args, 1), set, 'sadd');
+  return set.size - before;
+}
+
+function smove(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const [from, to, member] = [arg(args, 1), arg(args, 2), arg(args, 3)];
+  const source = setOf(keyspace, args);
+  if (source.size === 0) return 0;
+  if (from.equals(to)) return Number(source.has(member));
+  const target = MemberTable.open(keyspace, to, 'set');
+  if (source.delete([member]) === 0) return 0;
+  saveTable(keyspace, from, source, 'srem');
+  if (target.add(member)) saveTable(keyspace, to, target, 'sadd');
+  return 1;
+}
+
+function smismember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const set = setOf(keyspace, args);
+  const members = args.slice(2);
+  set.rows?.prefetch(() => members);
+  return members.map((member) => Number(set.has(member)));
+}
+
+function spop(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  if (args.length > 3) throw SYNTAX_ERROR;
+  if (args.length === 3) return new ReplySet(popSeveral(keyspace, args));
+  const set = setOf(keyspace, args);
+  if (set.size === 0) return null;
+  const member = set.nameAt(randomSlot(keyspace, set.size));
+  set.delete([member]);
+  saveTable(keyspace, arg(args, 1), set, 'spop');
+  return member;
+}
+
+function popSeveral(keyspace: Keyspace, args: readonly Buffer[]): Uint8Array[] {
+  const count = clamp(integerArg(args, 2, NOT_POSITIVE));
+  if (count < 0) throw NOT_POSITIVE;
+  const set = setOf(keyspace, args);
+  if (set.size === 0 || count === 0) return [];
+  let members: Uint8Array[];
+  if (count >= set.size) {
+    members = allNames(set);
+    set.clear();
+  } else {
+    set.expectChanges(count);
+    members = randomMembers(keyspace, set.size, count, (slots) => set.namesAt(() => slots));
+    set.delete(members);
+  }
+  saveTable(keyspace, arg(args, 1), set, 'spop');
+  return members;
+}
+
+function srandmember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  if (args.length > 3) throw SYNTAX_ERROR;
+  const count = args.length === 2 ? undefined : randomCountArg(args);
+  return randomNames(keyspace, setOf(keyspace, args), count);
+}
+
+export const SET_MEMBER_COMMANDS: readonly KeyCommand[] = [
+  keyCommand('set', 'sadd', -3, GROW_FAST, ONE_KEY, '1.0.0', 'Add members to a set', sadd),
+  keyCommand('set', 'srem', -3, WRITE_FAST, ONE_KEY, '1.0.0', 'Remove members', (keyspace, args) =>
+    deleteMembers(keyspace, args, 'set'),
+  ),
+  keyCommand(
+    'set',
+    'smove',
+    4,
+    WRITE_FAST,
+    TWO_KEYS,
+    '1.0.0',
+    'Move a member to another set',
+    smove,
+  ),
+  keyCommand(
+    'set',
+    'spop',
+    -2,
+    WRITE_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Remove and get random members',
+    spop,
+  ),
+  keyCommand(
+    'set',
+    'sismember',
+    3,
+    READ_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Look up a member',
+    (keyspace, args) => Number(setOf(keyspace, args).has(arg(args, 2))),
+  ),
+  keyCommand('set', 'smismember', -3, READ_FAST, ONE_KEY, '6.2.0', 'Look up members', smismember),
+  keyCommand(
+    'set',
+    'scard',
+    2,
+    READ_FAST,
+    ONE_KEY,
+    '1.0.0',
+    'Count the members of a set',
+    (keyspace, args) => setOf(keyspace, args).size,
+  ),
+  keyCommand(
+    'set',
+    'smembers',
+    2,
+    READ,
+    ONE_KEY,
+    '1.0.0',
+    'Get all members',
+    (keyspace, args) => new ReplySet(allNames(setOf(keyspace, args))),
+  ),
+  keyCommand('set', 'srandmember', -2, READ, ONE_KEY, '1.0.0', 'Get random members', srandmember),
+  keyCommand('set', 'sscan', -3, READ, ONE_KEY, '2.8.0', 'Iterate over a set', (keyspace, args) =>
+    scanTable(keyspace, args, 'set'),
+  ),
+];

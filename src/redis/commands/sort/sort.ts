@@ -1,0 +1,223 @@
+/** SORT and SORT_RO. ALPHA compares bytes, as Redis does in the C locale. */
+import { compareArrays } from '../../../base/bytes.js';
+import { MIB } from '../../../base/limits.js';
+import { COUNT_NONE, COUNT_VALUES } from '../../backend.js';
+import type { KeyCommand } from '../../command.js';
+import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { RedisError, type Reply } from '../../protocol/reply.js';
+import { List } from '../../types/list/list.js';
+import { MemberTable } from '../../types/table/member-table.js';
+import { SortedSet } from '../../types/zset/sorted-set.js';
+import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
+import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { beforeNul, lookUpAll } from './sort-pattern.js';
+
+/** All of a sort lies in memory. */
+const ELEMENTS_MAX = 5_000_000;
+const LOOKED_UP_BYTES_MAX = 1024 * MIB;
+const TOO_LARGE = new RedisError(
+  `ERR SORT takes and gives up to ${ELEMENTS_MAX} elements, and looks up at most 1 GiB`,
+);
+const EMPTY = new Uint8Array(0);
+
+interface SortOptions {
+  isDescending: boolean;
+  isAlpha: boolean;
+  /** BY has a pattern without `*`. */
+  keepsOrder: boolean;
+  offset: number;
+  /** Negative: all. */
+  count: number;
+  by: Buffer | undefined;
+  store: Buffer | undefined;
+  readonly gets: Buffer[];
+}
+
+interface Source {
+  readonly size: number;
+  readonly isSet: boolean;
+  range(from: number, to: number): Uint8Array[];
+}
+
+function optionsOf(args: readonly Buffer[], mayStore: boolean): SortOptions {
+  const options: SortOptions = {
+    isDescending: false,
+    isAlpha: false,
+    keepsOrder: false,
+    offset: 0,
+    count: -1,
+    by: undefined,
+    store: undefined,
+    gets: [],
+  };
+  for (let i = 2; i < args.length; i++) {
+    const is = (word: string, values = 0): boolean =>
+      isWord(arg(args, i), word) && i + values < args.length;
+    if (is('asc') || is('desc')) options.isDescending = is('desc');
+    else if (is('alpha')) options.isAlpha = true;
+    else if (is('store', 1) && mayStore) options.store = arg(args, ++i);
+    else if (is('get', 1)) options.gets.push(arg(args, ++i));
+    else if (is('limit', 2)) {
+      options.offset = positionArg(args, ++i);
+      options.count = positionArg(args, ++i);
+    } else if (is('by', 1)) {
+      options.by = arg(args, ++i);
+      options.keepsOrder ||= !beforeNul(options.by).includes('*');
+    } else throw SYNTAX_ERROR;
+  }
+  return options;
+}
+
+/** The source, and the last STORE. */
+function findKeys(args: readonly Buffer[]): Buffer[] {
+  const keys = args.slice(1, 2);
+  for (let i = 2; i + 1 < args.length; i++) {
+    const word = arg(args, i);
+    if (isWord(word, 'limit')) i += 2;
+    else if (isWord(word, 'get') || isWord(word, 'by')) i++;
+    else if (isWord(word, 'store')) keys[1] = arg(args, ++i);
+  }
+  return keys;
+}
+
+function sourceOf(keyspace: Keyspace, key: Buffer): Source {
+  const type = keyspace.facts(key)?.type;
+  if (type === 'set') {
+    const set = MemberTable.open(keyspace, key, 'set');
+    return { size: set.size, isSet: true, range: (from, to) => [...set.names()].slice(from, to) };
+  }
+  if (type === 'zset') {
+    const set = SortedSet.open(keyspace, key);
+    const range: Source['range'] = (from, to) =>
+      Array.from(set.entries(from, to), ({ member }) => member);
+    return { size: set.size, isSet: false, range };
+  }
+  const list = new List(keyspace.openOrCreate(key, 'list'));
+  return { size: list.length, isSet: false, range: (from, to) => list.range(from, to) };
+}
+
+/** The elements within LIMIT, in their order. */
+function select(
+  keyspace: Keyspace,
+  { size, isSet, range }: Source,
+  options: SortOptions,
+): Uint8Array[] {
+  const { keepsOrder, offset, count } = options;
+  const from = Math.min(Math.max(offset, 0), size);
+  const to = count < 0 ? size : Math.min(from + count, size);
+  const read = keepsOrder && !isSet ? to - from : size;
+  if (Math.max(read, (to - from) * options.gets.length) > ELEMENTS_MAX) throw TOO_LARGE;
+  if (read === 0) return [];
+  if (!keepsOrder) return sorted(keyspace, range(0, size), options).slice(from, to);
+  if (!isSet)
+    return options.isDescending ? range(size - to, size - from).reverse() : range(from, to);
+  if (options.store === undefined && !keyspace.isInScript) return range(from, to);
+  // A set has no order to keep. Redis gives it one where the result may be stored.
+  return sorted(keyspace, range(0, size), { ...options, isAlpha: true, by: undefined }).slice(
+    from,
+    to,
+  );
+}
+
+function sorted(
+  keyspace: Keyspace,
+  elements: Uint8Array[],
+  { by, isAlpha, isDescending }: SortOptions,
+): Uint8Array[] {
+  const weights = by === undefined ? elements : lookUp(keyspace, [by], elements);
+  const scores = new Float64Array(isAlpha ? [] : weights.map(scoreOf));
+  const at = (i: number): Uint8Array => elements[i] as Uint8Array;
+  const compare = (a: number, b: number): number =>
+    isAlpha
+      ? compareWeights(weights[a], weights[b])
+      : (scores[a] as number) - (scores[b] as number) || compareArrays(at(a), at(b));
+  return Array.from(elements.keys())
+    .sort(isDescending ? (a, b) => compare(b, a) : compare)
+    .map(at);
+}
+
+/** A missing weight comes first. */
+function compareWeights(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
+  if (a === undefined || b === undefined) return Number(a !== undefined) - Number(b !== undefined);
+  return compareArrays(a, b);
+}
+
+/** As strtod reads it: blanks may come first, and nothing is 0. */
+function scoreOf(weight: Uint8Array = EMPTY): number {
+  const text = beforeNul(weight);
+  if (text.length === 0) return 0;
+  const start = text.findIndex((byte) => byte !== 0x20 && (byte < 0x09 || byte > 0x0d));
+  const score = parseDouble(start > 0 ? text.subarray(start) : text);
+  if (score === undefined)
+    throw new RedisError("ERR One or more scores can't be converted into double");
+  return score;
+}
+
+/** For each element, the value of each pattern. */
+function lookUp(
+  keyspace: Keyspace,
+  patterns: readonly Buffer[],
+  elements: readonly Uint8Array[],
+): (Uint8Array | undefined)[] {
+  const values = new Array<Uint8Array | undefined>(elements.length * patterns.length);
+  let bytes = 0;
+  for (const [column, pattern] of patterns.entries()) {
+    let row = 0;
+    for (const value of lookUpAll(keyspace, pattern, elements)) {
+      bytes += value?.length ?? 0;
+      if (bytes > LOOKED_UP_BYTES_MAX) throw TOO_LARGE;
+      values[row++ * patterns.length + column] = value;
+    }
+  }
+  return values;
+}
+
+function sort(keyspace: Keyspace, args: readonly Buffer[], mayStore: boolean): Reply {
+  const options = optionsOf(args, mayStore);
+  const { gets, store } = options;
+  const elements = select(keyspace, sourceOf(keyspace, arg(args, 1)), options);
+  const values = gets.length === 0 ? elements : lookUp(keyspace, gets, elements);
+  if (store === undefined) return values.map((value) => value ?? null);
+  keyspace.view.counting = COUNT_NONE;
+  if (values.length > 0) {
+    const list = new List(keyspace.replace(store, 'list'));
+    const stored = values.map((value) => value ?? EMPTY);
+    list.push('right', stored);
+    list.save();
+    keyspace.notify(EVENT_LIST, 'sortstore', store);
+  } else if (keyspace.delete(store)) {
+    keyspace.notify(EVENT_GENERIC, 'del', store);
+  }
+  return values.length;
+}
+
+export const SORT_COMMANDS: readonly KeyCommand[] = [
+  {
+    ...keyCommand(
+      'generic',
+      'sort',
+      -2,
+      [...GROW, 'movablekeys'],
+      ONE_KEY,
+      '1.0.0',
+      'Sort a list, a set or a sorted set',
+      (keyspace, args) => sort(keyspace, args, true),
+    ),
+    counting: COUNT_VALUES,
+    findKeys,
+  },
+  {
+    ...keyCommand(
+      'generic',
+      'sort_ro',
+      -2,
+      [...READ, 'movablekeys'],
+      ONE_KEY,
+      '7.0.0',
+      'As SORT, without STORE',
+      (keyspace, args) => sort(keyspace, args, false),
+    ),
+    counting: COUNT_VALUES,
+  },
+];

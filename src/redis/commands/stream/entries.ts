@@ -1,0 +1,149 @@
+/** Commands on the entries of a stream: XADD, XTRIM, XDEL, XLEN, XRANGE, XREVRANGE and XSETID. */
+import { EVENT_STREAM } from '../../keyspace/events.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { NIL_ARRAY, OK, RedisError, type Reply } from '../../protocol/reply.js';
+import { fieldsBytes } from '../../types/stream/entry-fields.js';
+import { ID_MAX, idText, PART_MAX, type StreamId, streamId } from '../../types/stream/stream-id.js';
+import { Stream } from '../../types/stream/stream.js';
+import {
+  arg,
+  integerArg,
+  isWord,
+  positionArg,
+  STRING_BYTES_MAX,
+  SYNTAX_ERROR,
+  wrongNumberOfArguments,
+} from '../data-arguments.js';
+import { firstIdOf, idOf, lastIdOf } from './id-arguments.js';
+import { entryReply, NO_SUCH_KEY } from './replies.js';
+import { openStream, saveStream } from './stream-key.js';
+import { Trimming } from './trimming.js';
+
+const ZERO_ID = new RedisError('ERR The ID specified in XADD must be greater than 0-0');
+const ID_TOO_SMALL = new RedisError(
+  'ERR The ID specified in XADD is equal or smaller than the target stream top item',
+);
+const EXHAUSTED = new RedisError(
+  'ERR The stream has exhausted the last possible ID, unable to add more items',
+);
+const TOO_LARGE = new RedisError('ERR Elements are too large to be stored');
+const NEGATIVE_ADDED = new RedisError('ERR entries_added must be positive');
+const BELOW_DELETED = new RedisError(
+  'ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id',
+);
+const BELOW_TOP = new RedisError(
+  'ERR The ID specified in XSETID is smaller than the target stream top item',
+);
+const BELOW_LENGTH = new RedisError(
+  'ERR The entries_added specified in XSETID is smaller than the target stream length',
+);
+
+/** The ids that `*`, `ms-*` or a plain id allow. The entry gets the lowest that is free. */
+function allowedIds(bytes: Buffer | undefined, nowMs: number): [low: StreamId, high: StreamId] {
+  if (bytes === undefined || isWord(bytes, '*')) return [streamId(BigInt(nowMs), 0n), ID_MAX];
+  const isOpen = isWord(bytes.subarray(-2), '-*') && bytes.indexOf('-') === bytes.length - 2;
+  const id = idOf(isOpen ? bytes.subarray(0, -2) : bytes);
+  return [id, isOpen ? id + PART_MAX : id];
+}
+
+export function xadd(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const trimming = new Trimming();
+  let mayCreate = true;
+  let idAt = trimming.parse(args, 2);
+  while (idAt < args.length && isWord(arg(args, idAt), 'nomkstream')) {
+    mayCreate = false;
+    idAt = trimming.parse(args, idAt + 1);
+  }
+  const [low, high] = allowedIds(args[idAt], keyspace.nowMs);
+  trimming.check('optional');
+  const fields = args.slice(idAt + 1);
+  if (fields.length === 0 || fields.length % 2 === 1) throw wrongNumberOfArguments('xadd');
+  if (high === 0n) throw ZERO_ID;
+
+  const key = arg(args, 1);
+  const collection = keyspace.openOrCreate(key, 'stream');
+  if (collection.isNew && !mayCreate) return null;
+  const stream = new Stream(collection);
+  if (stream.lastId === ID_MAX) throw EXHAUSTED;
+  if (stream.lastId >= high) throw ID_TOO_SMALL;
+  if (fieldsBytes(fields) > STRING_BYTES_MAX) throw TOO_LARGE;
+  const { streamNodeEntries } = keyspace.settings;
+  stream.add(low > stream.lastId ? low : stream.lastId + 1n, fields, streamNodeEntries);
+  const trimmed = trimming.apply(stream, streamNodeEntries);
+  saveStream(keyspace, key, stream, 'xadd');
+  if (trimmed > 0) keyspace.notify(EVENT_STREAM, 'xtrim', key);
+  return idText(stream.lastId);
+}
+
+export function xtrim(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const trimming = new Trimming();
+  if (trimming.parse(args, 2) < args.length) throw SYNTAX_ERROR;
+  trimming.check('required');
+  const stream = openStream(keyspace, arg(args, 1));
+  if (stream === undefined) return 0;
+  const trimmed = trimming.apply(stream, keyspace.settings.streamNodeEntries);
+  if (trimmed > 0) saveStream(keyspace, arg(args, 1), stream, 'xtrim');
+  return trimmed;
+}
+
+export function xdel(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const stream = openStream(keyspace, arg(args, 1));
+  if (stream === undefined) return 0;
+  const deleted = stream.delete(args.slice(2).map((bytes) => idOf(bytes)));
+  if (deleted > 0) saveStream(keyspace, arg(args, 1), stream, 'xdel');
+  return deleted;
+}
+
+export function xlen(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return openStream(keyspace, arg(args, 1))?.length ?? 0;
+}
+
+function range(keyspace: Keyspace, args: readonly Buffer[], isReverse: boolean): Reply {
+  const first = firstIdOf(arg(args, isReverse ? 3 : 2));
+  const last = lastIdOf(arg(args, isReverse ? 2 : 3));
+  let count = Infinity;
+  for (let i = 4; i < args.length; i += 2) {
+    if (!isWord(arg(args, i), 'count') || i + 1 === args.length) throw SYNTAX_ERROR;
+    count = positionArg(args, i + 1);
+  }
+  const stream = openStream(keyspace, arg(args, 1));
+  if (stream === undefined) return [];
+  if (count <= 0) return NIL_ARRAY;
+  const from = stream.countBelow(first);
+  const to = stream.countBelow(last + 1n);
+  const entries = isReverse
+    ? stream.slice(Math.max(from, to - count), to).reverse()
+    : stream.slice(from, Math.min(to, from + count));
+  return entries.map(entryReply);
+}
+
+export function xrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return range(keyspace, args, false);
+}
+
+export function xrevrange(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return range(keyspace, args, true);
+}
+
+export function xsetid(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const lastId = idOf(arg(args, 2));
+  let entriesAdded: bigint | undefined;
+  let maxDeletedId = 0n;
+  for (let i = 3; i < args.length; i += 2) {
+    if (i + 1 === args.length) throw SYNTAX_ERROR;
+    if (isWord(arg(args, i), 'entriesadded')) entriesAdded = BigInt(integerArg(args, i + 1));
+    else if (isWord(arg(args, i), 'maxdeletedid')) maxDeletedId = idOf(arg(args, i + 1));
+    else throw SYNTAX_ERROR;
+    if (entriesAdded !== undefined && entriesAdded < 0n) throw NEGATIVE_ADDED;
+    if (lastId < maxDeletedId) throw BELOW_DELETED;
+  }
+  const stream = openStream(keyspace, arg(args, 1));
+  if (stream === undefined) throw NO_SUCH_KEY;
+  if (stream.countBelow(lastId + 1n) < stream.length) throw BELOW_TOP;
+  if (entriesAdded !== undefined && entriesAdded < stream.length) throw BELOW_LENGTH;
+  stream.lastId = lastId;
+  if (entriesAdded !== undefined) stream.entriesAdded = entriesAdded;
+  if (maxDeletedId !== 0n) stream.maxDeletedId = maxDeletedId;
+  saveStream(keyspace, arg(args, 1), stream, 'xsetid');
+  return OK;
+}

@@ -1,0 +1,89 @@
+/** The arguments of XREAD and XREADGROUP. */
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { RedisError } from '../../protocol/reply.js';
+import { word } from '../arguments.js';
+import { arg, isWord, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
+import { timeoutArg } from '../timeout-argument.js';
+
+const UNBALANCED = new RedisError(
+  "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
+);
+/** Without COUNT, a client that has waited gets at most so many entries. */
+const COUNT_AFTER_WAIT = 1000;
+/** How many arguments each option takes, with its name. */
+const OPTION_LENGTHS: ReadonlyMap<string, number> = new Map([
+  ['BLOCK', 2],
+  ['COUNT', 2],
+  ['GROUP', 3],
+  ['NOACK', 1],
+]);
+
+export interface ReadRequest {
+  keys: readonly Buffer[];
+  /** One for each key. */
+  ids: readonly Buffer[];
+  /** Of each stream, at most. */
+  count: number;
+  /** undefined: it does not wait. */
+  timeoutMs: number | undefined;
+  reader: { readonly group: Buffer; readonly consumer: Buffer } | undefined;
+  needsAck: boolean;
+}
+
+/** @throws RedisError */
+export function readRequestOf(
+  keyspace: Keyspace,
+  args: readonly Buffer[],
+  command: 'xread' | 'xreadgroup',
+): ReadRequest {
+  const request: ReadRequest = {
+    keys: [],
+    ids: [],
+    count: 0,
+    timeoutMs: undefined,
+    reader: undefined,
+    needsAck: true,
+  };
+  let i = 1;
+  while (i < args.length && !isWord(arg(args, i), 'streams')) {
+    const option = word(args[i]);
+    const length = OPTION_LENGTHS.get(option);
+    if (length === undefined || i + length > args.length) throw SYNTAX_ERROR;
+    if (option === 'COUNT') {
+      request.count = positionArg(args, i + 1);
+    } else if (option === 'BLOCK') {
+      if (keyspace.isInScript) {
+        throw new RedisError(
+          `ERR ${String(args[0])} command is not allowed with BLOCK option from scripts`,
+        );
+      }
+      request.timeoutMs = timeoutArg(args, i + 1, 'milliseconds', keyspace.nowMs);
+    } else if (command === 'xread') {
+      throw new RedisError(
+        `ERR The ${option} option is only supported by XREADGROUP. You called XREAD instead.`,
+      );
+    } else if (option === 'GROUP') {
+      request.reader = { group: arg(args, i + 1), consumer: arg(args, i + 2) };
+    } else {
+      request.needsAck = false;
+    }
+    i += length;
+  }
+  const keyCount = (args.length - i - 1) / 2;
+  if (keyCount <= 0) throw SYNTAX_ERROR;
+  if (!Number.isInteger(keyCount)) throw UNBALANCED;
+  request.keys = args.slice(i + 1, -keyCount);
+  request.ids = args.slice(-keyCount);
+  if (request.count <= 0)
+    request.count = keyspace.readyKey === undefined ? Infinity : COUNT_AFTER_WAIT;
+  return request;
+}
+
+/** The keys after STREAMS; none when the arguments are malformed. */
+export function findStreamKeys(args: readonly Buffer[]): Buffer[] {
+  let i = 1;
+  while (i < args.length && !isWord(arg(args, i), 'streams'))
+    i += OPTION_LENGTHS.get(word(args[i])) ?? args.length;
+  const keyCount = (args.length - i - 1) / 2;
+  return keyCount > 0 && Number.isInteger(keyCount) ? args.slice(i + 1, -keyCount) : [];
+}

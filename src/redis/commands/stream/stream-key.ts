@@ -1,0 +1,64 @@
+/** Opens and saves the stream of a key, its groups and consumers. */
+import { EVENT_STREAM } from '../../keyspace/events.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import { RedisError } from '../../protocol/reply.js';
+import type { Consumer } from '../../types/stream/consumers.js';
+import type { Group } from '../../types/stream/group.js';
+import { Stream } from '../../types/stream/stream.js';
+import { arg } from '../data-arguments.js';
+import { noKeyOrGroup, quotedName } from './replies.js';
+
+export interface OpenGroup {
+  readonly key: Buffer;
+  readonly stream: Stream;
+  readonly group: Group;
+}
+
+/** undefined: the key is not there. @throws WRONG_TYPE */
+export function openStream(keyspace: Keyspace, key: Buffer): Stream | undefined {
+  const collection = keyspace.open(key, 'stream');
+  return collection === undefined ? undefined : new Stream(collection);
+}
+
+export function saveStream(keyspace: Keyspace, key: Buffer, stream: Stream, event: string): void {
+  stream.save();
+  keyspace.notify(EVENT_STREAM, event, key);
+}
+
+/** undefined: the key or the group is not there. @throws WRONG_TYPE */
+export function openGroup(keyspace: Keyspace, key: Buffer, name: Buffer): OpenGroup | undefined {
+  const stream = openStream(keyspace, key);
+  const group = stream?.groups.get(name);
+  return stream === undefined || group === undefined ? undefined : { key, stream, group };
+}
+
+/** Of `COMMAND key group`. @throws RedisError */
+export function groupOfCommand(keyspace: Keyspace, args: readonly Buffer[]): OpenGroup {
+  const opened = openGroup(keyspace, arg(args, 1), arg(args, 2));
+  if (opened === undefined) throw noKeyOrGroup(arg(args, 1), arg(args, 2));
+  return opened;
+}
+
+/** Of `COMMAND SUBCOMMAND key group`. @throws RedisError */
+export function groupOfSubcommand(stream: Stream, args: readonly Buffer[]): Group {
+  const group = stream.groups.get(arg(args, 3));
+  if (group !== undefined) return group;
+  throw new RedisError(
+    `NOGROUP No such consumer group ${quotedName(arg(args, 3))} for key name ${quotedName(arg(args, 2))}`,
+  );
+}
+
+/** The consumer of this name, created if need be, and marked as seen now. */
+export function activeConsumer(
+  keyspace: Keyspace,
+  { key, group }: OpenGroup,
+  name: Buffer,
+): Consumer {
+  const consumer = group.consumers.get(name);
+  if (consumer === undefined) {
+    keyspace.notify(EVENT_STREAM, 'xgroup-createconsumer', key);
+    return group.consumers.create(name, keyspace.nowMs);
+  }
+  consumer.seenAt = keyspace.nowMs;
+  return consumer;
+}

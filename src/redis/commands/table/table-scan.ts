@@ -1,0 +1,39 @@
+/**
+ * HSCAN and SSCAN. A cursor is the number of slots that are left, and a scan walks them downward. Members move to lower
+ * slots only, so one that stays is never missed, and the server remembers nothing.
+ */
+import { matchesGlob } from '../../protocol/glob-pattern.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { Reply } from '../../protocol/reply.js';
+import { MemberTable, type TableType } from '../../types/table/member-table.js';
+import { slotRange } from '../../types/table/members.js';
+import { arg } from '../data-arguments.js';
+import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
+
+/** COUNT is a hint. */
+const STEP_MAX = 1_000_000;
+
+/** The slots of one step. `start` is the next cursor. */
+export function scanStep(
+  size: number,
+  cursor: number,
+  count: number,
+): [start: number, end: number] {
+  const end = cursor === 0 ? size : Math.min(cursor, size);
+  return [Math.max(0, end - Math.min(count, STEP_MAX)), end];
+}
+
+export function scanTable(keyspace: Keyspace, args: readonly Buffer[], type: TableType): Reply {
+  const cursor = cursorNumber(arg(args, 2));
+  const table = MemberTable.open(keyspace, arg(args, 1), type);
+  if (table.size === 0) return ['0', []];
+  const { pattern, count } = scanOptionsOf(args, 3);
+  const [start, end] = scanStep(table.size, cursor, count);
+  // As in Redis, a compact table comes in one step.
+  const seen = table.isCompact ? table.names() : table.namesAt(() => slotRange(start, end));
+  const names: Uint8Array[] = [];
+  for (const name of seen)
+    if (pattern === undefined || matchesGlob(pattern, name)) names.push(name);
+  const found = type === 'set' ? names : Array.from(table.entriesOf(() => names)).flat();
+  return [table.isCompact ? '0' : String(start), found];
+}

@@ -1,0 +1,26 @@
+/** How long a blocking command may wait. */
+import { RedisError } from '../protocol/reply.js';
+import { arg, INT64_MAX, integerArg, parseDouble } from './data-arguments.js';
+
+const NOT_A_FLOAT = new RedisError('ERR timeout is not a float or out of range');
+const NOT_AN_INTEGER = new RedisError('ERR timeout is not an integer or out of range');
+const NEGATIVE = new RedisError('ERR timeout is negative');
+
+/** Milliseconds; 0: for ever. @throws RedisError */
+export function timeoutArg(
+  args: readonly Buffer[],
+  i: number,
+  unit: 'seconds' | 'milliseconds',
+  nowMs: number,
+): number {
+  const ms = unit === 'seconds' ? msOfSeconds(arg(args, i)) : integerArg(args, i, NOT_AN_INTEGER);
+  // Redis converts to 64 bits first, which makes a larger float negative.
+  if (ms < 0 || ms > INT64_MAX) throw NEGATIVE;
+  return ms > Number.MAX_SAFE_INTEGER - nowMs ? 0 : Math.abs(Number(ms));
+}
+
+function msOfSeconds(bytes: Uint8Array): number {
+  const seconds = parseDouble(bytes);
+  if (seconds === undefined) throw NOT_A_FLOAT;
+  return Math.ceil(1000 * seconds);
+}

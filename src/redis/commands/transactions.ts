@@ -1,0 +1,98 @@
+/** MULTI, EXEC, DISCARD, WATCH, UNWATCH. What they do with the store: execute-transaction.ts. */
+import { type Stamp, watchName } from '../backend.js';
+import type { Client, SessionCommand } from '../session/client.js';
+import { rowKeyOf } from '../keyspace/row-keys.js';
+import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import { sessionCommand } from './session-command.js';
+
+function multi({ transaction }: Client): Reply {
+  if (transaction.isOpen) return new RedisError('ERR MULTI calls can not be nested');
+  transaction.isOpen = true;
+  return OK;
+}
+
+function exec(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  if (!client.transaction.isOpen) return new RedisError('ERR EXEC without MULTI');
+  return client.execute(args);
+}
+
+function discard({ transaction }: Client): Reply {
+  if (!transaction.isOpen) return new RedisError('ERR DISCARD without MULTI');
+  transaction.end();
+  return OK;
+}
+
+function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+  const { transaction, server } = client;
+  if (transaction.isOpen) return new RedisError('ERR WATCH inside MULTI is not allowed');
+  const keys = args.slice(1).map((arg) => rowKeyOf(client.db, arg));
+  const names = keys.map((key) => watchName(key));
+  const stamps = keys.map((key) => server.backend.stamp(key));
+  // A WATCH that fails must watch nothing: a stamp that arrived after its reply would abort a later transaction.
+  const keep = (all: readonly Stamp[]): Reply => {
+    for (const [i, stamp] of all.entries()) transaction.watch(names[i] as string, stamp);
+    return OK;
+  };
+  if (!stamps.some((stamp) => stamp instanceof Promise)) return keep(stamps as Stamp[]);
+  return Promise.all(stamps.map((stamp) => Promise.resolve(stamp))).then(keep);
+}
+
+export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
+  sessionCommand(
+    'multi',
+    1,
+    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+    'transactions',
+    '1.2.0',
+    'Begins a transaction: commands are queued from here on.',
+    multi,
+  ),
+  {
+    ...sessionCommand(
+      'exec',
+      1,
+      ['noscript', 'loading', 'stale', 'skip_slowlog'],
+      'transactions',
+      '1.2.0',
+      'Runs the queued commands, all at one moment and in one commit.',
+      exec,
+    ),
+    // The commands were queued and have run: those that follow may go on while the disk works. A queued command of
+    // the connection, such as SELECT or SUBSCRIBE, holds from the answer on.
+    isPassable: ({ transaction }) =>
+      !transaction.queued.some(({ entry }) => entry.command.kind === 'session'),
+  },
+  sessionCommand(
+    'discard',
+    1,
+    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+    'transactions',
+    '2.0.0',
+    'Drops the queued commands.',
+    discard,
+  ),
+  {
+    ...sessionCommand(
+      'watch',
+      -2,
+      ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+      'transactions',
+      '2.2.0',
+      'Makes EXEC do nothing when one of the keys has changed by then.',
+      watch,
+    ),
+    keys: [1, -1, 1],
+  },
+  sessionCommand(
+    'unwatch',
+    1,
+    ['noscript', 'loading', 'stale', 'fast', 'allow_busy'],
+    'transactions',
+    '2.2.0',
+    'Forgets the watched keys.',
+    ({ transaction }) => {
+      transaction.unwatch();
+      return OK;
+    },
+  ),
+];

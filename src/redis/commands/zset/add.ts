@@ -1,0 +1,90 @@
+/** ZADD and ZINCRBY. */
+import type { KeyCommand } from '../../command.js';
+import { RedisError } from '../../protocol/reply.js';
+import type { ScoredMember } from '../../types/zset/score-key.js';
+import { SortedSet } from '../../types/zset/sorted-set.js';
+import { arg, isWord, parseDouble, SYNTAX_ERROR } from '../data-arguments.js';
+import { saveSet, scoreReply } from './results.js';
+
+/** An option is the bit of its position here. */
+const OPTIONS = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'];
+const NX = 1;
+const XX = 2;
+const GT = 4;
+const LT = 8;
+const CH = 16;
+const INCR = 32;
+const FIRST_LETTER = 0x41;
+
+const NOT_A_FLOAT = new RedisError('ERR value is not a valid float');
+const NAN_SCORE = new RedisError('ERR resulting score is not a number (NaN)');
+
+export const zadd = addWith(0);
+export const zincrby = addWith(INCR);
+
+function addWith(implied: number): KeyCommand['run'] {
+  return (keyspace, args) => {
+    let options = implied;
+    let first = 2;
+    for (let bit = optionAt(args, first); bit !== 0; bit = optionAt(args, ++first)) options |= bit;
+    checkOptions(options, args.length - first);
+    const updates = updatesOf(args, first);
+    const set = SortedSet.open(keyspace, arg(args, 1));
+    if (updates.length > 1) set.prefetchUpdates(updates);
+    const { size } = set;
+    let changed = 0;
+    let score: number | undefined;
+    for (const update of updates) {
+      const before = set.score(update.member);
+      score = nextScore(options, before, update.score);
+      if (score === undefined || score === before) continue;
+      set.change(update.member, before, score);
+      changed++;
+    }
+    if (changed > 0) saveSet(keyspace, arg(args, 1), set, options & INCR ? 'zincr' : 'zadd');
+    if (options & INCR) return scoreReply(score);
+    return options & CH ? changed : set.size - size;
+  };
+}
+
+/** 0: the argument is no option. */
+function optionAt(args: readonly Buffer[], at: number): number {
+  const word = args[at];
+  // Most calls have a score here.
+  if (word === undefined || (word[0] ?? 0) < FIRST_LETTER) return 0;
+  const index = OPTIONS.findIndex((option) => isWord(word, option));
+  return index < 0 ? 0 : 1 << index;
+}
+
+function checkOptions(options: number, argumentsLeft: number): void {
+  if (argumentsLeft === 0 || argumentsLeft % 2 !== 0) throw SYNTAX_ERROR;
+  if (options & NX && options & XX) {
+    throw new RedisError('ERR XX and NX options at the same time are not compatible');
+  }
+  if ((options & NX && options & (GT | LT)) || (options & GT && options & LT)) {
+    throw new RedisError('ERR GT, LT, and/or NX options at the same time are not compatible');
+  }
+  if (options & INCR && argumentsLeft > 2) {
+    throw new RedisError('ERR INCR option supports a single increment-element pair');
+  }
+}
+
+function updatesOf(args: readonly Buffer[], first: number): ScoredMember[] {
+  const updates: ScoredMember[] = [];
+  for (let i = first; i < args.length; i += 2) {
+    const score = parseDouble(arg(args, i));
+    if (score === undefined) throw NOT_A_FLOAT;
+    updates.push({ member: arg(args, i + 1), score });
+  }
+  return updates;
+}
+
+/** undefined: the options forbid the update. */
+function nextScore(options: number, before: number | undefined, given: number): number | undefined {
+  if (before === undefined) return options & XX ? undefined : given;
+  if (options & NX) return undefined;
+  const score = options & INCR ? before + given : given;
+  if (Number.isNaN(score)) throw NAN_SCORE;
+  if ((options & GT && score <= before) || (options & LT && score >= before)) return undefined;
+  return score;
+}

@@ -1,0 +1,85 @@
+/** Commands on members of a sorted set that are named, drawn or scanned. */
+import { formatG } from '../../../base/float-text.js';
+import type { KeyCommand } from '../../command.js';
+import { matchesGlob } from '../../protocol/glob-pattern.js';
+import type { Keyspace } from '../../keyspace/keyspace.js';
+import type { Reply } from '../../protocol/reply.js';
+import { SortedSet } from '../../types/zset/sorted-set.js';
+import { arg } from '../data-arguments.js';
+import { cursorNumber, scanOptionsOf } from '../scan-arguments.js';
+import { randomCountArg, randomMembers, randomSlot } from '../table/random-members.js';
+import { scanStep } from '../table/table-scan.js';
+import { membersReply, pairReply, saveSet, scoreReply } from './results.js';
+
+/** A listpack of Redis holds whole scores up to this as integers, and ZSCAN shows all their digits. */
+const COMPACT_INTEGER_MAX = 2 ** 62;
+
+export function zcard(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return SortedSet.open(keyspace, arg(args, 1)).size;
+}
+
+export function zscore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  return scoreReply(SortedSet.open(keyspace, arg(args, 1)).score(arg(args, 2)));
+}
+
+export function zmscore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const set = SortedSet.open(keyspace, arg(args, 1));
+  const members = args.slice(2);
+  set.prefetchScores(() => members);
+  return members.map((member) => scoreReply(set.score(member)));
+}
+
+/** ZRANK and ZREVRANK. */
+export function rankFrom(end: 'min' | 'max'): KeyCommand['run'] {
+  return (keyspace, args) => {
+    const set = SortedSet.open(keyspace, arg(args, 1));
+    const rank = set.rank(arg(args, 2));
+    if (rank === undefined) return null;
+    return end === 'min' ? rank : set.size - 1 - rank;
+  };
+}
+
+export function zrem(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const set = SortedSet.open(keyspace, arg(args, 1));
+  const deleted = set.delete(args.slice(2));
+  if (deleted > 0) saveSet(keyspace, arg(args, 1), set, 'zrem');
+  return deleted;
+}
+
+export function zrandmember(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const count = args.length > 2 ? randomCountArg(args, 'withscores') : undefined;
+  const withScores = args.length > 3;
+  const set = SortedSet.open(keyspace, arg(args, 1));
+  const { size } = set;
+  if (count === undefined) return set.atRanks([randomSlot(keyspace, size)])[0]?.member ?? null;
+  // Redis gives a whole set in descending order.
+  if (size === 0 || count >= size) return membersReply(keyspace, set.entries(), withScores, true);
+  const drawn = randomMembers(keyspace, size, count, (ranks) =>
+    set.atRanks(ranks).map((entry) => (withScores ? pairReply(entry) : entry.member)),
+  );
+  return withScores && keyspace.protocol === 2 ? drawn.flat() : drawn;
+}
+
+/** A small set comes in one step, as in Redis. For the cursors of a large one see table-scan.ts. */
+export function zscan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  const cursor = cursorNumber(arg(args, 2));
+  const set = SortedSet.open(keyspace, arg(args, 1));
+  if (set.size === 0) return ['0', []];
+  const { pattern, count } = scanOptionsOf(args, 3);
+  const isWanted = (member: Uint8Array): boolean =>
+    pattern === undefined || matchesGlob(pattern, member);
+  const isWhole = set.isCompact || !set.hasSlots;
+  const [start, end] = isWhole ? [0, set.size] : scanStep(set.size, cursor, count);
+  const found = isWhole
+    ? set.slice(start, end).filter(({ member }) => isWanted(member))
+    : set.inSlots(start, end, isWanted);
+  return [
+    String(start),
+    found.flatMap(({ member, score }) => [member, scanText(score, set.isCompact)]),
+  ];
+}
+
+function scanText(score: number, isCompact: boolean): string {
+  const isInteger = isCompact && Number.isInteger(score) && Math.abs(score) <= COMPACT_INTEGER_MAX;
+  return isInteger ? String(BigInt(score)) : formatG(score, 17);
+}

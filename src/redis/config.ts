@@ -1,0 +1,359 @@
+/**
+ * The settings of CONFIG GET and CONFIG SET. Few can change; the others are there because clients ask for them, and
+ * say how things are. Texts of errors are those of Redis.
+ */
+import { GIB, MIB } from '../base/limits.js';
+import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './session/client-output.js';
+import { matchesGlob } from './protocol/glob-pattern.js';
+import { DATABASES } from './keyspace/row-keys.js';
+import { DEFAULT_SETTINGS } from './keyspace/settings.js';
+import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/event-flags.js';
+import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
+import { BULK_BYTES_MAX } from './protocol/resp-reader.js';
+
+/** always: every write waits for the disk. everysec: the disk has it within a second. no: when the system likes. */
+export const APPEND_FSYNC = ['always', 'everysec', 'no'] as const;
+export type AppendFsync = (typeof APPEND_FSYNC)[number];
+
+export const CLIENTS_MAX_DEFAULT = 10_000;
+const CLIENTS_MAX_LIMIT = 1_000_000;
+const SLOWLOG_LENGTH_LIMIT = 100_000;
+
+export interface GatewayConfigInput {
+  readonly appendFsync?: AppendFsync;
+  /** Empty: nobody is asked. */
+  readonly password?: string;
+  readonly clientsMax?: number;
+  /** As many clients as the system has room for; clientsMax is never more. */
+  readonly clientsRoom?: number;
+  /** Without a password only clients of this machine are let in. Default true. */
+  readonly isProtected?: boolean;
+  /** Seconds after which an idle client is closed; 0: never. */
+  readonly timeoutSeconds?: number;
+  /** Microseconds; negative: nothing is logged. */
+  readonly slowlogMicroseconds?: number;
+  /** For replies that clients do not read, all together, bytes. */
+  readonly outputBytesMax?: number;
+  /** As in KeyspaceSettings. Default: memory is never short. */
+  readonly usedMemoryShare?: () => number;
+  /** notify-keyspace-events, as `parseEventFlags` gives it. */
+  readonly eventFlags?: number;
+  /** Longest run of a script, milliseconds. */
+  readonly scriptMsMax?: number | undefined;
+  /** Settings that cannot change, by name. */
+  readonly fixed?: Readonly<Record<string, string>>;
+}
+
+interface Setting {
+  readonly get: () => string;
+  /** Returns what is wrong, or undefined when it is set. Absent: it cannot change. */
+  readonly set?: (text: string) => string | undefined;
+}
+
+export class GatewayConfig {
+  appendFsync: AppendFsync;
+  password: Buffer;
+  clientsMax: number;
+  readonly clientsRoom: number;
+  timeoutSeconds: number;
+  slowlogMicroseconds: number;
+  slowlogLength: number;
+  bulkBytesMax: number;
+  streamNodeEntries: number;
+  /** Keys that are tracked for the caches of clients; 0: any number. */
+  trackedKeysMax: number;
+  /** After a script has run for so long, other clients are told BUSY; 0: never. */
+  busyMs: number;
+  scriptMsMax: number;
+  readonly outputBytesMax: number;
+  readonly usedMemoryShare: () => number;
+  pushLimit: PushLimit;
+  eventFlags: number;
+  /** While there is no password, only clients of this machine are let in. */
+  isProtected: boolean;
+  /** DEBUG SET-ACTIVE-EXPIRE: expired keys are removed in the background. */
+  isExpiryActive: boolean;
+  /** Called after something was set. */
+  onChange: () => void;
+  readonly #settings: ReadonlyMap<string, Setting>;
+
+  constructor(input: GatewayConfigInput = {}) {
+    this.appendFsync = input.appendFsync ?? 'everysec';
+    this.password = Buffer.from(input.password ?? '');
+    this.clientsRoom = input.clientsRoom ?? Infinity;
+    this.clientsMax = Math.min(input.clientsMax ?? CLIENTS_MAX_DEFAULT, this.clientsRoom);
+    this.timeoutSeconds = input.timeoutSeconds ?? 0;
+    this.slowlogMicroseconds = input.slowlogMicroseconds ?? 10_000;
+    this.slowlogLength = 128;
+    this.busyMs = 5000;
+    this.scriptMsMax = input.scriptMsMax ?? 20_000;
+    this.bulkBytesMax = BULK_BYTES_MAX;
+    this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
+    this.trackedKeysMax = 1_000_000;
+    this.usedMemoryShare = input.usedMemoryShare ?? DEFAULT_SETTINGS.usedMemoryShare;
+    this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
+    this.pushLimit = PUSH_LIMIT_DEFAULT;
+    this.eventFlags = input.eventFlags ?? 0;
+    this.isExpiryActive = true;
+    this.isProtected = input.isProtected ?? true;
+    this.onChange = () => undefined;
+    this.#settings = new Map([
+      ...this.#changing(),
+      number('stream-node-max-entries', 0, Number.MAX_SAFE_INTEGER, this, 'streamNodeEntries'),
+      number('tracking-table-max-keys', 0, Number.MAX_SAFE_INTEGER, this, 'trackedKeysMax'),
+      ...tuningSettings(),
+      ...fixedSettings(input.fixed ?? {}),
+    ]);
+  }
+
+  /** Hard limit, soft limit, seconds, as Redis has it. */
+  #outputLimit(): string {
+    const normal = `${UNREAD_BYTES_MAX} ${this.outputBytesMax} ${UNREAD_MS_MAX / 1000}`;
+    const { hardBytes, softBytes, softSeconds } = this.pushLimit;
+    return `normal ${normal} slave 0 0 0 pubsub ${hardBytes} ${softBytes} ${softSeconds}`;
+  }
+
+  /** Only the class pubsub can change. Limits for replicas are accepted: there are none. */
+  #setOutputLimit(text: string): string | undefined {
+    const words = text.toLowerCase().split(' ');
+    if (words.length % 4 !== 0) return 'Wrong number of arguments in buffer limit configuration.';
+    let limit = this.pushLimit;
+    for (let i = 0; i < words.length; i += 4) {
+      const [name = '', ...numbers] = words.slice(i, i + 4);
+      if (!['normal', 'slave', 'replica', 'pubsub'].includes(name)) {
+        return 'Invalid client class specified in buffer limit configuration.';
+      }
+      const [hardBytes = -1, softBytes = -1, softSeconds = -1] = numbers.map(parseSize);
+      if (Math.min(hardBytes, softBytes, softSeconds) < 0) {
+        return 'Error in hard, soft or soft_seconds setting in buffer limit configuration.';
+      }
+      if (name === 'pubsub') limit = { hardBytes, softBytes, softSeconds };
+      const isSame = this.#outputLimit().startsWith(
+        `normal ${hardBytes} ${softBytes} ${softSeconds} `,
+      );
+      if (name === 'normal' && !isSame) return "can't set the limits of the class normal";
+    }
+    this.pushLimit = limit;
+    return undefined;
+  }
+
+  #setEventFlags(text: string): string | undefined {
+    const flags = parseEventFlags(text);
+    if (flags === undefined) return EVENT_FLAGS_PROBLEM;
+    this.eventFlags = flags;
+    return undefined;
+  }
+
+  /** Names and values, of which the name matches one of the patterns. */
+  matching(patterns: readonly Buffer[]): [name: string, value: string][] {
+    const lower = patterns.map((pattern) => Buffer.from(pattern.toString('latin1').toLowerCase()));
+    const found: [string, string][] = [];
+    for (const [name, setting] of this.#settings) {
+      const bytes = Buffer.from(name);
+      // Monitoring tools record the reply to CONFIG GET *, so the password is returned only when it is asked for by name.
+      const isSecret = name === 'requirepass' && this.password.length > 0;
+      const matches = (pattern: Buffer): boolean =>
+        isSecret ? pattern.equals(bytes) : matchesGlob(pattern, bytes);
+      if (lower.some(matches)) found.push([name, setting.get()]);
+    }
+    return found;
+  }
+
+  /** Sets all or none. Returns the text of an error, without its code. */
+  setAll(pairs: readonly (readonly [name: string, value: string])[]): string | undefined {
+    const names = new Set<string>();
+    for (const [name, value] of pairs) {
+      const problem = this.#problemOf(name, value, names);
+      if (problem !== undefined) return problem;
+    }
+    const undo: (() => void)[] = [];
+    for (const [name, value] of pairs) {
+      const setting = this.#settings.get(name);
+      const before = setting?.get() ?? '';
+      const problem = setting?.set?.(value);
+      if (problem !== undefined) {
+        for (const step of undo.reverse()) step();
+        return failed(name, problem);
+      }
+      undo.push(() => setting?.set?.(before));
+    }
+    this.onChange();
+    return undefined;
+  }
+
+  #problemOf(name: string, value: string, names: Set<string>): string | undefined {
+    const setting = this.#settings.get(name);
+    if (setting === undefined) {
+      return `Unknown option or number of arguments for CONFIG SET - '${name}'`;
+    }
+    if (names.has(name)) return failed(name, 'duplicate parameter');
+    names.add(name);
+    // What is so already may be set.
+    if (setting.set === undefined && setting.get() !== value) {
+      return failed(name, "can't set immutable config");
+    }
+    return undefined;
+  }
+
+  #clientsSetting(): Setting {
+    const [, setting] = number('maxclients', 1, CLIENTS_MAX_LIMIT, this, 'clientsMax');
+    const set = (text: string): string | undefined => {
+      const before = this.clientsMax;
+      const problem = setting.set?.(text);
+      if (problem !== undefined || this.clientsMax <= this.clientsRoom) return problem;
+      this.clientsMax = before;
+      return `The operating system is not able to handle the specified number of clients, try with ${this.clientsRoom}`;
+    };
+    return { get: setting.get, set };
+  }
+
+  #changing(): [string, Setting][] {
+    return [
+      [
+        'appendfsync',
+        {
+          get: () => this.appendFsync,
+          set: (text) => {
+            const chosen = APPEND_FSYNC.find((one) => one === text.toLowerCase());
+            if (chosen === undefined) {
+              return 'argument(s) must be one of the following: everysec, always, no';
+            }
+            this.appendFsync = chosen;
+            return undefined;
+          },
+        },
+      ],
+      [
+        'requirepass',
+        {
+          get: () => this.password.toString(),
+          set: (text) => {
+            this.password = Buffer.from(text);
+            return undefined;
+          },
+        },
+      ],
+      [
+        'protected-mode',
+        {
+          get: () => (this.isProtected ? 'yes' : 'no'),
+          set: (text) => {
+            const word = text.toLowerCase();
+            if (word !== 'yes' && word !== 'no') return "argument must be 'yes' or 'no'";
+            this.isProtected = word === 'yes';
+            return undefined;
+          },
+        },
+      ],
+      [
+        'client-output-buffer-limit',
+        { get: () => this.#outputLimit(), set: (text) => this.#setOutputLimit(text) },
+      ],
+      [
+        'notify-keyspace-events',
+        { get: () => eventFlagsText(this.eventFlags), set: (text) => this.#setEventFlags(text) },
+      ],
+      ['maxclients', this.#clientsSetting()],
+      number('timeout', 0, 2 ** 31 - 1, this, 'timeoutSeconds'),
+      number('slowlog-log-slower-than', -1, 2 ** 53 - 1, this, 'slowlogMicroseconds'),
+      number('slowlog-max-len', 0, SLOWLOG_LENGTH_LIMIT, this, 'slowlogLength'),
+      number('proto-max-bulk-len', MIB, BULK_BYTES_MAX, this, 'bulkBytesMax'),
+      number('busy-reply-threshold', 0, 2 ** 53 - 1, this, 'busyMs'),
+      number('lua-time-limit', 0, 2 ** 53 - 1, this, 'busyMs'),
+      number('nokv-script-time-limit', 1, 2 ** 31 - 1, this, 'scriptMsMax'),
+    ];
+  }
+}
+
+function number<Field extends string>(
+  name: string,
+  min: number,
+  max: number,
+  config: Record<NoInfer<Field>, number>,
+  field: Field,
+): [string, Setting] {
+  return [
+    name,
+    {
+      get: () => config[field].toString(),
+      set: (text) => {
+        const value = parseSize(text);
+        if (value === undefined) return "argument couldn't be parsed into an integer";
+        if (value < min || value > max) {
+          return `argument must be between ${min} and ${max} inclusive`;
+        }
+        config[field] = value;
+        return undefined;
+      },
+    },
+  ];
+}
+
+/** An integer, maybe with a unit as in redis.conf. */
+function parseSize(text: string): number | undefined {
+  const match = /^(-?\d{1,16})(b|k|kb|m|mb|g|gb)?$/i.exec(text);
+  if (match === null) return undefined;
+  const unit = UNITS[(match[2] ?? 'b').toLowerCase()] ?? 1;
+  return Number(match[1]) * unit;
+}
+
+const UNITS: Readonly<Record<string, number>> = {
+  b: 1,
+  k: 1000,
+  kb: 1024,
+  m: 1_000_000,
+  mb: MIB,
+  g: 1_000_000_000,
+  gb: GIB,
+};
+
+function failed(name: string, why: string): string {
+  return `CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
+}
+
+/** How things are, in the words of redis.conf. */
+const FIXED: Readonly<Record<string, string>> = {
+  save: '',
+  appendonly: 'yes',
+  'aof-use-rdb-preamble': 'no',
+  maxmemory: '0',
+  'maxmemory-policy': 'noeviction',
+  databases: String(DATABASES),
+  'tcp-keepalive': '60',
+  'tcp-backlog': '511',
+  'cluster-enabled': 'no',
+  'client-query-buffer-limit': GIB.toString(),
+  'io-threads': '1',
+  hz: '10',
+  'rename-command': '',
+  'lazyfree-lazy-user-flush': 'no',
+};
+
+function fixedSettings(given: Readonly<Record<string, string>>): [string, Setting][] {
+  return Object.entries({ ...FIXED, ...given }).map(([name, value]) => [
+    name,
+    { get: () => value },
+  ]);
+}
+
+/** How Redis lays out values in memory, with its defaults. Programs set these; here they are kept and change nothing. */
+const TUNING: Readonly<Record<string, number>> = {
+  'hash-max-listpack-entries': 512,
+  'hash-max-listpack-value': 64,
+  'hll-sparse-max-bytes': 3000,
+  'list-compress-depth': 0,
+  'list-max-listpack-size': -2,
+  'set-max-intset-entries': 512,
+  'stream-node-max-bytes': 4096,
+  'zset-max-listpack-entries': 128,
+  'zset-max-listpack-value': 64,
+};
+
+function tuningSettings(): [string, Setting][] {
+  return Object.entries(TUNING).flatMap(([name, value]) => {
+    const min = value < 0 ? Number.MIN_SAFE_INTEGER : 0;
+    const [, setting] = number(name, min, Number.MAX_SAFE_INTEGER, { value }, 'value');
+    const names = new Set([name, name.replace('listpack', 'ziplist')]);
+    return Array.from(names, (one): [string, Setting] => [one, setting]);
+  });
+}

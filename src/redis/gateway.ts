@@ -1,0 +1,485 @@
+/**
+ * The Redis server without its sockets: takes connections from a listener, knows every client, and does what is due
+ * by time (expiry, idle clients, the sync of every second). The store under it is a Backend; the gateway closes
+ * neither it nor the listeners.
+ */
+import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
+import { NokvError } from '../base/errors.js';
+import { runSoon } from '../base/microtask.js';
+import { DENIED, isOfThisMachine } from './session/admission.js';
+import type { Backend } from './backend.js';
+import { BlockedClients } from './blocking/blocked-clients.js';
+import { WaitLines } from './blocking/wait-lines.js';
+import { Bodies } from './bodies.js';
+import type { Client, Command, Entry, ServerFacts } from './session/client.js';
+import { OutputBudget } from './session/client-output.js';
+import { ClientPause } from './session/client-pause.js';
+import type { DataCommand } from './command.js';
+import { commandTable, missingCommands } from './commands/all-commands.js';
+import type { CommandTable } from './command-table.js';
+import type { GatewayConfig } from './config.js';
+import { GatewayCounters, gatewayStats } from './stats/counters.js';
+import { shown, storeError, unsupportedCommand } from './protocol/error-text.js';
+import { FailureLog } from './stats/failure-log.js';
+import { Reaper } from './keyspace/reaper.js';
+import { NameCache } from './protocol/name-cache.js';
+import { Broker } from './push/broker.js';
+import { Monitors } from './push/monitors.js';
+import { QuickGet, type QuickGetHost } from './session/quick-get.js';
+import { AbortedError, RedisError, type Reply } from './protocol/reply.js';
+import { SlotPool } from './session/reply-queue.js';
+import { RespWriter } from './protocol/resp-writer.js';
+import type { ScriptTools } from './scripting/script-engine.js';
+import { Scripts } from './scripting/scripts.js';
+import { LINGER_MS, Session } from './session/session.js';
+import type { Drained, SessionHost } from './session/session-host.js';
+import { Slowlog } from './stats/slowlog.js';
+import { MicrosecondCounter } from './protocol/time-replies.js';
+import { Tracking } from './tracking/tracking.js';
+
+const TICK_MS = 100;
+const TICKS_PER_SECOND = 10;
+/** Steps of expiry in one tick; a step is short, but clients come first. */
+const EXPIRY_STEPS_MAX = 16;
+/** The wall clock is read again when a command comes or ends so long after it was read. */
+const WALL_STALE_MS = 0.5;
+const CLIENTS_MAX_REACHED = Buffer.from('-ERR max number of clients reached\r\n');
+/** Connections that were refused and are still there. */
+const REFUSED_MAX = 64;
+const RUN_ID_DIGITS = 40;
+const NOTHING = new Uint8Array(0);
+
+export interface GatewayOptions {
+  readonly backend: Backend;
+  /** Commands on keys and values. */
+  readonly commands: readonly DataCommand[];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+  readonly config: GatewayConfig;
+  readonly facts: ServerFacts;
+  /** Without them, scripts are refused. */
+  readonly scriptTools?: ScriptTools;
+  /** SHUTDOWN was called. */
+  readonly onShutdown: () => void;
+}
+
+export class Gateway implements SessionHost, QuickGetHost {
+  readonly backend: Backend;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly config: GatewayConfig;
+  readonly facts: ServerFacts;
+  readonly table: CommandTable<Command>;
+  readonly counters: GatewayCounters;
+  readonly slowlog: Slowlog;
+  readonly microseconds: MicrosecondCounter;
+  readonly scripts: Scripts | undefined;
+  readonly slots: SlotPool;
+  readonly pause: ClientPause;
+  readonly broker: Broker;
+  readonly monitors: Monitors;
+  readonly tracking: Tracking;
+  readonly waitLines: WaitLines;
+  readonly bodies: Bodies;
+  readonly blocked: BlockedClients;
+  readonly names: NameCache;
+  readonly outputBudget: OutputBudget;
+  readonly writer: RespWriter;
+  readonly quickGet: QuickGet | undefined;
+  readonly runId: string;
+  readonly startedMs: number;
+  wallMs: number;
+  /** Uniform in [0, 1). */
+  readonly randomFraction: () => number;
+  /** Why commands of Redis are not here, by name. */
+  readonly #missing: ReadonlyMap<string, string>;
+  readonly #log: Log;
+  readonly #failures: FailureLog;
+  readonly #reaper: Reaper;
+  readonly #onShutdown: () => void;
+  readonly #sessions: Map<number, Session>;
+  /** Those with replies to send. */
+  readonly #drained: Drained[];
+  readonly #drainAll: () => void;
+  #nextId: number;
+  #refusedCount: number;
+  #timer: Timer | undefined;
+  #ticks: number;
+  #isExpiring: boolean;
+  #hasExpiryFailed: boolean;
+  #isSyncing: boolean;
+  /** Written since the last sync began. */
+  #isDirty: boolean;
+  #hasSyncFailed: boolean;
+  #lastSaveMs: number;
+  /** Monotonic milliseconds when the last command had run. */
+  #lastMs: number;
+  /** As wallMs, by the monotonic clock. */
+  #wallReadMs: number;
+  #commandsAtSecond: number;
+  #onEmpty: (() => void) | undefined;
+  #isClosing: boolean;
+
+  constructor(options: GatewayOptions) {
+    this.backend = options.backend;
+    this.clock = options.clock;
+    this.random = options.random;
+    this.config = options.config;
+    this.facts = options.facts;
+    this.scripts = options.scriptTools && new Scripts(this, options.log, options.scriptTools);
+    this.table = commandTable(options.commands, this.scripts, () => this.facts.process());
+    this.#missing = missingCommands(this.table);
+    this.counters = new GatewayCounters();
+    this.slowlog = new Slowlog();
+    this.microseconds = new MicrosecondCounter(options.random);
+    this.slots = new SlotPool();
+    this.pause = new ClientPause(options.clock, () => this.#resumeClients());
+    this.broker = new Broker(this.backend.relay, () => this.#dropSubscribers());
+    this.monitors = new Monitors(options.clock);
+    this.tracking = new Tracking(this);
+    this.waitLines = new WaitLines(this.backend.relay, (line) => void this.blocked.serve([line]));
+    this.bodies = new Bodies(this, (lines) => this.blocked.serve(lines));
+    this.blocked = new BlockedClients(this);
+    this.backend.onExpired = (row) => this.#onExpired(row);
+    this.names = new NameCache();
+    this.outputBudget = new OutputBudget(options.config.outputBytesMax);
+    this.writer = new RespWriter();
+    const get = this.table.find(Buffer.from('get'));
+    const isQuick = get !== undefined && options.backend.find !== undefined;
+    this.quickGet = isQuick ? new QuickGet(this, get) : undefined;
+    this.runId = hexDigits(options.random, RUN_ID_DIGITS);
+    this.startedMs = options.clock.nowMs();
+    this.randomFraction = () => options.random.u32() / 4_294_967_296;
+    this.#log = options.log;
+    this.#failures = new FailureLog(options.clock, options.log);
+    this.#reaper = new Reaper(options.backend, options.clock, options.log);
+    this.#onShutdown = options.onShutdown;
+    this.#sessions = new Map();
+    this.#drained = [];
+    // One microtask for all that a commit has answered.
+    this.#drainAll = () => {
+      this.onTurn();
+      for (const session of this.#drained.splice(0)) session.drain();
+    };
+    this.#nextId = 1;
+    this.#refusedCount = 0;
+    this.#timer = undefined;
+    this.#ticks = 0;
+    this.#isExpiring = false;
+    this.#hasExpiryFailed = false;
+    this.#isSyncing = false;
+    this.#isDirty = false;
+    this.#hasSyncFailed = false;
+    this.#lastSaveMs = this.startedMs;
+    this.#lastMs = options.clock.monotonicMs();
+    this.#wallReadMs = this.#lastMs;
+    this.wallMs = this.startedMs;
+    this.#commandsAtSecond = 0;
+    this.#onEmpty = undefined;
+    this.#isClosing = false;
+    this.config.onChange = () => this.#applyConfig();
+    this.#applyConfig();
+  }
+
+  get clients(): ReadonlyMap<number, Session> {
+    return this.#sessions;
+  }
+
+  get lastSaveMs(): number {
+    return this.#lastSaveMs;
+  }
+
+  /** The `redis` object of the stats. */
+  stats(): Readonly<Record<string, unknown>> {
+    return gatewayStats(
+      this.counters,
+      this.table,
+      this.#sessions.size,
+      this.backend.expiredKeys ?? 0,
+    );
+  }
+
+  // Connections.
+
+  /** For `Net.listen`. `isKnown`: the client has shown a certificate. */
+  accept(connection: Connection, isKnown = false): ConnectionHandler {
+    const reason = this.#refusalOf(connection, isKnown);
+    if (reason !== undefined) {
+      this.counters.connectionsRefused++;
+      return this.#refuse(connection, reason);
+    }
+    const session = new Session(this, connection, this.#nextId++, this.clock.nowMs());
+    this.#sessions.set(session.id, session);
+    this.counters.connectionsAccepted++;
+    return session;
+  }
+
+  /** What somebody is told who is not let in; empty: nothing. */
+  #refusalOf({ remoteAddress }: Connection, isKnown: boolean): Uint8Array | undefined {
+    const { config } = this;
+    if (this.#isClosing) return NOTHING;
+    if (this.#sessions.size >= config.clientsMax) return CLIENTS_MAX_REACHED;
+    const isOpen = isKnown || !config.isProtected || config.password.length > 0;
+    return isOpen || isOfThisMachine(remoteAddress) ? undefined : DENIED;
+  }
+
+  /** Gives the client a moment to read why, unless so many are turned away that they would take the room of others. */
+  #refuse(connection: Connection, reason: Uint8Array): ConnectionHandler {
+    if (reason.length > 0) connection.write(reason);
+    connection.end();
+    let timer: Timer | undefined;
+    if (this.#refusedCount >= REFUSED_MAX) connection.destroy();
+    else timer = this.clock.setTimer(LINGER_MS, () => connection.destroy());
+    this.#refusedCount++;
+    return {
+      onData: () => undefined,
+      onDrain: () => undefined,
+      onEnd: () => connection.destroy(),
+      onClose: () => {
+        timer?.cancel();
+        this.#refusedCount--;
+      },
+    };
+  }
+
+  onSessionClosed(session: Client): void {
+    this.#sessions.delete(session.id);
+    if (this.#sessions.size === 0) this.#onEmpty?.();
+  }
+
+  drainSoon(session: Drained): void {
+    if (this.#drained.push(session) === 1) runSoon(this.#drainAll);
+  }
+
+  // Commands.
+
+  /** Why a command of Redis is not here; undefined for one that Redis has not either. */
+  unsupported(name: Buffer): RedisError | undefined {
+    const lower = shown(name, 32).toLowerCase();
+    const reason = this.#missing.get(lower);
+    return reason === undefined ? undefined : unsupportedCommand(lower, reason);
+  }
+
+  /** A command ran; its reply may still wait for the disk. */
+  onExecuted(session: Client, entry: Entry, args: readonly Buffer[]): void {
+    const slowMs = this.measure(entry);
+    if (slowMs >= 0) this.logSlow(session, args, slowMs);
+  }
+
+  measure(entry: Entry): number {
+    const nowMs = this.clock.monotonicMs();
+    const ms = nowMs - this.#lastMs;
+    this.#lastMs = nowMs;
+    if (nowMs - this.#wallReadMs >= WALL_STALE_MS) this.#readWall();
+    this.counters.commands++;
+    entry.calls++;
+    entry.totalMs += ms;
+    entry.latency.record(ms);
+    if (entry.mayWrite) this.#isDirty = true;
+    const slowMs = this.config.slowlogMicroseconds / 1000;
+    return ms >= slowMs && slowMs >= 0 && entry.isInSlowlog ? ms : -1;
+  }
+
+  /** A write that was under way during a sync is not in it: the next one is due. */
+  onWriteAnswered(): void {
+    this.#isDirty = true;
+  }
+
+  /** A turn begins: what went before is nobody's time. */
+  onTurn(): void {
+    this.#lastMs = this.clock.monotonicMs();
+    if (this.#lastMs - this.#wallReadMs >= WALL_STALE_MS) this.#readWall();
+  }
+
+  #readWall(): void {
+    this.wallMs = this.clock.nowMs();
+    this.#wallReadMs = this.#lastMs;
+  }
+
+  logSlow(session: Client, args: readonly Buffer[], ms: number): void {
+    this.counters.slowCommands++;
+    this.slowlog.add(
+      {
+        atSeconds: Math.floor(this.clock.nowMs() / 1000),
+        microseconds: Math.round(1000 * ms),
+        args,
+        address: session.remoteAddress,
+        name: session.name,
+      },
+      this.config.slowlogLength,
+    );
+  }
+
+  /** A command ran within EXEC. */
+  onQueuedExecuted(entry: Entry, reply: Reply): void {
+    this.counters.commands++;
+    entry.calls++;
+    if (entry.mayWrite) this.#isDirty = true;
+    if (reply instanceof RedisError) {
+      entry.failed++;
+      this.counters.countError(reply.text);
+    }
+  }
+
+  /** What a client is told when its command threw something else than a RedisError. */
+  errorReply(error: unknown): RedisError {
+    if (error instanceof RedisError) return error;
+    if (error instanceof AbortedError) return error.reply;
+    if (error instanceof NokvError) {
+      this.#failures.add(error.code, error.message);
+      return storeError(error);
+    }
+    this.reportDefect(error);
+    return new RedisError('ERR internal error; the log of the server has it');
+  }
+
+  reportDefect(error: unknown): void {
+    const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
+    this.#log.write('error', 'redis_defect', { stack });
+  }
+
+  onUnread(session: Client): void {
+    const { remoteAddress, name, outputBytes } = session;
+    this.#log.write('warn', 'redis_client_does_not_read', { remoteAddress, name, outputBytes });
+  }
+
+  onHttp(session: Client): void {
+    const { remoteAddress } = session;
+    this.#log.write('warn', 'redis_http_refused', { remoteAddress });
+  }
+
+  // What commands ask for.
+
+  async save(): Promise<void> {
+    this.#isDirty = false;
+    await this.backend.sync();
+    this.#hasSyncFailed = false;
+    this.#lastSaveMs = this.clock.nowMs();
+  }
+
+  shutdown(): void {
+    this.#onShutdown();
+  }
+
+  #resumeClients(): void {
+    for (const session of [...this.#sessions.values()]) session.onPauseOver();
+    // Other gateways of a cluster were not paused.
+    if (!this.#isClosing) this.blocked.serveAll();
+  }
+
+  /** A lost connection is how subscribers of Redis learn that they may have missed messages. */
+  #dropSubscribers(): void {
+    for (const session of this.#sessions.values()) {
+      if (session.subscriptions !== undefined) session.destroy();
+    }
+  }
+
+  #onExpired(row: Uint8Array): void {
+    this.broker.onExpired(row);
+    this.blocked.onExpired(row);
+    this.tracking.onExpired(row);
+  }
+
+  #applyConfig(): void {
+    this.backend.setDurability?.(this.config.appendFsync === 'always' ? 'disk' : 'os');
+    this.broker.setEventFlags(this.config.eventFlags);
+    this.tracking.keys.trim(this.config.trackedKeysMax);
+    this.slowlog.trim(this.config.slowlogLength);
+  }
+
+  // Time.
+
+  start(): void {
+    this.#timer = this.clock.setTimer(TICK_MS, () => {
+      this.#tick();
+      if (!this.#isClosing) this.start();
+    });
+  }
+
+  #tick(): void {
+    // What pauses writers wants the data to stand still.
+    if (this.config.isExpiryActive && !this.#isExpiring && this.pause.mode === 'none') {
+      this.#isExpiring = true;
+      void this.#expire().finally(() => {
+        this.#isExpiring = false;
+      });
+    }
+    if (this.pause.mode === 'none') this.#reaper.wake();
+    if (++this.#ticks % TICKS_PER_SECOND === 0) this.#everySecond();
+  }
+
+  async #expire(): Promise<void> {
+    try {
+      for (let i = 0; i < EXPIRY_STEPS_MAX; i++) {
+        if (!(await this.backend.expireSome())) return;
+        this.#hasExpiryFailed = false;
+        await this.clock.nextTurn();
+      }
+    } catch (error) {
+      // Once, and not in every tick until somebody frees the disk.
+      if (!this.#hasExpiryFailed) this.#report('redis_expiry_failed', error);
+      this.#hasExpiryFailed = true;
+    }
+  }
+
+  #everySecond(): void {
+    this.counters.commandsPerSecond = Math.max(0, this.counters.commands - this.#commandsAtSecond);
+    this.#commandsAtSecond = this.counters.commands;
+    const nowMs = this.clock.nowMs();
+    const idleMsMax = 1000 * this.config.timeoutSeconds;
+    for (const session of this.#sessions.values()) session.onSecond(nowMs, idleMsMax);
+    this.tracking.onSecond();
+    if (this.config.appendFsync !== 'everysec' || !this.#isDirty || this.#isSyncing) return;
+    this.#isSyncing = true;
+    this.save()
+      .catch((error: unknown) => {
+        this.#isDirty = true;
+        // Once, as above.
+        if (!this.#hasSyncFailed) this.#report('redis_sync_failed', error);
+        this.#hasSyncFailed = true;
+      })
+      .finally(() => {
+        this.#isSyncing = false;
+      });
+  }
+
+  #report(event: string, error: unknown): void {
+    const message = error instanceof Error ? error.message : String(error);
+    this.#log.write('warn', event, { message });
+  }
+
+  /**
+   * Takes no more connections, answers what was received, and ends every client: idle ones at once, the others when
+   * they have their replies, all of them after `graceMs`.
+   */
+  async close(graceMs: number): Promise<void> {
+    this.#isClosing = true;
+    this.scripts?.engine.slow.close();
+    this.#timer?.cancel();
+    this.#reaper.stop();
+    // What clients have sent is answered before they go.
+    this.pause.end();
+    for (const session of this.#sessions.values()) session.finish();
+    if (this.#sessions.size === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#onEmpty = resolve;
+      this.clock.setTimer(Math.min(graceMs, LINGER_MS), () => this.#destroyEnded());
+      this.clock.setTimer(graceMs, () => {
+        for (const session of this.#sessions.values()) session.destroy();
+      });
+    });
+  }
+
+  #destroyEnded(): void {
+    for (const session of this.#sessions.values()) {
+      if (session.endedMs > 0 && session.outputBytes === 0) session.destroy();
+    }
+  }
+}
+
+function hexDigits(random: Random, count: number): string {
+  let digits = '';
+  while (digits.length < count) digits += random.u32().toString(16).padStart(8, '0');
+  return digits.slice(0, count);
+}

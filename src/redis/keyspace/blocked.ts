@@ -1,0 +1,19 @@
+/** How a blocking command says that it has nothing to answer yet. */
+import type { Reply } from '../protocol/reply.js';
+import type { CollectionType } from './head.js';
+
+export interface Blocked {
+  /** The command runs again when one of these keys changes and has this type. */
+  readonly keys: readonly Buffer[];
+  readonly type: CollectionType;
+  /** 0: for ever. */
+  readonly timeoutMs: number;
+  /** The answer when the time is over. */
+  readonly timeoutReply: Reply;
+  /** The arguments for the next run, when they differ: XREAD replaces `$` by an id. */
+  readonly args?: readonly Buffer[];
+  /** Of a stream: the consumer group, whose members compete for the same entries. */
+  readonly group?: Buffer;
+  /** The answer when one of the keys is deleted or gets another type. Default: it waits on. */
+  readonly goneReply?: Reply;
+}

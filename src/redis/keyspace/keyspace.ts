@@ -1,0 +1,323 @@
+/**
+ * What data commands see: numbered databases of typed keys, over the rows of a store (backend.ts). One object serves one
+ * run of a body: a command, a transaction or a script.
+ *
+ * On a cluster any read may throw, to fetch what is missing and run the body again. So commands catch nothing but
+ * RedisError, and have no effects but through this object.
+ */
+import {
+  COUNT_NONE,
+  type KeyspaceView,
+  NO_EXPIRY,
+  type StoredValue,
+  type View,
+} from '../backend.js';
+import type { Postponed } from '../postponed.js';
+import { BorrowedBytes, kept, RedisError } from '../protocol/reply.js';
+import type { Protocol } from '../protocol/resp-writer.js';
+import type { Blocked } from './blocked.js';
+import { Collection, type CollectionHost } from './collection.js';
+import { EVENT_KEY_MISS, EVENT_NEW, type KeyspaceListener } from './events.js';
+import {
+  bodyOfHead,
+  type CollectionType,
+  encodeHead,
+  idOfValue,
+  isHead,
+  typeOfValue,
+  type ValueType,
+} from './head.js';
+import { MemoryGuard } from './memory-guard.js';
+import { giveUpRows, moveDue, setOwner } from './ownership.js';
+import { rowKeyOf } from './row-keys.js';
+import { DEFAULT_SETTINGS, type KeyspaceSettings } from './settings.js';
+
+export const WRONG_TYPE = new RedisError(
+  'WRONGTYPE Operation against a key holding the wrong kind of value',
+);
+
+export interface KeyFacts {
+  readonly type: ValueType;
+  /** Wall milliseconds, or NO_EXPIRY. */
+  readonly expiresAt: number;
+}
+
+export class Keyspace implements CollectionHost {
+  readonly view: KeyspaceView;
+  /** The database that keys are in. SELECT in a transaction or a script changes it. */
+  db: number;
+  /** Of the client; some replies have another shape in RESP3. */
+  protocol: Protocol;
+  /** Counts the changes of this body. */
+  writes: number;
+  /**
+   * Set by a blocking command that found nothing. It also returns the reply for a transaction or a script, where nobody
+   * waits.
+   */
+  blocked: Blocked | undefined;
+  /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
+  readyKey: Buffer | undefined;
+  /** The command that runs was called by a script. */
+  isInScript: boolean;
+  /** Monotonic milliseconds at which the scripts of this body are stopped. The first script sets it. */
+  scriptDeadlineMs: number | undefined;
+  /** What an earlier run of this body has thrown to get more time. */
+  resumed: Postponed | undefined;
+  readonly listener: KeyspaceListener | undefined;
+  readonly settings: KeyspaceSettings;
+  #guard: MemoryGuard | undefined;
+  /** The row that was asked for last. A store knows the same array again without a lookup. */
+  #lastKey: Uint8Array | undefined;
+  #lastDb: number;
+  #lastRow: Uint8Array | undefined;
+
+  constructor(
+    view: View,
+    db: number,
+    protocol: Protocol,
+    listener?: KeyspaceListener,
+    settings = DEFAULT_SETTINGS,
+  ) {
+    this.view = view as KeyspaceView;
+    this.db = db;
+    this.protocol = protocol;
+    this.writes = 0;
+    this.blocked = undefined;
+    this.readyKey = undefined;
+    this.isInScript = false;
+    this.scriptDeadlineMs = undefined;
+    this.resumed = undefined;
+    this.listener = listener;
+    this.settings = settings;
+    this.#guard = undefined;
+    this.#lastKey = undefined;
+    this.#lastDb = db;
+    this.#lastRow = undefined;
+  }
+
+  /** Wall milliseconds; the same throughout one body. */
+  get nowMs(): number {
+    return this.view.nowMs;
+  }
+
+  /** In [0, 1). A body that runs again gets the same numbers. */
+  random(): number {
+    return this.view.random();
+  }
+
+  /** Runs `work` in another database. */
+  inDatabase<T>(db: number, work: () => T): T {
+    const before = this.db;
+    this.db = db;
+    try {
+      return work();
+    } finally {
+      this.db = before;
+    }
+  }
+
+  /** Says that these keys are read next, for commands that find their keys in data: see Collection.prefetch. */
+  prefetch(keys: () => Iterable<Uint8Array>): void {
+    this.view.prefetch?.(Array.from(keys(), (key) => rowKeyOf(this.db, key)));
+  }
+
+  /** A keyspace event; `eventClass` is one of events.ts. */
+  notify(eventClass: number, event: string, key: Uint8Array): void {
+    if (this.#isHeard(eventClass)) this.listener?.onEvent(event, this.#rowOf(key));
+  }
+
+  // Keys of any type.
+
+  has(key: Uint8Array): boolean {
+    return this.view.has(this.#rowOf(key));
+  }
+
+  /** Reads no long value. */
+  facts(key: Uint8Array): KeyFacts | undefined {
+    const value = this.view.peek(this.#rowOf(key));
+    if (value === undefined) return undefined;
+    return { type: typeOfValue(value.bytes), expiresAt: value.expiresAt };
+  }
+
+  /** Was it there? A collection of any size costs the same. */
+  delete(key: Uint8Array): boolean {
+    const row = this.#rowOf(key);
+    const value = this.view.peek(row);
+    if (value === undefined) return false;
+    const id = idOfValue(value.bytes);
+    this.#deleteRow(row, value);
+    if (id !== undefined) giveUpRows(this.view, id, value.expiresAt);
+    return true;
+  }
+
+  /** Gives a key that is there another expiry, or NO_EXPIRY. A time that is over deletes it. */
+  expire(key: Uint8Array, expiresAt: number): void {
+    if (expiresAt !== NO_EXPIRY && expiresAt <= this.nowMs) {
+      this.delete(key);
+      return;
+    }
+    const row = this.#rowOf(key);
+    const value = this.view.get(row);
+    if (value === undefined) return;
+    this.writes++;
+    this.view.set(row, value.bytes, expiresAt);
+    const id = idOfValue(value.bytes);
+    if (id !== undefined) moveDue(this.view, id, value.expiresAt, expiresAt);
+  }
+
+  /** Removes a key, and returns what it held. The same command must `attach` that to one key. */
+  detach(key: Uint8Array): StoredValue | undefined {
+    const row = this.#rowOf(key);
+    const value = this.view.get(row);
+    if (value !== undefined) this.#deleteRow(row, value);
+    return value;
+  }
+
+  /** Requires that the key is not there. The rows of a collection stay where they are. */
+  attach(key: Uint8Array, { bytes, expiresAt }: StoredValue): void {
+    const row = this.#rowOf(key);
+    const type = typeOfValue(bytes);
+    this.writes++;
+    if (type === 'string') this.notify(EVENT_NEW, 'new', key);
+    else this.onSave(row, type, true);
+    this.view.set(row, bytes, expiresAt);
+    const id = idOfValue(bytes);
+    if (id !== undefined) setOwner(this.view, id, row);
+  }
+
+  /** Deletes all keys of a database. */
+  clear(db: number): void {
+    this.writes++;
+    this.view.clear(db);
+    this.listener?.onCleared(db);
+  }
+
+  // Strings.
+
+  /** @throws WRONG_TYPE */
+  get(key: Uint8Array): StoredValue | undefined {
+    const value = this.#read(key);
+    if (value === undefined || !isHead(value.bytes)) return value;
+    return { bytes: stringInHead(value.bytes), expiresAt: value.expiresAt };
+  }
+
+  /** The string; undefined for any other type, too. */
+  getIfString(key: Uint8Array): Uint8Array | undefined {
+    const bytes = this.#read(key)?.bytes;
+    if (bytes === undefined || !isHead(bytes)) return bytes;
+    return typeOfValue(bytes) === 'string' ? bodyOfHead(bytes) : undefined;
+  }
+
+  /** As `get`, of the bytes alone, for a command that replies them and does nothing else. */
+  borrow(key: Uint8Array): Uint8Array | BorrowedBytes | undefined {
+    const { view } = this;
+    if (view.borrow === undefined) return this.get(key)?.bytes;
+    const found = view.borrow(this.#rowOf(key));
+    if (found === undefined) {
+      this.notify(EVENT_KEY_MISS, 'keymiss', key);
+      return undefined;
+    }
+    const isPlain =
+      found instanceof BorrowedBytes
+        ? !isHead(found.bytes, found.start, found.length)
+        : !isHead(found);
+    return isPlain ? found : stringInHead(kept(found) as Uint8Array);
+  }
+
+  /** As View.set. It replaces a value of any type without reading it: the reaper finds rows that have lost their key. */
+  set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    this.view.set(this.#rowToSet(key), storedString(value), expiresAt);
+    this.writes++;
+  }
+
+  /** As View.setFresh. */
+  setFresh(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
+    if (this.view.setFresh === undefined || isHead(value)) {
+      this.set(key, value, expiresAt);
+      return;
+    }
+    this.view.setFresh(this.#rowToSet(key), value, expiresAt);
+    this.writes++;
+  }
+
+  /** As View.alterByte. */
+  alterByte(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined {
+    const before = this.view.alterByte?.(this.#rowOf(key), at, mask, isOn);
+    if (before !== undefined) this.writes++;
+    return before;
+  }
+
+  // Collections.
+
+  /** undefined: the key is not there. @throws WRONG_TYPE */
+  open(key: Uint8Array, type: CollectionType): Collection | undefined {
+    const value = this.#read(key);
+    if (value === undefined) return undefined;
+    if (typeOfValue(value.bytes) !== type) throw WRONG_TYPE;
+    return new Collection(this, this.#rowOf(key), type, value);
+  }
+
+  /** A new one is not stored until it is saved. @throws WRONG_TYPE */
+  openOrCreate(key: Uint8Array, type: CollectionType): Collection {
+    return this.open(key, type) ?? new Collection(this, this.#rowOf(key), type, undefined);
+  }
+
+  /** Deletes what the key holds, and gives a new collection. One that was opened there before can still be read. */
+  replace(key: Uint8Array, type: CollectionType): Collection {
+    const isReplacing = this.delete(key);
+    return new Collection(this, this.#rowOf(key), type, undefined, isReplacing);
+  }
+
+  onRow(valueBytes: number): void {
+    this.#guard ??= new MemoryGuard(this.settings.usedMemoryShare);
+    this.#guard.onRow(valueBytes);
+  }
+
+  onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing = false): void {
+    if (isNew && !isReplacing && this.#isHeard(EVENT_NEW)) this.listener?.onEvent('new', row);
+    this.listener?.onCollectionChanged(row, type, isNew);
+  }
+
+  #read(key: Uint8Array): StoredValue | undefined {
+    const value = this.view.get(this.#rowOf(key));
+    if (value === undefined && this.view.counting !== COUNT_NONE) {
+      this.notify(EVENT_KEY_MISS, 'keymiss', key);
+    }
+    return value;
+  }
+
+  #deleteRow(row: Uint8Array, { bytes }: StoredValue): void {
+    this.writes++;
+    this.view.delete(row);
+    if (typeOfValue(bytes) === 'stream') this.listener?.onCollectionChanged(row, 'stream', false);
+  }
+
+  #rowToSet(key: Uint8Array): Uint8Array {
+    const row = this.#rowOf(key);
+    if (this.#isHeard(EVENT_NEW) && !this.view.has(row)) this.listener?.onEvent('new', row);
+    this.listener?.onStringSet(row);
+    return row;
+  }
+
+  #isHeard(eventClass: number): boolean {
+    return this.listener !== undefined && (this.listener.eventClasses & eventClass) !== 0;
+  }
+
+  #rowOf(key: Uint8Array): Uint8Array {
+    if (key !== this.#lastKey || this.db !== this.#lastDb) {
+      this.#lastKey = key;
+      this.#lastDb = this.db;
+      this.#lastRow = rowKeyOf(this.db, key);
+    }
+    return this.#lastRow as Uint8Array;
+  }
+}
+
+function storedString(value: Uint8Array): Uint8Array {
+  return isHead(value) ? encodeHead('string', undefined, value, value.length) : value;
+}
+
+function stringInHead(head: Uint8Array): Uint8Array {
+  if (typeOfValue(head) !== 'string') throw WRONG_TYPE;
+  return bodyOfHead(head);
+}

@@ -1,0 +1,115 @@
+/**
+ * The keys of the rows that hold Redis data. A key of database 0 is the row with the same bytes. Everything else lies
+ * behind one reserved prefix. Page: docs/internals/redis-storage.md.
+ *
+ *   PREFIX 'A' + db, key        a key of database 1 to 15
+ *   PREFIX 'e', id, tag, name   a row of a collection
+ *   PREFIX 'o', id              which key owns the rows of a collection
+ *   PREFIX 't', u64 time, id    when to check whether these rows are still needed
+ *   PREFIX 0xff, rest           a key of database 0 that begins with PREFIX itself
+ */
+import { KEY_BYTES_MAX } from '../../base/limits.js';
+import { RedisError } from '../protocol/reply.js';
+
+export const DATABASES = 16;
+/** Instead of a database: the row is not a Redis key. */
+export const NO_DATABASE = -1;
+
+/** Behind nearly all keys, so that an import in key order brings a key before the row that names it as an owner. */
+const PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1'); // on disk, frozen
+const FIRST_DATABASE = 0x41;
+const ESCAPED = 0xff;
+/** The prefix and the byte that says what follows. */
+export const SECTION_BYTES = PREFIX.length + 1;
+
+/** Rows from `start` up to, but without, `end`. undefined: no bound. */
+export interface RowSpan {
+  readonly start: Uint8Array;
+  readonly end: Uint8Array | undefined;
+}
+
+export interface BoundedSpan extends RowSpan {
+  readonly end: Uint8Array;
+}
+
+function sectionStart(byte: number): Buffer {
+  return Buffer.concat([PREFIX, Uint8Array.of(byte)]);
+}
+
+function sectionOf(byte: number): BoundedSpan {
+  return { start: sectionStart(byte), end: sectionStart(byte + 1) };
+}
+
+export const ELEMENT_ROWS = sectionOf(0x65);
+export const OWNER_ROWS = sectionOf(0x6f);
+export const DUE_ROWS = sectionOf(0x74);
+/** All rows that are not keys of database 0. */
+export const RESERVED_ROWS: BoundedSpan = { start: PREFIX, end: sectionStart(ESCAPED) };
+/** Where the keys of all databases lie. */
+export const KEY_ROWS: readonly RowSpan[] = [
+  { start: new Uint8Array(1), end: sectionStart(FIRST_DATABASE + DATABASES) },
+  { start: RESERVED_ROWS.end, end: undefined },
+];
+
+/** Does bytes[start, start + length) begin with the reserved prefix? */
+export function hasReservedPrefix(bytes: Uint8Array, start: number, length: number): boolean {
+  if (length < PREFIX.length) return false;
+  for (let i = 0; i < PREFIX.length; i++) if (bytes[start + i] !== PREFIX[i]) return false;
+  return true;
+}
+
+/** The row of a key; in database 0 nearly always the same array. Its length is not checked. */
+export function rowKeyOf(db: number, key: Uint8Array): Uint8Array {
+  if (db === 0 && !hasReservedPrefix(key, 0, key.length)) return key;
+  const rest = db === 0 ? key.subarray(PREFIX.length) : key;
+  const row = Buffer.allocUnsafe(SECTION_BYTES + rest.length);
+  row.set(PREFIX);
+  row[PREFIX.length] = db === 0 ? ESCAPED : FIRST_DATABASE + db;
+  row.set(rest, SECTION_BYTES);
+  return row;
+}
+
+/** The database of the key in a row, or NO_DATABASE. */
+export function databaseOf(row: Uint8Array): number {
+  if (!hasReservedPrefix(row, 0, row.length)) return 0;
+  const section = row[PREFIX.length] ?? 0;
+  if (section === ESCAPED) return 0;
+  const db = section - FIRST_DATABASE;
+  return db > 0 && db < DATABASES ? db : NO_DATABASE;
+}
+
+/** The key as clients know it. Requires a row that has a database. */
+export function keyOfRow(row: Uint8Array): Uint8Array {
+  if (!hasReservedPrefix(row, 0, row.length)) return row;
+  const rest = row.subarray(SECTION_BYTES);
+  return row[PREFIX.length] === ESCAPED ? Buffer.concat([PREFIX, rest]) : rest;
+}
+
+/** Where the keys of a database lie, in order. The empty key of database 0 is in none of them: stores keep it aside. */
+export function spansOf(db: number): readonly RowSpan[] {
+  if (db > 0) return [sectionOf(FIRST_DATABASE + db)];
+  return [
+    { start: new Uint8Array(1), end: RESERVED_ROWS.start },
+    { start: RESERVED_ROWS.end, end: undefined },
+  ];
+}
+
+/** Is a database in a set that has one bit for each? NO_DATABASE never is. */
+export function hasDatabase(databases: number, db: number): boolean {
+  return db >= 0 && (databases & (1 << db)) !== 0;
+}
+
+/** The numbers in such a set. */
+export function databasesIn(databases: number): number[] {
+  const found: number[] = [];
+  for (let db = 0; databases >> db !== 0; db++) if (hasDatabase(databases, db)) found.push(db);
+  return found;
+}
+
+/** @throws RedisError when no store can hold the row of this key */
+export function checkRowKey(row: Uint8Array): void {
+  if (row.length <= KEY_BYTES_MAX) return;
+  const { length } = keyOfRow(row);
+  const max = KEY_BYTES_MAX - (row.length - length);
+  throw new RedisError(`ERR key is too long: ${length} bytes exceed ${max}`);
+}

@@ -1,0 +1,75 @@
+/** Errors as the client sees them: those of Redis word for word, those of the store with code and hint. */
+import type { NokvError } from '../../base/errors.js';
+import { RedisError } from './reply.js';
+
+export const NOAUTH = new RedisError('NOAUTH Authentication required.');
+export const WRONGPASS = new RedisError(
+  'WRONGPASS invalid username-password pair or user is disabled.',
+);
+export const ASTRAY = new RedisError(
+  'ERR DB index is out of range: this connection has selected a database that is not there; SELECT one of 0 to 15 first',
+);
+export const SYNTAX_ERROR = new RedisError('ERR syntax error');
+export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
+
+/** Bytes of arguments that an error repeats, all together. */
+const SHOWN_BYTES_MAX = 128;
+
+export function unknownCommand(args: readonly Buffer[]): RedisError {
+  const name = shown(args[0], SHOWN_BYTES_MAX);
+  let rest = '';
+  for (let i = 1; i < args.length && rest.length < SHOWN_BYTES_MAX; i++) {
+    rest += `'${shown(args[i], SHOWN_BYTES_MAX - rest.length)}' `;
+  }
+  return new RedisError(`ERR unknown command '${name}', with args beginning with: ${rest}`);
+}
+
+export function unsupportedCommand(name: string, reason: string): RedisError {
+  return new RedisError(`ERR '${name}' is not supported by nokv: ${reason}`);
+}
+
+export function wrongArity(name: string): RedisError {
+  return new RedisError(`ERR wrong number of arguments for '${name}' command`);
+}
+
+export function unknownSubcommand(command: string, subcommand: Buffer | undefined): RedisError {
+  return new RedisError(
+    `ERR unknown subcommand '${shown(subcommand, SHOWN_BYTES_MAX)}'. Try ${command.toUpperCase()} HELP.`,
+  );
+}
+
+/** Bytes on one line of text. What is not UTF-8 becomes U+FFFD. */
+export function shown(bytes: Buffer | undefined, lengthMax: number): string {
+  return (bytes ?? Buffer.alloc(0)).toString('utf8', 0, lengthMax).replaceAll(/[\r\n\0]/g, ' ');
+}
+
+const DISK_FAILURES: ReadonlySet<string> = new Set(['NOKV_NO_SPACE', 'NOKV_READ_ONLY', 'NOKV_IO']);
+
+/**
+ * A failure of the store. MISCONF is what clients know of a server that reads and cannot write; its rest names code
+ * and remedy of the real cause.
+ */
+export function storeError(error: NokvError): RedisError {
+  const what = `${oneLine(error.message)} [${error.code}]; ${oneLine(error.hint)}`;
+  const isUnknown = error.outcome === 'unknown';
+  if (DISK_FAILURES.has(error.code)) {
+    const doubt = isUnknown ? '; this write may be stored all the same' : '';
+    return new RedisError(`MISCONF Cannot persist writes: ${what}${doubt}`);
+  }
+  // Clients retry by the first word, so the outcome takes precedence over the code.
+  if (isUnknown) return new RedisError(`UNKNOWN It may be written, or may be yet: ${what}`);
+  switch (error.code) {
+    case 'NOKV_BUSY':
+      return new RedisError(`BUSY ${what}`);
+    case 'NOKV_CONFLICT':
+      return new RedisError(`TRYAGAIN ${what}`);
+    case 'NOKV_TIMEOUT':
+      return new RedisError(`CLUSTERDOWN Nothing was written: ${what}`);
+    default:
+      return new RedisError(`ERR ${what}`);
+  }
+}
+
+function oneLine(text: string): string {
+  return text.replaceAll(/\s+/g, ' ');
+}

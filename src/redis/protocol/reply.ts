@@ -1,0 +1,154 @@
+/**
+ * What a command answers, before it is written in RESP2 or RESP3 (resp-writer.ts).
+ *
+ *   Uint8Array, string      bulk string (a string as its UTF-8 bytes)
+ *   BorrowedBytes           bulk string that lies somewhere in the store
+ *   number, bigint          integer
+ *   null                    nil
+ *   boolean                 RESP3 boolean; RESP2 1 or 0
+ *   readonly Reply[]        array
+ *   BulkArray               array of bulk strings that lie packed in a few buffers
+ *   SimpleString            +OK and the like
+ *   VerbatimText            text for people: RESP3 verbatim string; RESP2 bulk string
+ *   RedisError              an error; thrown or returned, which is the same
+ *   ReplyMap                RESP3 map; RESP2 flat array of names and values
+ *   ReplySet                RESP3 set; RESP2 array
+ *   Double                  RESP3 double; RESP2 bulk string
+ *   Pushes                  several replies in a row; arrays among them are RESP3 pushes
+ *   BigNumber               RESP3 big number; RESP2 bulk string
+ *   NIL_ARRAY               RESP2 "*-1"; RESP3 nil
+ *
+ * A reply belongs to the writer from the moment it is returned: bytes in it must not change any more.
+ */
+import { detach } from '../../base/bytes.js';
+import { formatG } from '../../base/float-text.js';
+
+export type Reply =
+  | Uint8Array
+  | BorrowedBytes
+  | string
+  | number
+  | bigint
+  | null
+  | boolean
+  | readonly Reply[]
+  | BulkArray
+  | SimpleString
+  | VerbatimText
+  | RedisError
+  | ReplyMap
+  | ReplySet
+  | Pushes
+  | Double
+  | BigNumber
+  | typeof NIL_ARRAY;
+
+/**
+ * Bytes in memory of the store, which has one such object for all of them: they are there until it is asked for something
+ * else. Who writes a reply later than at once, or has it beside others, asks `kept` for one that stays.
+ */
+export class BorrowedBytes {
+  bytes: Uint8Array;
+  start: number;
+  length: number;
+
+  constructor() {
+    this.bytes = new Uint8Array(0);
+    this.start = 0;
+    this.length = 0;
+  }
+}
+
+export function kept(reply: Reply): Reply {
+  if (!(reply instanceof BorrowedBytes)) return reply;
+  return detach(reply.bytes, reply.start, reply.length);
+}
+
+export interface BulkSink {
+  writeBytes(bytes: Uint8Array, start: number, length: number): void;
+}
+
+export class BulkArray {
+  /** `writeTo` gives exactly `length` strings. It may be called after the command, so it reads nothing from the store. */
+  constructor(
+    readonly length: number,
+    /** The memory that it holds, about. */
+    readonly heldBytes: number,
+    readonly writeTo: (sink: BulkSink) => void,
+  ) {}
+
+  toArray(): Uint8Array[] {
+    const items: Uint8Array[] = [];
+    this.writeTo({
+      writeBytes: (bytes, start, length) => items.push(bytes.subarray(start, start + length)),
+    });
+    return items;
+  }
+}
+
+/** A status line; holds no CR or LF. */
+export class SimpleString {
+  constructor(readonly text: string) {}
+}
+
+export class VerbatimText {
+  /** `format`: three letters. */
+  constructor(
+    readonly text: string,
+    readonly format = 'txt',
+  ) {}
+}
+
+/**
+ * An error as the client sees it. The text begins with its code in capitals ("ERR ...", "WRONGTYPE ..."), as Redis
+ * words it, and holds no CR or LF. Expected outcomes, so without a stack.
+ */
+export class RedisError {
+  constructor(readonly text: string) {}
+}
+
+/** A command was refused after it had changed something. The whole body is taken back, also a transaction or a script. */
+export class AbortedError extends Error {
+  constructor(readonly reply: RedisError) {
+    super(reply.text);
+  }
+}
+
+export class ReplyMap {
+  constructor(readonly entries: readonly (readonly [Reply, Reply])[]) {}
+}
+
+export class ReplySet {
+  constructor(readonly members: readonly Reply[]) {}
+}
+
+/** Never the reply of a data command. */
+export class Pushes {
+  constructor(readonly frames: Reply[]) {}
+}
+
+export class Double {
+  readonly #text: string | undefined;
+
+  /** `text`: for commands that spell it in another way than `%.17g`. */
+  constructor(
+    readonly value: number,
+    text?: string,
+  ) {
+    this.#text = text;
+  }
+
+  get text(): string {
+    return this.#text ?? formatG(this.value, 17);
+  }
+}
+
+export class BigNumber {
+  constructor(readonly digits: string) {}
+}
+
+export const NIL_ARRAY = Symbol('nil array');
+
+export const OK = new SimpleString('OK');
+export const QUEUED = new SimpleString('QUEUED');
+export const PONG = new SimpleString('PONG');

@@ -1,0 +1,30 @@
+/**
+ * The replies of TIME. The clock has milliseconds only, but queues and rate limiters use the microseconds as names and sort
+ * by them. So the last three digits count the calls of one millisecond.
+ */
+import type { Random } from '../../base/env.js';
+import type { Reply } from './reply.js';
+
+/** A random start makes it unlikely that two gateways say the same. */
+const START_MAX = 500;
+
+export class MicrosecondCounter {
+  readonly #random: Random;
+  #nowMs = 0;
+  #count = 0;
+
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  /** Below 1000. Within one millisecond it grows for at least 500 calls, and repeats after 1,000. */
+  next(nowMs: number): number {
+    if (nowMs !== this.#nowMs) this.#count = this.#random.u32() % START_MAX;
+    this.#nowMs = nowMs;
+    return this.#count++ % 1000;
+  }
+}
+
+export function timeReply(nowMs: number, microseconds: number): Reply {
+  return [String(Math.floor(nowMs / 1000)), String((nowMs % 1000) * 1000 + microseconds)];
+}

@@ -1,0 +1,143 @@
+/** Who has subscribed to what at this gateway, and the delivery of messages to them. Names have one character a byte. */
+import { MIB } from '../../base/limits.js';
+import { type CommitSignal, watchName } from '../backend.js';
+import { matchesGlob } from '../protocol/glob-pattern.js';
+import type { Message } from '../relay.js';
+import { RedisError } from '../protocol/reply.js';
+import type { Receiver } from './receiver.js';
+
+const KINDS = ['channel', 'pattern', 'shard'] as const;
+export type TopicKind = (typeof KINDS)[number];
+
+/** Of a channel or pattern that is subscribed to. */
+const NAME_BYTES_MAX = MIB;
+/** All subscriptions of one client, each with SUBSCRIPTION_BYTES beside its name. */
+const CLIENT_BYTES_MAX = 256 * MIB;
+const SUBSCRIPTION_BYTES = 128;
+/** What the protocol adds to a message, about. */
+const FRAME_BYTES = 32;
+
+const MESSAGE = Buffer.from('message');
+const PMESSAGE = Buffer.from('pmessage');
+const SMESSAGE = Buffer.from('smessage');
+
+/** Those of one client. */
+export class Subscriptions {
+  readonly channel = new Set<string>();
+  readonly pattern = new Set<string>();
+  readonly shard = new Set<string>();
+  bytes = 0;
+}
+
+export interface Subscriber extends Receiver {
+  /** undefined: none. Written by Channels. */
+  subscriptions: Subscriptions | undefined;
+}
+
+export interface Topic {
+  readonly name: Buffer;
+  /** Never empty. */
+  readonly subscribers: Set<Subscriber>;
+}
+
+export class Channels {
+  readonly #topics: Readonly<Record<TopicKind, Map<string, Topic>>>;
+  readonly #onUse: () => void;
+  #subscribers: number;
+
+  /** `onUse` is called when `isUsed` has changed. */
+  constructor(onUse: () => void) {
+    this.#topics = { channel: new Map(), pattern: new Map(), shard: new Map() };
+    this.#onUse = onUse;
+    this.#subscribers = 0;
+  }
+
+  get isUsed(): boolean {
+    return this.#subscribers > 0;
+  }
+
+  topics(kind: TopicKind): ReadonlyMap<string, Topic> {
+    return this.#topics[kind];
+  }
+
+  /** @throws RedisError when the client may not subscribe to all of these */
+  checkRoom(subscriber: Subscriber, names: readonly Buffer[]): void {
+    let bytes = subscriber.subscriptions?.bytes ?? 0;
+    for (const { length } of names) {
+      if (length > NAME_BYTES_MAX) {
+        throw new RedisError(`ERR channel is too long: ${length} bytes exceed ${NAME_BYTES_MAX}`);
+      }
+      bytes += length + SUBSCRIPTION_BYTES;
+    }
+    if (bytes > CLIENT_BYTES_MAX) throw new RedisError('ERR too many subscriptions for one client');
+  }
+
+  subscribe(subscriber: Subscriber, kind: TopicKind, bytes: Buffer): void {
+    const name = watchName(bytes);
+    const isFirst = subscriber.subscriptions === undefined;
+    const own = (subscriber.subscriptions ??= new Subscriptions());
+    if (own[kind].has(name)) return;
+    own[kind].add(name);
+    own.bytes += name.length + SUBSCRIPTION_BYTES;
+    const topics = this.#topics[kind];
+    const topic = topics.get(name) ?? { name: Buffer.from(bytes), subscribers: new Set() };
+    topic.subscribers.add(subscriber);
+    topics.set(name, topic);
+    if (isFirst && this.#subscribers++ === 0) this.#onUse();
+  }
+
+  unsubscribe(subscriber: Subscriber, kind: TopicKind, bytes: Buffer): void {
+    if (bytes.length <= NAME_BYTES_MAX) this.#remove(subscriber, kind, watchName(bytes));
+  }
+
+  unsubscribeAll(subscriber: Subscriber): void {
+    const own = subscriber.subscriptions;
+    if (own === undefined) return;
+    for (const kind of KINDS) for (const name of own[kind]) this.#remove(subscriber, kind, name);
+  }
+
+  #remove(subscriber: Subscriber, kind: TopicKind, name: string): void {
+    const own = subscriber.subscriptions;
+    if (own?.[kind].delete(name) !== true) return;
+    const { subscribers } = this.#topics[kind].get(name) as Topic;
+    subscribers.delete(subscriber);
+    if (subscribers.size === 0) this.#topics[kind].delete(name);
+    own.bytes -= name.length + SUBSCRIPTION_BYTES;
+    if (own.bytes > 0) return;
+    subscriber.subscriptions = undefined;
+    if (--this.#subscribers === 0) this.#onUse();
+  }
+
+  /** Subscribers of a channel by its name, without patterns. */
+  subscribersOf(channel: Uint8Array, isShard: boolean): ReadonlySet<Subscriber> | undefined {
+    const topics = isShard ? this.#topics.shard : this.#topics.channel;
+    if (topics.size === 0 || channel.length > NAME_BYTES_MAX) return undefined;
+    return topics.get(watchName(channel))?.subscribers;
+  }
+
+  /** How many times a message to this channel would be delivered. */
+  countReceivers(channel: Uint8Array, isShard: boolean): number {
+    let count = this.subscribersOf(channel, isShard)?.size ?? 0;
+    if (isShard) return count;
+    for (const { name, subscribers } of this.#topics.pattern.values()) {
+      if (matchesGlob(name, channel)) count += subscribers.size;
+    }
+    return count;
+  }
+
+  /** `signal` as in Receiver.push. */
+  deliver({ channel, payload, isShard }: Message, signal: CommitSignal | undefined): void {
+    const bytes = FRAME_BYTES + channel.length + payload.length;
+    const direct = this.subscribersOf(channel, isShard);
+    if (direct !== undefined) {
+      const frame = [isShard ? SMESSAGE : MESSAGE, channel, payload];
+      for (const subscriber of direct) subscriber.push(frame, bytes, signal);
+    }
+    if (isShard) return;
+    for (const { name, subscribers } of this.#topics.pattern.values()) {
+      if (!matchesGlob(name, channel)) continue;
+      const frame = [PMESSAGE, name, channel, payload];
+      for (const subscriber of subscribers) subscriber.push(frame, bytes + name.length, signal);
+    }
+  }
+}

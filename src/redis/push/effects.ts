@@ -1,0 +1,105 @@
+/** What one run of a body has caused beside its writes. Nothing of it happens until bodies.ts releases it. */
+import { GIB, MIB } from '../../base/limits.js';
+import type { WaitLine, WaitLines } from '../blocking/wait-lines.js';
+import type { KeyspaceListener, NamedCommand } from '../keyspace/events.js';
+import type { ValueType } from '../keyspace/head.js';
+import type { Message } from '../relay.js';
+import { RedisError } from '../protocol/reply.js';
+import type { Broker } from './broker.js';
+import { monitorLine, type Monitors } from './monitors.js';
+
+/** Published by one transaction or script, each message with MESSAGE_BYTES beside its own. */
+const PUBLISHED_BYTES_MAX = GIB;
+const MESSAGE_BYTES = 512;
+/** Lines for MONITOR of one transaction or script; later commands are not shown. */
+const SHOWN_BYTES_MAX = 16 * MIB;
+const LINE_BYTES = 64;
+
+export interface EffectsHost {
+  readonly broker: Broker;
+  readonly monitors: Monitors;
+  readonly waitLines: WaitLines;
+}
+
+export class Effects implements KeyspaceListener {
+  isEmpty: boolean;
+  /** Published messages and events, in order. */
+  messages: Message[] | undefined;
+  /** Of keys that have changed. */
+  ready: Set<WaitLine> | undefined;
+  /** For MONITOR. */
+  shown: string[] | undefined;
+  readonly #host: EffectsHost;
+  #publishedBytes: number;
+  #shownBytes: number;
+
+  constructor(host: EffectsHost) {
+    this.isEmpty = true;
+    this.messages = undefined;
+    this.ready = undefined;
+    this.shown = undefined;
+    this.#host = host;
+    this.#publishedBytes = 0;
+    this.#shownBytes = 0;
+  }
+
+  get eventClasses(): number {
+    return this.#host.broker.eventClasses;
+  }
+
+  /** Some of the messages are not events. */
+  get hasPublished(): boolean {
+    return this.#publishedBytes > 0;
+  }
+
+  onEvent(event: string, row: Uint8Array): void {
+    for (const message of this.#host.broker.messagesOf(event, row)) this.#addMessage(message);
+  }
+
+  publish(channel: Uint8Array, payload: Uint8Array, isShard: boolean): number {
+    const { broker } = this.#host;
+    if (!broker.isHeard) return 0;
+    const bytes = channel.length + payload.length;
+    broker.checkSize(bytes);
+    if (this.#publishedBytes + bytes > PUBLISHED_BYTES_MAX) {
+      throw new RedisError('ERR one transaction or script may publish at most 1 GiB');
+    }
+    this.#publishedBytes += bytes + MESSAGE_BYTES;
+    this.#addMessage({ channel: Buffer.from(channel), payload: Buffer.from(payload), isShard });
+    return broker.channels.countReceivers(channel, isShard);
+  }
+
+  #addMessage(message: Message): void {
+    (this.messages ??= []).push(message);
+    this.isEmpty = false;
+  }
+
+  onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void {
+    // Nobody waits for a list or a sorted set that is there.
+    if (isNew || type === 'stream') this.#addReady(this.#host.waitLines.find(row));
+  }
+
+  onStringSet(row: Uint8Array): void {
+    const { waitLines } = this.#host;
+    if (waitLines.needingKey > 0) this.#addReady(waitLines.find(row));
+  }
+
+  onCleared(db: number): void {
+    for (const line of this.#host.waitLines.all()) if (line.db === db) this.#addReady(line);
+  }
+
+  #addReady(line: WaitLine | undefined): void {
+    if (line === undefined) return;
+    (this.ready ??= new Set()).add(line);
+    this.isEmpty = false;
+  }
+
+  onCommand(command: NamedCommand, db: number, source: string, args: readonly Buffer[]): void {
+    if (!this.#host.monitors.isUsed || this.#shownBytes > SHOWN_BYTES_MAX) return;
+    const line = monitorLine(command, db, source, args);
+    if (line === undefined) return;
+    this.#shownBytes += line.length + LINE_BYTES;
+    (this.shown ??= []).push(line);
+    this.isEmpty = false;
+  }
+}

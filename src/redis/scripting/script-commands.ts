@@ -1,0 +1,134 @@
+/** EVAL in its four forms, and SCRIPT. SCRIPT is a data command, too, so that it keeps its place among the others in MULTI. */
+import type { CommandFlag, DataCommand, KeyCommand } from '../command.js';
+import { helpReply, subcommand, type Subcommands, word } from '../commands/arguments.js';
+import { keyCommand, NO_KEYS } from '../commands/command-specs.js';
+import { arg, positionArg } from '../commands/data-arguments.js';
+import { numKeysAt } from '../key-positions.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import { Invocation } from './invocation.js';
+import { type Scripts, SHA_DIGITS } from './scripts.js';
+
+type Run = (scripts: Scripts, keyspace: Keyspace, args: readonly Buffer[]) => Reply;
+
+const NO_SCRIPT = new RedisError('NOSCRIPT No matching script. Please use EVAL.');
+const NO_INTERPRETER = new RedisError('ERR this gateway was started without Lua');
+const FIRST_KEY = 3;
+const EVAL_FLAGS: readonly CommandFlag[] = [
+  'noscript',
+  'stale',
+  'skip_monitor',
+  'no_mandatory_keys',
+  'movablekeys',
+];
+
+function evaluate(isBySha: boolean, isReadOnly: boolean): Run {
+  return (scripts, keyspace, args) => {
+    const given = arg(args, 1);
+    if (isBySha && given.length !== SHA_DIGITS) throw NO_SCRIPT;
+    const end = endOfKeys(args);
+    const invocation = scripts.once(args, () => {
+      const script = isBySha ? scripts.find(given) : scripts.add(keyspace, given);
+      if (script === undefined) throw NO_SCRIPT;
+      return new Invocation(script);
+    });
+    const hasNoWrites = invocation.script.flags?.includes('no-writes');
+    if (isReadOnly && hasNoWrites === false) {
+      throw new RedisError('ERR Can not execute a script with write flag using *_ro command.');
+    }
+    const keys = args.slice(FIRST_KEY, end);
+    return scripts.engine.run(
+      keyspace,
+      invocation,
+      keys,
+      args.slice(end),
+      hasNoWrites ?? isReadOnly,
+    );
+  };
+}
+
+function endOfKeys(args: readonly Buffer[]): number {
+  const end = FIRST_KEY + positionArg(args, 2);
+  if (end > args.length)
+    throw new RedisError("ERR Number of keys can't be greater than number of args");
+  if (end < FIRST_KEY) throw new RedisError("ERR Number of keys can't be negative");
+  return end;
+}
+
+function flush(scripts: Scripts, _keyspace: Keyspace, args: readonly Buffer[]): Reply {
+  if (args.length > 3 || (args.length === 3 && !['SYNC', 'ASYNC'].includes(word(args[2])))) {
+    return new RedisError('ERR SCRIPT FLUSH only support SYNC|ASYNC option');
+  }
+  scripts.flush();
+  return OK;
+}
+
+function debug(mode: string): Reply {
+  if (mode === 'NO') return OK;
+  if (mode !== 'YES' && mode !== 'SYNC') return new RedisError('ERR Use SCRIPT DEBUG YES/SYNC/NO');
+  return new RedisError(
+    'ERR SCRIPT DEBUG is not supported by nokv: there is no debugger; use redis.log',
+  );
+}
+
+const SCRIPT: Subcommands<Run> = {
+  LOAD: [3, (scripts, keyspace, args) => scripts.load(keyspace, arg(args, 2)).sha],
+  EXISTS: [
+    -3,
+    (scripts, _keyspace, args) =>
+      args.slice(2).map((sha) => Number(scripts.find(sha) !== undefined)),
+  ],
+  FLUSH: [-2, flush],
+  // While there is a script to kill, busy-reply.ts answers.
+  KILL: [2, () => new RedisError('NOTBUSY No scripts in execution right now.')],
+  DEBUG: [3, (_scripts, _keyspace, args) => debug(word(args[2]))],
+  HELP: [
+    2,
+    () =>
+      helpReply('SCRIPT', [
+        'EXISTS <sha1> [<sha1> ...] -- Tell which of the scripts are in the cache.',
+        'FLUSH [ASYNC|SYNC] -- Empty the cache.',
+        'KILL -- End the script that is running, and undo its writes.',
+        'LOAD <script> -- Put a script into the cache without running it.',
+      ]),
+  ],
+};
+
+const script: Run = (scripts, keyspace, args) =>
+  scripts.once(args, () => subcommand('script', SCRIPT, args)(scripts, keyspace, args));
+
+/** Without `scripts` the commands are listed, and refuse to run. */
+export function scriptCommands(scripts: Scripts | undefined): DataCommand[] {
+  const bound =
+    (run: Run): KeyCommand['run'] =>
+    (keyspace, args) =>
+      scripts === undefined ? NO_INTERPRETER : run(scripts, keyspace, args);
+  const evalCommand = (name: string, since: string, summary: string): KeyCommand => {
+    const isReadOnly = name.endsWith('_ro');
+    const flags = [isReadOnly ? 'readonly' : 'may_replicate', ...EVAL_FLAGS] as const;
+    const run = bound(evaluate(name.startsWith('evalsha'), isReadOnly));
+    return {
+      ...keyCommand('scripting', name, -3, flags, NO_KEYS, since, summary, run),
+      findKeys: numKeysAt(2),
+    };
+  };
+  return [
+    evalCommand('eval', '2.6.0', 'Runs a Lua script.'),
+    evalCommand('evalsha', '2.6.0', 'Runs a Lua script of the cache.'),
+    evalCommand('eval_ro', '7.0.0', 'Runs a Lua script that only reads.'),
+    evalCommand('evalsha_ro', '7.0.0', 'Runs a Lua script of the cache that only reads.'),
+    {
+      ...keyCommand(
+        'scripting',
+        'script',
+        -2,
+        ['noscript'],
+        NO_KEYS,
+        '2.6.0',
+        'The cache of scripts.',
+        bound(script),
+      ),
+      subcommands: SCRIPT,
+    },
+  ];
+}

@@ -1,0 +1,138 @@
+/** Compiles and runs scripts within their limits of time and memory. It loads the interpreter at the first script. */
+import type { Log } from '../../base/env.js';
+import { MIB } from '../../base/limits.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
+import { MicrosecondCounter } from '../protocol/time-replies.js';
+import { Interpreter } from './interpreter.js';
+import type { Invocation } from './invocation.js';
+import { compileLua, isCrash, type LuaCode, MEMORY_BYTES_MAX, OutOfMemory } from './lua/machine.js';
+import type { Script } from './script.js';
+import { type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
+import { SlowRun, SlowScripts } from './slow-scripts.js';
+
+/** Of one invocation on a cluster. A script whose keys differ in each run would never end. */
+const RUNS_MAX = 10_000;
+const SPENT_MS_MAX = 30_000;
+const TIME_IS_UP = Symbol('time is up');
+
+/** What scripts need from outside the gateway. */
+export interface ScriptTools {
+  /** The WebAssembly of wasmoon-lua5.1. */
+  luaBinary(): Uint8Array;
+  /** 40 hexadecimal digits, lower case. */
+  sha1(bytes: Uint8Array): string;
+}
+
+export class ScriptEngine implements RunHost {
+  readonly slow: SlowScripts;
+  readonly #tools: ScriptTools;
+  #code: LuaCode | undefined;
+  #interpreter: Interpreter | undefined;
+  /** Monotonic milliseconds; Infinity while no script runs. */
+  #deadlineMs = Infinity;
+  readonly #microseconds: MicrosecondCounter;
+
+  constructor(
+    readonly server: ScriptServer,
+    readonly log: Log,
+    tools: ScriptTools,
+  ) {
+    this.slow = new SlowScripts(server, log);
+    this.#tools = tools;
+    this.#microseconds = new MicrosecondCounter(server.random);
+  }
+
+  get usedBytes(): number {
+    return this.#interpreter?.usedBytes ?? 0;
+  }
+
+  /** @throws RedisError for an error of syntax; else as `run` */
+  compile(keyspace: Keyspace, script: Script): void {
+    this.#withLimits(keyspace, script, (interpreter) => interpreter.compile(script));
+  }
+
+  forget(script: Script): void {
+    this.#interpreter?.forget(script);
+  }
+
+  forgetAll(): void {
+    this.#interpreter = undefined;
+  }
+
+  /**
+   * An error of the script is returned, so that its writes stay.
+   * @throws what the store throws; Postponed when its time is used up; AbortedError at any other limit
+   */
+  run(
+    keyspace: Keyspace,
+    invocation: Invocation,
+    keys: readonly Buffer[],
+    values: readonly Buffer[],
+    isReadOnly: boolean,
+  ): Reply {
+    if (invocation.runs > RUNS_MAX || invocation.spentMs > SPENT_MS_MAX) {
+      throw stopped('it needs too many rounds of reads for a cluster');
+    }
+    const { script } = invocation;
+    const { clock } = this.server;
+    const { db, protocol } = keyspace;
+    const run = new ScriptRun(this, keyspace, invocation, keys, isReadOnly);
+    let startMs = clock.monotonicMs();
+    keyspace.isInScript = true;
+    try {
+      const reply = this.#withLimits(keyspace, script, (interpreter) =>
+        interpreter.run(script, keys, values, run),
+      );
+      run.finish(reply);
+      return reply;
+    } catch (error) {
+      // Such runs have their own limit.
+      if (error instanceof SlowRun) startMs = clock.monotonicMs();
+      throw error;
+    } finally {
+      invocation.runs++;
+      invocation.spentMs += clock.monotonicMs() - startMs;
+      keyspace.db = db;
+      keyspace.protocol = protocol;
+      keyspace.blocked = undefined;
+      keyspace.isInScript = false;
+    }
+  }
+
+  checkTime(): void {
+    if (this.server.clock.monotonicMs() > this.#deadlineMs) throw TIME_IS_UP;
+  }
+
+  nextMicroseconds(nowMs: number): number {
+    return this.#microseconds.next(nowMs);
+  }
+
+  #withLimits<T>(keyspace: Keyspace, { sha }: Script, work: (interpreter: Interpreter) => T): T {
+    const resumed = keyspace.resumed instanceof SlowRun ? keyspace.resumed : undefined;
+    if (resumed?.verdict !== undefined) throw new AbortedError(resumed.verdict);
+    const interpreter = (this.#interpreter ??= this.#load());
+    const budgetMs = resumed?.budgetMs ?? this.slow.firstBudgetMs;
+    this.#deadlineMs = keyspace.scriptDeadlineMs ??= this.server.clock.monotonicMs() + budgetMs;
+    try {
+      return work(interpreter);
+    } catch (error) {
+      if (error === TIME_IS_UP) throw resumed ?? new SlowRun(this.slow, sha, budgetMs);
+      if (error instanceof OutOfMemory)
+        throw stopped(`it needs more than ${MEMORY_BYTES_MAX / MIB} MiB of memory`);
+      throw interpreter.hasFailed && isCrash(error) ? stopped(error.message) : error;
+    } finally {
+      this.#deadlineMs = Infinity;
+      if (!interpreter.isReusable) this.#interpreter = undefined;
+    }
+  }
+
+  #load(): Interpreter {
+    this.#code ??= compileLua(this.#tools.luaBinary());
+    return new Interpreter(this.#code, this.#tools.sha1, () => this.checkTime());
+  }
+}
+
+function stopped(reason: string): AbortedError {
+  return new AbortedError(new RedisError(`ERR Script stopped, nothing was written: ${reason}`));
+}

@@ -1,0 +1,173 @@
+/** One run of a script, outside the interpreter: the commands that it calls, and their statistics. */
+import type { Log, LogLevel } from '../../base/env.js';
+import { COUNT_NONE } from '../backend.js';
+import type { Entry, Server, SessionCommand } from '../session/client.js';
+import { type CommandSpec, runData } from '../command.js';
+import { subcommandFault } from '../commands/arguments.js';
+import { databaseArg } from '../commands/database-argument.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { OK, RedisError, type Reply } from '../protocol/reply.js';
+import type { Protocol } from '../protocol/resp-writer.js';
+import { timeReply } from '../protocol/time-replies.js';
+import { CopyBudget } from './copy-budget.js';
+import type { Invocation } from './invocation.js';
+import type { ScriptCalls } from './redis-library.js';
+
+const UNKNOWN = new RedisError('ERR Unknown Redis command called from script');
+const WRONG_ARITY = new RedisError('ERR Wrong number of args calling Redis command from script');
+const NOT_ALLOWED = new RedisError('ERR This Redis command is not allowed from script');
+const READ_ONLY = new RedisError('ERR Write commands are not allowed from read-only scripts.');
+/** About what the store holds for a write until its commit, beside the bytes. */
+const WRITE_BYTES = 384;
+const LOG_LINES_MAX = 1000;
+
+export interface ScriptServer extends Server {
+  /** Why a command of Redis is not here; undefined for one that Redis has not either. */
+  unsupported(name: Buffer): RedisError | undefined;
+}
+
+export interface RunHost {
+  readonly server: ScriptServer;
+  readonly log: Log;
+  /** Throws when the time of the script is used up. */
+  checkTime(): void;
+  /** Below 1000; grows from call to call within one millisecond. */
+  nextMicroseconds(nowMs: number): number;
+}
+
+export class ScriptRun implements ScriptCalls {
+  protocol: Protocol = 2;
+  readonly #host: RunHost;
+  readonly #keyspace: Keyspace;
+  readonly #invocation: Invocation;
+  readonly #isReadOnly: boolean;
+  /** Writes stay in memory until the script ends. */
+  readonly #written = new CopyBudget();
+  #untrackedKeys: readonly Buffer[];
+  #reports = 0;
+  #logLines = 0;
+  /** Not counted yet: if it becomes the reply of the script, the session counts it. */
+  #lastError: RedisError | undefined;
+
+  constructor(
+    host: RunHost,
+    keyspace: Keyspace,
+    invocation: Invocation,
+    keys: readonly Buffer[],
+    isReadOnly: boolean,
+  ) {
+    this.#host = host;
+    this.#keyspace = keyspace;
+    this.#invocation = invocation;
+    this.#untrackedKeys = keys;
+    this.#isReadOnly = isReadOnly;
+  }
+
+  call(args: readonly Buffer[]): Reply {
+    const { server } = this.#host;
+    this.#host.checkTime();
+    const entry = server.table.find(args[0] as Buffer);
+    const refusal = this.#refusalOf(entry, args);
+    const reply: Reply = refusal ?? this.#execute(entry as Entry, args);
+    if (this.#isNews()) this.#count(entry, reply, refusal !== undefined);
+    return reply;
+  }
+
+  hasCommand(name: Buffer): boolean {
+    return this.#host.server.table.find(name) !== undefined;
+  }
+
+  log(level: LogLevel, message: string): void {
+    if (++this.#logLines > LOG_LINES_MAX || !this.#isNews()) return;
+    this.#host.log.write(level, 'redis_script_log', { sha: this.#invocation.script.sha, message });
+  }
+
+  random(): number {
+    return this.#keyspace.random();
+  }
+
+  /** The script has ended with this reply. */
+  finish(reply: Reply): void {
+    const text = this.#lastError?.text;
+    if (text === undefined || (reply instanceof RedisError && reply.text.startsWith(text))) return;
+    this.#host.server.counters.countError(text);
+  }
+
+  #refusalOf(entry: Entry | undefined, args: readonly Buffer[]): RedisError | undefined {
+    if (entry === undefined) return this.#host.server.unsupported(args[0] as Buffer) ?? UNKNOWN;
+    if (args.length < entry.argsMin || args.length > entry.argsMax) return WRONG_ARITY;
+    const fault = subcommandFault(entry.command.subcommands, args);
+    if (fault !== undefined) return fault === 'unknown' ? UNKNOWN : WRONG_ARITY;
+    if (!entry.isForScripts) return NOT_ALLOWED;
+    return this.#isReadOnly && entry.isPausedAsWrite ? READ_ONLY : undefined;
+  }
+
+  #execute({ command, isWrite }: Entry, args: readonly Buffer[]): Reply {
+    const keyspace = this.#keyspace;
+    keyspace.protocol = this.protocol;
+    keyspace.listener?.onCommand(command, keyspace.db, 'lua', args);
+    if (isWrite) this.#written.take(args.reduce(addLength, WRITE_BYTES));
+    try {
+      if (command.kind === 'session') return this.#runSession(command, args);
+      if (!isWrite) this.#trackDeclaredKeys(command);
+      return runData(command, keyspace, args);
+    } catch (error) {
+      if (error instanceof RedisError) return error;
+      throw error;
+    }
+  }
+
+  /** As in Redis, the first read of a script counts as a read of all declared keys: clients cache its result under them. */
+  #trackDeclaredKeys({ flags }: CommandSpec): void {
+    const { view } = this.#keyspace;
+    if (view.onCommand === undefined || !flags.includes('readonly')) return;
+    view.onCommand(flags);
+    view.counting = COUNT_NONE;
+    for (const key of this.#untrackedKeys) this.#keyspace.has(key);
+    this.#untrackedKeys = [];
+  }
+
+  #runSession(command: SessionCommand, args: readonly Buffer[]): Reply {
+    if (command.name === 'time') return this.#time();
+    if (command.name === 'select') {
+      this.#keyspace.db = databaseArg(args, 1);
+      return OK;
+    }
+    if (command.runInScript === undefined) return NOT_ALLOWED;
+    return command.runInScript({ server: this.#host.server, isOnlyListening: false }, args);
+  }
+
+  /** The time of the body. Scripts of one millisecond get different microseconds: rate limiters use them as names. */
+  #time(): Reply {
+    const { nowMs } = this.#keyspace;
+    const microseconds = (this.#invocation.microseconds ??= this.#host.nextMicroseconds(nowMs));
+    return timeReply(nowMs, microseconds);
+  }
+
+  /** Has no earlier run come this far? */
+  #isNews(): boolean {
+    if (++this.#reports <= this.#invocation.reported) return false;
+    this.#invocation.reported = this.#reports;
+    return true;
+  }
+
+  #count(entry: Entry | undefined, reply: Reply, isRefused: boolean): void {
+    const { counters } = this.#host.server;
+    if (reply instanceof RedisError) {
+      if (this.#lastError !== undefined) counters.countError(this.#lastError.text);
+      this.#lastError = reply;
+    }
+    if (entry === undefined) return;
+    if (isRefused) {
+      entry.rejected++;
+      return;
+    }
+    counters.commands++;
+    entry.calls++;
+    if (reply instanceof RedisError) entry.failed++;
+  }
+}
+
+function addLength(sum: number, bytes: Buffer): number {
+  return sum + bytes.length;
+}

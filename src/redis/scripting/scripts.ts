@@ -1,0 +1,83 @@
+/** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
+import type { Log } from '../../base/env.js';
+import type { ScriptFigures } from '../session/client.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { parseScript, type Script } from './script.js';
+import { ScriptCache } from './script-cache.js';
+import { ScriptEngine, type ScriptTools } from './script-engine.js';
+import type { ScriptServer } from './script-run.js';
+
+export const SHA_DIGITS = 40;
+
+export class Scripts implements ScriptFigures {
+  readonly engine: ScriptEngine;
+  readonly #tools: ScriptTools;
+  /** Two caches, so that a flood of EVALs does not evict what SCRIPT LOAD has loaded. */
+  readonly #loaded: ScriptCache;
+  readonly #evaluated: ScriptCache;
+  /** By the arguments of a call; undefined where a body runs only once. */
+  readonly #outcomes: WeakMap<readonly Buffer[], unknown> | undefined;
+
+  constructor(server: ScriptServer, log: Log, tools: ScriptTools) {
+    this.engine = new ScriptEngine(server, log, tools);
+    this.#tools = tools;
+    const forget = (script: Script): void => this.engine.forget(script);
+    this.#loaded = new ScriptCache(forget);
+    this.#evaluated = new ScriptCache(forget);
+    this.#outcomes = server.backend.updateAtOnce === undefined ? new WeakMap() : undefined;
+  }
+
+  get count(): number {
+    return this.#loaded.size + this.#evaluated.size;
+  }
+
+  get sourceBytes(): number {
+    return this.#loaded.bytes + this.#evaluated.bytes;
+  }
+
+  get luaBytes(): number {
+    return this.engine.usedBytes;
+  }
+
+  /** The cache is not undone with a body. So when a body runs again, its call gets what `work` has returned before. */
+  once<T>(args: readonly Buffer[], work: () => T): T {
+    const outcomes = this.#outcomes;
+    if (outcomes === undefined) return work();
+    if (!outcomes.has(args)) outcomes.set(args, work());
+    return outcomes.get(args) as T;
+  }
+
+  /** `sha`: in any case. */
+  find(sha: Buffer): Script | undefined {
+    return sha.length === SHA_DIGITS ? this.#use(sha.toString('latin1').toLowerCase()) : undefined;
+  }
+
+  /** For EVAL. @throws RedisError when it does not compile */
+  add(keyspace: Keyspace, text: Buffer): Script {
+    const sha = this.#tools.sha1(text);
+    const known = this.#use(sha);
+    if (known !== undefined) return known;
+    const script = parseScript(sha, text);
+    this.engine.compile(keyspace, script);
+    this.#evaluated.add(script);
+    return script;
+  }
+
+  /** For SCRIPT LOAD. @throws as `add` */
+  load(keyspace: Keyspace, text: Buffer): Script {
+    const script = this.add(keyspace, text);
+    this.#evaluated.remove(script);
+    this.#loaded.add(script);
+    return script;
+  }
+
+  flush(): void {
+    this.#loaded.clear();
+    this.#evaluated.clear();
+    this.engine.forgetAll();
+  }
+
+  #use(sha: string): Script | undefined {
+    return this.#evaluated.use(sha) ?? this.#loaded.use(sha);
+  }
+}

@@ -1,0 +1,124 @@
+/**
+ * Scripts that take long. A script cannot be suspended, but it can be undone. So a script is stopped when its time is used
+ * up, the server serves its sockets for a moment, and the script starts again with twice the time, up to a limit.
+ * In these pauses clients are told BUSY, and SCRIPT KILL, SHUTDOWN and signals are heard.
+ */
+import type { Clock, Log } from '../../base/env.js';
+import type { GatewayConfig } from '../config.js';
+import { Postponed } from '../postponed.js';
+import { RedisError } from '../protocol/reply.js';
+
+/** A pause takes this part of the run before it, within bounds. */
+const PAUSE_SHARE = 0.1;
+const PAUSE_MS_MIN = 100;
+const PAUSE_MS_MAX = 1000;
+/** Before a script is given up. One stall of the machine must not fail it. */
+const RUNS_MIN = 3;
+
+const KILLED = new RedisError('ERR Script killed by user with SCRIPT KILL...');
+const SHUTTING_DOWN = new RedisError(
+  'ERR Script stopped, nothing was written: the server shuts down',
+);
+
+export interface SlowScriptsHost {
+  readonly clock: Clock;
+  readonly config: GatewayConfig;
+}
+
+/** A body whose scripts were stopped at least once. */
+export class SlowRun extends Postponed {
+  runs = 0;
+  spentMs = 0;
+  /** With it, the body is answered instead of running again. */
+  verdict: RedisError | undefined;
+  readonly #all: SlowScripts;
+
+  /** `budgetMs`: of the run that was stopped; after `wait`, of the next one. */
+  constructor(
+    all: SlowScripts,
+    readonly sha: string,
+    public budgetMs: number,
+  ) {
+    super();
+    this.#all = all;
+  }
+
+  wait(): Promise<void> {
+    return this.#all.pause(this);
+  }
+}
+
+export class SlowScripts {
+  /** Is any script in a pause? */
+  isPaused = false;
+  readonly #host: SlowScriptsHost;
+  readonly #log: Log;
+  /** Each with the function that ends its pause. */
+  readonly #paused = new Map<SlowRun, () => void>();
+  #isClosed = false;
+
+  constructor(host: SlowScriptsHost, log: Log) {
+    this.#host = host;
+    this.#log = log;
+  }
+
+  get firstBudgetMs(): number {
+    const { busyMs, scriptMsMax } = this.#host.config;
+    return busyMs > 0 ? Math.min(busyMs, scriptMsMax) : scriptMsMax;
+  }
+
+  /** Has a script in a pause run for busy-reply-threshold? */
+  get isBusy(): boolean {
+    const { busyMs } = this.#host.config;
+    return busyMs > 0 && [...this.#paused.keys()].some(({ spentMs }) => spentMs >= busyMs);
+  }
+
+  isPausedFor(client: object): boolean {
+    return this.isPaused && [...this.#paused.keys()].some(({ caller }) => caller === client);
+  }
+
+  async pause(run: SlowRun): Promise<void> {
+    if (this.#isClosed) {
+      run.verdict = SHUTTING_DOWN;
+      return;
+    }
+    const pauseMs = Math.min(Math.max(PAUSE_SHARE * run.budgetMs, PAUSE_MS_MIN), PAUSE_MS_MAX);
+    this.#planNext(run);
+    await new Promise<void>((resolve) => {
+      this.#paused.set(run, resolve);
+      this.isPaused = true;
+      void this.#host.clock.sleep(pauseMs).then(resolve);
+    });
+    this.#paused.delete(run);
+    this.isPaused = this.#paused.size > 0;
+  }
+
+  #planNext(run: SlowRun): void {
+    const { scriptMsMax } = this.#host.config;
+    if (run.runs++ === 0)
+      this.#log.write('warn', 'redis_slow_script', { sha: run.sha, ms: run.budgetMs });
+    run.spentMs += run.budgetMs;
+    if (run.budgetMs >= scriptMsMax && run.runs >= RUNS_MIN) {
+      run.verdict = new RedisError(
+        `ERR Script stopped, nothing was written: it takes more than ${scriptMsMax} ms (nokv-script-time-limit)`,
+      );
+    }
+    run.budgetMs = Math.min(2 * run.budgetMs, scriptMsMax);
+  }
+
+  /** Ends the scripts that are in a pause. */
+  kill(verdict = KILLED): void {
+    for (const [run, endPause] of this.#paused) {
+      run.verdict = verdict;
+      endPause();
+    }
+    this.#paused.clear();
+    this.isPaused = false;
+  }
+
+  /** No script starts again from now on. */
+  close(): void {
+    this.#isClosed = true;
+    this.kill(SHUTTING_DOWN);
+  }
+}

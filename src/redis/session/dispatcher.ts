@@ -1,0 +1,284 @@
+/**
+ * Runs the commands of one client: refuses them, queues them in a transaction, or runs them on the connection or the store,
+ * and hands each reply to replies.ts.
+ */
+import { isHttp } from './admission.js';
+import type { CommitSignal } from '../backend.js';
+import { Waiter } from '../blocking/waiter.js';
+import type { Client, Entry, SessionCommand } from './client.js';
+import { type DataCommand, type KeyspaceCommand, runData } from '../command.js';
+import { unknownCommand } from '../protocol/error-text.js';
+import { HOLD_BARRIER, HOLD_BLOCKED } from './holds.js';
+import { keyArguments, keysOf } from '../key-positions.js';
+import type { Blocked } from '../keyspace/blocked.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { ownArguments } from '../protocol/own-arguments.js';
+import { Postponed } from '../postponed.js';
+import { monitorLine } from '../push/monitors.js';
+import { refusalOf } from './refusal.js';
+import type { Replies } from './replies.js';
+import { kept, QUEUED, RedisError, type Reply } from '../protocol/reply.js';
+import { heldBytesOf } from './reply-queue.js';
+import { busyReply } from '../scripting/busy-reply.js';
+import type { SessionHost } from './session-host.js';
+
+const NO_ARGUMENTS: readonly Buffer[] = [];
+
+export interface DispatchedClient extends Client {
+  readonly server: SessionHost;
+  readonly isClosed: boolean;
+  /** It will send nothing more, or the server stops: it must not begin to wait. */
+  readonly isFinishing: boolean;
+  /** Reasons of holds.ts. */
+  hold(reason: number): void;
+  releaseSoon(reason: number): void;
+  destroy(): void;
+}
+
+export class Dispatcher {
+  /** Of the command that is running, is blocked, or ran last. */
+  entry: Entry | undefined;
+  readonly #client: DispatchedClient;
+  readonly #server: SessionHost;
+  readonly #replies: Replies;
+  /** What #work runs, and what a blocking command has said. */
+  #command: DataCommand | undefined;
+  #args: readonly Buffer[];
+  #blocked: Blocked | undefined;
+  readonly #work: (keyspace: Keyspace) => Reply;
+  /** The client does not want the reply of the blocked command. */
+  #isBlockedSilently: boolean;
+
+  constructor(client: DispatchedClient, replies: Replies) {
+    this.entry = undefined;
+    this.#client = client;
+    this.#server = client.server;
+    this.#replies = replies;
+    this.#command = undefined;
+    this.#args = NO_ARGUMENTS;
+    this.#blocked = undefined;
+    // One for all commands of the client, instead of one each.
+    this.#work = (keyspace) => {
+      const reply = runData(this.#command as DataCommand, keyspace, this.#args);
+      this.#blocked = keyspace.blocked;
+      return reply;
+    };
+    this.#isBlockedSilently = false;
+  }
+
+  execute(args: Buffer[]): void {
+    const entry = this.#server.table.find(args[0] as Buffer);
+    if (entry === undefined) {
+      this.#refuseUnknown(args);
+      return;
+    }
+    const refusal = refusalOf(this.#client, entry, args);
+    if (refusal !== undefined) {
+      entry.rejected++;
+      this.#refuse(entry.name === 'exec' ? this.#client.transaction.abort(refusal) : refusal);
+      return;
+    }
+    const slow = this.#server.scripts?.engine.slow;
+    const busy = slow?.isPaused === true ? busyReply(slow, this.#client, entry, args) : undefined;
+    if (busy !== undefined) {
+      this.#replies.answer(busy, undefined);
+      return;
+    }
+    this.entry = entry;
+    const { command } = entry;
+    if (this.#client.transaction.isOpen && !entry.isAboutTransaction) this.#enqueue(entry, args);
+    else if (command.kind === 'session') this.#runSession(entry, command, args);
+    else this.#runData(entry, command, args);
+  }
+
+  #refuseUnknown(args: readonly Buffer[]): void {
+    const name = args[0] as Buffer;
+    if (!isHttp(name)) {
+      this.#refuse(this.#server.unsupported(name) ?? unknownCommand(args));
+      return;
+    }
+    // A page in a browser can send HTTP here, with commands in its body: nothing that follows is run, as in Redis.
+    this.#server.onHttp(this.#client);
+    this.#client.destroy();
+  }
+
+  #refuse(refusal: RedisError): void {
+    const { transaction } = this.#client;
+    // EXEC refuses what was queued with a wrong command among it.
+    if (transaction.isOpen) transaction.isBroken = true;
+    this.#replies.answer(refusal, undefined);
+  }
+
+  #enqueue(entry: Entry, args: readonly Buffer[]): void {
+    const isQueued = this.#client.transaction.add(entry, args);
+    const reply = isQueued ? QUEUED : new RedisError('ERR the transaction is too large');
+    this.#replies.answer(reply, undefined);
+  }
+
+  // Commands of the connection.
+
+  #runSession(entry: Entry, command: SessionCommand, args: readonly Buffer[]): void {
+    const client = this.#client;
+    const server = this.#server;
+    const isPassable = command.isPassable?.(client) === true;
+    let reply: Reply | Promise<Reply>;
+    try {
+      reply = command.run(client, args);
+    } catch (error) {
+      reply = server.errorReply(error);
+    }
+    server.onExecuted(client, entry, args);
+    if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
+    else if (isPassable && server.scripts?.engine.slow.isPausedFor(client) !== true) {
+      this.#replies.promise(reply, entry);
+    } else this.#waitFor(reply, entry);
+    // A transaction shows its EXEC itself, behind its commands.
+    if (server.monitors.isUsed && entry.name !== 'exec') this.#show(entry, args);
+  }
+
+  /** Later commands of this client come after it. */
+  #waitFor(reply: Promise<Reply>, entry: Entry): void {
+    this.#replies.promise(reply, entry);
+    this.#client.hold(HOLD_BARRIER);
+    const release = (): void => this.#client.releaseSoon(HOLD_BARRIER);
+    reply.then(release, release);
+  }
+
+  #show({ command }: Entry, args: readonly Buffer[]): void {
+    const { db, remoteAddress } = this.#client;
+    this.#server.monitors.show(monitorLine(command, db, remoteAddress, args));
+  }
+
+  // Commands on data.
+
+  #runData(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
+    const server = this.#server;
+    if (server.monitors.isUsed) this.#show(entry, args);
+    const slow = command.kind === 'keyspace' ? this.#runSlowly(command, args) : undefined;
+    if (slow !== undefined) this.#waitFor(slow, entry);
+    else if (server.backend.updateAtOnce !== undefined) this.#runAtOnce(entry, command, args);
+    // The body may be called later.
+    else if (entry.mayBlock) void this.#runBlocking(command, ownArguments(args));
+    else this.#runLater(entry, command, ownArguments(args));
+    server.onExecuted(this.#client, entry, args);
+  }
+
+  #runSlowly(command: KeyspaceCommand, args: readonly Buffer[]): Promise<Reply> | undefined {
+    const client = this.#client;
+    const { backend, randomFraction } = this.#server;
+    return command.runSlowly?.(
+      backend,
+      client.db,
+      ownArguments(args),
+      randomFraction,
+      () => !client.isClosed,
+    );
+  }
+
+  /** On a store that has everything at hand: without closures and promises. */
+  #runAtOnce(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
+    const { bodies } = this.#server;
+    let reply: Reply;
+    try {
+      this.#command = command;
+      this.#args = args;
+      reply = bodies.runAtOnce(this.#client, this.#work);
+    } catch (error) {
+      if (error instanceof Postponed) {
+        this.#resume(entry, command, ownArguments(args), error);
+        return;
+      }
+      reply = this.#server.errorReply(error);
+    }
+    const blocked = this.#blocked;
+    const signal = bodies.waitsFor;
+    // What was received is not held for a client that says nothing more.
+    this.#args = NO_ARGUMENTS;
+    this.#blocked = undefined;
+    if (blocked !== undefined && entry.mayBlock) {
+      this.#holdBlocked(command, args);
+      this.#wait(new Waiter(this.#client, command, args, blocked), signal);
+    } else if (signal === undefined) this.#replies.answer(reply, entry);
+    else this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
+  }
+
+  /** A script has used up its time, and runs again after a pause. */
+  #resume(entry: Entry, command: DataCommand, args: readonly Buffer[], postponed: Postponed): void {
+    const work = (keyspace: Keyspace): Reply => runData(command, keyspace, args);
+    this.#args = NO_ARGUMENTS;
+    postponed.caller = this.#client;
+    const reply = postponed.wait().then(() => this.#update(command, args, work, postponed));
+    this.#waitFor(reply, entry);
+  }
+
+  #runLater(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
+    let reply: Reply | Promise<Reply>;
+    try {
+      reply = this.#update(command, args, (keyspace) => kept(runData(command, keyspace, args)));
+    } catch (error) {
+      reply = this.#server.errorReply(error);
+    }
+    if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
+    else this.#replies.promise(reply, entry, heldBytesOf(args));
+  }
+
+  #update<T>(
+    command: DataCommand,
+    args: readonly Buffer[],
+    work: (keyspace: Keyspace) => T,
+    resumed?: Postponed,
+  ): T | Promise<T> {
+    const client = this.#client;
+    const { backend, bodies } = this.#server;
+    const keys = keysOf(command, args, client.db);
+    return bodies.runResumable<T>(
+      client,
+      work,
+      (body) => backend.update(keys as never, body, client),
+      resumed,
+    );
+  }
+
+  // Blocking commands.
+
+  /** On a cluster. Later commands wait from the beginning: it is not known yet whether this one blocks. */
+  async #runBlocking(command: DataCommand, args: readonly Buffer[]): Promise<void> {
+    const client = this.#client;
+    this.#holdBlocked(command, args);
+    try {
+      const result = await this.#update(command, args, (keyspace): Reply | Waiter => {
+        if (client.isClosed) return null;
+        const reply = kept(runData(command, keyspace, args));
+        const { blocked } = keyspace;
+        return blocked === undefined ? reply : new Waiter(client, command, args, blocked);
+      });
+      if (result instanceof Waiter) this.#wait(result, undefined);
+      else this.onUnblocked(result, undefined);
+    } catch (error) {
+      this.onUnblocked(this.#server.errorReply(error), undefined);
+    }
+  }
+
+  #holdBlocked(command: DataCommand, args: readonly Buffer[]): void {
+    const { tracker } = this.#client;
+    if (tracker !== undefined && command.flags.includes('readonly')) {
+      this.#server.tracking.onBlocked(tracker, keyArguments(command, args));
+    }
+    this.#isBlockedSilently = this.#client.replyMode !== 'on';
+    this.#client.hold(HOLD_BLOCKED);
+  }
+
+  #wait(waiter: Waiter, signal: CommitSignal | undefined): void {
+    if (this.#client.isFinishing) this.onUnblocked(undefined, undefined);
+    else this.#server.blocked.add(waiter, signal);
+  }
+
+  /** As WaitingClient.onUnblocked. Without a reply the connection ends, and commands behind the blocked one never run. */
+  onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
+    if (reply === undefined) this.#client.closeAfterReplies();
+    else this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);
+    const { tracker } = this.#client;
+    if (tracker !== undefined) this.#server.tracking.onUnblocked(tracker);
+    this.#client.releaseSoon(HOLD_BLOCKED);
+  }
+}

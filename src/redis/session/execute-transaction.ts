@@ -1,0 +1,142 @@
+/**
+ * EXEC: everything that was queued, in one update of the store. Commands of the connection among it (PING, INFO) see
+ * no keys; they run when the update has not met a change of a watched key, and their replies take their places.
+ */
+import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
+import type { Bodies } from '../bodies.js';
+import type { Client, Command, Entry } from './client.js';
+import { runData } from '../command.js';
+import { selectedDatabase } from '../commands/database-argument.js';
+import { keysOf } from '../key-positions.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { monitorLine } from '../push/monitors.js';
+import { kept, NIL_ARRAY, RedisError, type Reply } from '../protocol/reply.js';
+import type { QueuedCommand } from './transaction.js';
+
+const EXEC = { name: 'exec', flags: [] };
+/** Queued, and refused when their time comes, in the words of Redis. */
+const REFUSALS: Readonly<Record<string, RedisError>> = {
+  monitor: new RedisError("ERR MONITOR isn't allowed for DENY BLOCKING client"),
+  ssubscribe: new RedisError("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"),
+};
+
+export interface TransactionHost {
+  readonly backend: Backend;
+  readonly bodies: Bodies;
+  readonly randomFraction: () => number;
+  errorReply(error: unknown): RedisError;
+  onQueuedExecuted(entry: Entry, reply: Reply): void;
+}
+
+/** Requires: an open transaction. It is over when this returns. `args`: of EXEC. */
+export function runTransaction(
+  client: Client,
+  host: TransactionHost,
+  args: readonly Buffer[],
+): Reply | Promise<Reply> {
+  const { queued, watched, isBroken } = client.transaction;
+  const stamps = new Map(watched);
+  client.transaction.end();
+  const discarded = (reply: Reply): Reply => {
+    client.server.monitors.show(monitorLine(EXEC, client.db, client.remoteAddress, args));
+    return reply;
+  };
+  if (isBroken) {
+    return discarded(new RedisError('EXECABORT Transaction discarded because of previous errors.'));
+  }
+  const run = new Run(client, host, queued);
+  const finish = (replies: Reply[] | typeof CHANGED): Reply | Promise<Reply> =>
+    replies === CHANGED ? discarded(NIL_ARRAY) : run.rest(replies);
+  const { backend } = host;
+  const keys = keysOfAll(queued, client.db);
+  // What `update` does with all keys may be overtaken by later commands.
+  const outcome = host.bodies.runResumable<Reply[], Reply[] | typeof CHANGED>(
+    client,
+    (keyspace) => {
+      const replies = run.data(keyspace);
+      keyspace.listener?.onCommand(EXEC, keyspace.db, client.remoteAddress, args);
+      return replies;
+    },
+    (body) =>
+      stamps.size > 0 || keys === ALL_KEYS
+        ? backend.updateUnchanged(stamps, body, keys, client)
+        : backend.update(keys, body, client),
+  );
+  return outcome instanceof Promise ? outcome.then(finish) : finish(outcome);
+}
+
+/** The keys of all, where every command names its own. */
+function keysOfAll(
+  queued: readonly QueuedCommand<Command>[],
+  firstDb: number,
+): readonly Uint8Array[] | typeof ALL_KEYS {
+  const keys: Uint8Array[] = [];
+  let db = firstDb;
+  for (const { entry, args } of queued) {
+    if (entry.name === 'select') db = selectedDatabase(args) ?? db;
+    if (entry.command.kind === 'session') continue;
+    const own = keysOf(entry.command, args, db);
+    if (own === ALL_KEYS) return ALL_KEYS;
+    for (const key of own) keys.push(key);
+  }
+  return keys;
+}
+
+class Run {
+  readonly #client: Client;
+  readonly #host: TransactionHost;
+  readonly #queued: readonly QueuedCommand<Command>[];
+
+  constructor(client: Client, host: TransactionHost, queued: readonly QueuedCommand<Command>[]) {
+    this.#client = client;
+    this.#host = host;
+    this.#queued = queued;
+  }
+
+  /** One reply per command; null where a command of the connection stands. */
+  data(keyspace: Keyspace): Reply[] {
+    const { remoteAddress } = this.#client;
+    return this.#queued.map(({ entry, args }) => {
+      const { command } = entry;
+      if (entry.name === 'select') keyspace.db = selectedDatabase(args) ?? keyspace.db;
+      keyspace.listener?.onCommand(command, keyspace.db, remoteAddress, args);
+      if (command.kind === 'session') return null;
+      try {
+        return kept(runData(command, keyspace, args));
+      } catch (error) {
+        // A refused command leaves the others as they are; a failure of the store takes all with it.
+        if (error instanceof RedisError) return error;
+        throw error;
+      }
+    });
+  }
+
+  rest(replies: Reply[]): Reply | Promise<Reply> {
+    let hasPromise = false;
+    const all = this.#queued.map(({ entry, args }, i): Reply | Promise<Reply> => {
+      const reply =
+        entry.command.kind === 'session'
+          ? this.#session(entry.command, args)
+          : (replies[i] as Reply);
+      if (reply instanceof Promise) hasPromise = true;
+      else this.#host.onQueuedExecuted(entry, reply);
+      return reply;
+    });
+    return hasPromise ? Promise.all(all.map((one) => Promise.resolve(one))) : (all as Reply[]);
+  }
+
+  #session(
+    command: Extract<Command, { readonly kind: 'session' }>,
+    args: readonly Buffer[],
+  ): Reply | Promise<Reply> {
+    try {
+      const refusal = REFUSALS[command.name];
+      if (refusal !== undefined) return refusal;
+      const reply = command.run(this.#client, args);
+      if (!(reply instanceof Promise)) return reply;
+      return reply.catch((error: unknown) => this.#host.errorReply(error));
+    } catch (error) {
+      return this.#host.errorReply(error);
+    }
+  }
+}

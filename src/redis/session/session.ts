@@ -1,0 +1,416 @@
+/**
+ * One connection: takes its commands one after another, has them run (dispatcher.ts) and sends the replies (replies.ts).
+ *
+ *   input -> RespReader -> execute -> reply known:    written at once, when nothing older waits
+ *                                     reply promised: a slot in the queue; later commands go on meanwhile, so that
+ *                                                     the writes of a pipeline meet in one commit of the store
+ *
+ * One turn (a chunk of input, or a burst of answers of the store) ends in one write to the socket. The session stops
+ * taking commands, and then stops reading, while there is a reason to (holds.ts): they bound what it holds in memory.
+ * Replies that a client does not read wait in its output (client-output.ts).
+ */
+import type { Connection, ConnectionHandler } from '../../base/env.js';
+import { isSameSecret } from './admission.js';
+import type { CommitSignal } from '../backend.js';
+import type { Command } from './client.js';
+import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
+import { ClientState } from './client-state.js';
+import { type DispatchedClient, Dispatcher } from './dispatcher.js';
+import { runTransaction } from './execute-transaction.js';
+import { HOLD_BLOCKED, HOLD_END, HOLD_OUTPUT, HOLD_PAUSE, HOLD_QUEUE } from './holds.js';
+import { ownArguments } from '../protocol/own-arguments.js';
+import { Backlog } from '../push/push-limit.js';
+import { type RepliedClient, Replies } from './replies.js';
+import { RedisError, type Reply } from '../protocol/reply.js';
+import type { ReplyQueue } from './reply-queue.js';
+import { RespReader } from '../protocol/resp-reader.js';
+import type { SessionHost } from './session-host.js';
+import { Transaction } from './transaction.js';
+
+/** Written in one turn before it is sent. */
+const TURN_BYTES_MAX = 256 * 1024;
+/** Commands that are received behind a blocked one. */
+const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;
+/** How long a client may take to close its end after ours is closed. */
+export const LINGER_MS = 1000;
+
+export class Session
+  extends ClientState
+  implements DispatchedClient, RepliedClient, ConnectionHandler
+{
+  readonly id: number;
+  readonly server: SessionHost;
+  readonly connectedMs: number;
+  readonly transaction: Transaction<Command>;
+  lastActiveMs: number;
+  readonly #connection: Connection;
+  readonly #output: ClientOutput;
+  readonly #reader: RespReader;
+  readonly #queue: ReplyQueue;
+  readonly #replies: Replies;
+  readonly #dispatcher: Dispatcher;
+  /** From the first push on. */
+  #backlog: Backlog | undefined;
+  #holds: number;
+  /** Holds that end with the next drain. */
+  #released: number;
+  #isReading: boolean;
+  #isInTurn: boolean;
+  #isDrainDue: boolean;
+  /** Ends when everything received is answered. */
+  isFinishing: boolean;
+  #isEnded: boolean;
+  isClosed: boolean;
+  /** The command that waits for the end of a pause; owned. */
+  #postponed: Buffer[] | undefined;
+  /** Wall milliseconds when the client had everything and was told that nothing follows, about; 0 before. */
+  endedMs: number;
+
+  constructor(server: SessionHost, connection: Connection, id: number, nowMs: number) {
+    super();
+    this.id = id;
+    this.server = server;
+    this.connectedMs = nowMs;
+    this.transaction = new Transaction<Command>();
+    this.lastActiveMs = nowMs;
+    this.#connection = connection;
+    this.#output = new ClientOutput(connection, server.outputBudget);
+    this.#reader = new RespReader(server.names);
+    this.#replies = new Replies(this, server);
+    this.#queue = this.#replies.queue;
+    this.#dispatcher = new Dispatcher(this, this.#replies);
+    this.#backlog = undefined;
+    this.#holds = 0;
+    this.#released = 0;
+    this.#isReading = true;
+    this.#isInTurn = false;
+    this.#isDrainDue = false;
+    this.isFinishing = false;
+    this.#isEnded = false;
+    this.isClosed = false;
+    this.#postponed = undefined;
+    this.endedMs = 0;
+    this.#greet();
+  }
+
+  #greet(): void {
+    this.#reader.isStranger = this.server.config.password.length > 0;
+    this.#reader.bulkBytesMax = this.server.config.bulkBytesMax;
+  }
+
+  get remoteAddress(): string {
+    return this.#connection.remoteAddress;
+  }
+
+  get localAddress(): string {
+    return this.#connection.localAddress;
+  }
+
+  get lastCommand(): string {
+    return this.#dispatcher.entry?.name ?? 'NULL';
+  }
+
+  get inputBytes(): number {
+    return this.#reader.pendingBytes;
+  }
+
+  get outputBytes(): number {
+    return this.#output.bufferedBytes + this.#queue.bytes;
+  }
+
+  get isBlocked(): boolean {
+    return (this.#holds & HOLD_PAUSE) !== 0 || this.server.blocked.has(this);
+  }
+
+  get isEnding(): boolean {
+    return (this.#holds & HOLD_END) !== 0;
+  }
+
+  get isAuthenticated(): boolean {
+    return !this.#reader.isStranger || this.server.config.password.length === 0;
+  }
+
+  // What the connection says.
+
+  onData(bytes: Buffer): void {
+    const { server } = this;
+    server.counters.bytesIn += bytes.length;
+    server.onTurn();
+    this.lastActiveMs = server.wallMs;
+    // What comes after the end is read and dropped: a close with unread input would take the last reply with it.
+    if (this.#isEnded || (this.#holds & HOLD_END) !== 0) return;
+    this.#reader.push(bytes);
+    this.#turn();
+  }
+
+  onDrain(): void {
+    this.lastActiveMs = this.server.clock.nowMs();
+    this.#output.onDrain();
+    this.#maybeServeOn();
+    this.#maybeEnd();
+  }
+
+  /** It has read, or others have and left room. */
+  #maybeServeOn(): void {
+    if (!this.#output.isTooMuch(!this.isAuthenticated)) this.#release(HOLD_OUTPUT);
+  }
+
+  onEnd(): void {
+    this.finish();
+  }
+
+  onClose(): void {
+    this.#leave();
+    this.#output.clear();
+    this.transaction.end();
+    this.server.onSessionClosed(this);
+  }
+
+  // A turn.
+
+  #turn(): void {
+    if (this.#isInTurn || this.isClosed) return;
+    this.#isInTurn = true;
+    try {
+      this.#takeCommands();
+    } catch (error) {
+      this.#onDefect(error);
+    }
+    this.#isInTurn = false;
+    this.#send();
+    this.#steerReading();
+    this.#maybeEnd();
+  }
+
+  #takeCommands(): void {
+    const reader = this.#reader;
+    const { writer } = this.server;
+    while (this.#holds === 0) {
+      if (this.#postponed === undefined && this.#queue.length === 0) this.#takeGets();
+      const args = this.#postponed ?? reader.next();
+      if (args === undefined) break;
+      if (this.#maybePostpone(args)) break;
+      this.tracker?.beforeCommand(this.lastCommand, this.transaction.isOpen);
+      this.#dispatcher.execute(args);
+      this.stepReplyMode();
+      if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
+    }
+    if (this.#holds !== 0) return;
+    if (reader.failure !== undefined) this.#refuseInput(reader.failure);
+    else if (this.isFinishing) this.closeAfterReplies();
+  }
+
+  #takeGets(): void {
+    const { quickGet } = this.server;
+    if (quickGet?.answer(this.#reader, this) === true) this.#dispatcher.entry = quickGet.entry;
+  }
+
+  /** Keeps the command for the end of the pause, if it has to wait for it. */
+  #maybePostpone(args: Buffer[]): boolean {
+    const { pause, table } = this.server;
+    if (
+      pause.mode !== 'none' &&
+      pause.holds(table.find(args[0] as Buffer), args, this.transaction)
+    ) {
+      this.#postponed ??= ownArguments(args);
+      this.#holds |= HOLD_PAUSE;
+      return true;
+    }
+    this.#postponed = undefined;
+    return false;
+  }
+
+  onPauseOver(): void {
+    this.releaseSoon(HOLD_PAUSE);
+  }
+
+  /** A defect of ours costs its client the connection, not everybody the server. */
+  #onDefect(error: unknown): void {
+    this.server.reportDefect(error);
+    this.server.writer.discard();
+    this.destroy();
+  }
+
+  #refuseInput(what: string): void {
+    this.#replies.answer(new RedisError(`ERR ${what}`), undefined);
+    this.closeAfterReplies();
+  }
+
+  /** Sends what this session has written. */
+  #send(): void {
+    const { writer, counters } = this.server;
+    const bytes = writer.pendingBytes;
+    if (bytes === 0) return;
+    if (this.isClosed || this.#isEnded) {
+      writer.discard();
+      return;
+    }
+    counters.bytesOut += bytes;
+    if (writer.send(this.#output)) return;
+    if (this.#output.isTooMuch(!this.isAuthenticated)) this.#holds |= HOLD_OUTPUT;
+    if (this.#output.bufferedBytes > UNREAD_BYTES_MAX) this.#cutOff();
+  }
+
+  #steerReading(): void {
+    // Only by reading do we notice that a blocked client has gone.
+    const isBlocked =
+      (this.#holds & HOLD_BLOCKED) !== 0 && this.inputBytes < BLOCKED_INPUT_BYTES_MAX;
+    const shouldRead = (this.#holds & ~HOLD_END) === 0 || isBlocked || this.#isEnded;
+    if (shouldRead === this.#isReading) return;
+    this.#isReading = shouldRead;
+    if (shouldRead) this.#connection.resume();
+    else this.#connection.pause();
+  }
+
+  hold(reason: number): void {
+    this.#holds |= reason;
+  }
+
+  /** Not at once: it may be the turn of another client. */
+  releaseSoon(reason: number): void {
+    if ((this.#holds & reason) === 0) return;
+    this.#released |= reason;
+    this.drainSoon();
+  }
+
+  #release(hold: number): void {
+    if ((this.#holds & hold) === 0) return;
+    this.#holds &= ~hold;
+    this.server.onTurn();
+    this.#turn();
+  }
+
+  #cutOff(): void {
+    this.server.onUnread(this);
+    this.destroy();
+  }
+
+  /** Called every second. `idleMsMax`: after which an idle client is closed; 0: never. */
+  onSecond(nowMs: number, idleMsMax: number): void {
+    this.#maybeServeOn();
+    const idleMs = nowMs - this.lastActiveMs;
+    const isHeld = (this.#holds & (HOLD_OUTPUT | HOLD_END)) !== 0;
+    const isListening = this.subscriptions !== undefined || this.server.monitors.has(this);
+    const isWaiting =
+      isListening || this.#queue.length > 0 || (this.#holds & (HOLD_BLOCKED | HOLD_PAUSE)) !== 0;
+    if (isListening && this.#isBehind(nowMs)) this.#cutOff();
+    else if (isHeld && this.#output.bufferedBytes > 0) {
+      if (idleMs > UNREAD_MS_MAX) this.#cutOff();
+      else this.endedMs = this.#isEnded ? nowMs : 0;
+    } else if (this.#isEnded) {
+      if (nowMs - this.endedMs > LINGER_MS) this.destroy();
+    } else if (idleMsMax > 0 && idleMs > idleMsMax && !isWaiting) this.finish();
+  }
+
+  // What comes from outside its turn.
+
+  drainSoon(): void {
+    if (this.#isDrainDue) return;
+    this.#isDrainDue = true;
+    this.server.drainSoon(this);
+  }
+
+  /** Sends the replies that are known by now, and goes on if it may. */
+  drain(): void {
+    try {
+      this.#drainReplies();
+    } catch (error) {
+      this.#onDefect(error);
+    }
+  }
+
+  #drainReplies(): void {
+    this.#isDrainDue = false;
+    const { writer, wallMs } = this.server;
+    this.lastActiveMs = wallMs;
+    while (this.#replies.writeNext()) if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
+    this.#send();
+    const released = this.#released | (this.#replies.hasRoom ? HOLD_QUEUE : 0);
+    this.#released = 0;
+    this.#release(released);
+    this.#maybeEnd();
+  }
+
+  push(frame: Reply, bytes: number, signal: CommitSignal | undefined): void {
+    if ((this.#holds & HOLD_END) !== 0) return;
+    this.#replies.push(frame, bytes, signal);
+    // Publishers do not wait for it, so holding it back would not free the shared memory.
+    if (this.#output.isTooMuch(false) || this.#isBehind(this.server.wallMs)) this.#cutOff();
+  }
+
+  #isBehind(nowMs: number): boolean {
+    this.#backlog ??= new Backlog();
+    return this.#backlog.isTooMuch(this.server.config.pushLimit, this.outputBytes, nowMs);
+  }
+
+  onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
+    this.#dispatcher.onUnblocked(reply, signal);
+  }
+
+  // What commands ask for.
+
+  execute(args: readonly Buffer[]): Reply | Promise<Reply> {
+    return runTransaction(this, this.server, args);
+  }
+
+  authenticate(password: Uint8Array): boolean {
+    const isRight = isSameSecret(password, this.server.config.password);
+    if (isRight) this.#reader.isStranger = false;
+    else this.server.counters.authFailures++;
+    return isRight;
+  }
+
+  reset(): void {
+    this.transaction.end();
+    this.#stopListening();
+    this.forgetState();
+    this.#greet();
+  }
+
+  closeAfterReplies(): void {
+    this.#holds |= HOLD_END;
+    this.#stopListening();
+  }
+
+  kill(): void {
+    if (this.#isInTurn) this.closeAfterReplies();
+    else this.destroy();
+  }
+
+  /** Ends as soon as everything received so far is answered. A blocked command gets no answer. */
+  finish(): void {
+    this.isFinishing = true;
+    this.server.blocked.cancel(this);
+    if (this.#holds === 0) this.closeAfterReplies();
+    this.#maybeEnd();
+  }
+
+  destroy(): void {
+    this.#leave();
+    this.#connection.destroy();
+  }
+
+  /** From now on it runs nothing, takes no element and counts as no subscriber. */
+  #leave(): void {
+    this.isClosed = true;
+    this.isFinishing = true;
+    this.#holds |= HOLD_END;
+    this.#stopListening();
+    this.server.blocked.cancel(this);
+  }
+
+  #stopListening(): void {
+    this.server.broker.channels.unsubscribeAll(this);
+    this.server.monitors.remove(this);
+    this.server.tracking.stop(this);
+  }
+
+  #maybeEnd(): void {
+    if ((this.#holds & HOLD_END) === 0 || this.#isEnded || this.#isInTurn) return;
+    if (this.#queue.length > 0 || !this.#output.isHandedOver) return;
+    this.#isEnded = true;
+    this.endedMs = this.server.clock.nowMs();
+    this.#connection.end();
+    this.#steerReading();
+  }
+}

@@ -1,0 +1,96 @@
+/** What one client has queued between MULTI and EXEC, and which keys it watches. */
+import { GIB, MIB } from '../../base/limits.js';
+import type { Stamp } from '../backend.js';
+import type { CommandSpec } from '../command.js';
+import type { TableEntry } from '../command-table.js';
+import { RedisError } from '../protocol/reply.js';
+
+/** Arguments of all queued commands, bytes; more breaks the transaction. */
+export const QUEUED_BYTES_MAX = GIB;
+/** Watched by one client. A store does not remember more either (watched-keys.ts). */
+const WATCHED_MAX = 64 * 1024;
+const WATCHED_CHARACTERS_MAX = 16 * MIB;
+/** Of no key at any time: EXEC answers as after a change. */
+const NEVER = -1;
+/** Charged for each argument beside its bytes. */
+const ARGUMENT_OVERHEAD = 64;
+
+export interface QueuedCommand<C extends CommandSpec> {
+  readonly entry: TableEntry<C>;
+  readonly args: readonly Buffer[];
+}
+
+export class Transaction<C extends CommandSpec> {
+  #queued: QueuedCommand<C>[];
+  #queuedBytes: number;
+  readonly #watched: Map<string, Stamp>;
+  #watchedCharacters: number;
+  isOpen: boolean;
+  /** A command was refused: EXEC will refuse all. */
+  isBroken: boolean;
+
+  constructor() {
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    this.#watched = new Map();
+    this.#watchedCharacters = 0;
+    this.isOpen = false;
+    this.isBroken = false;
+  }
+
+  get queued(): readonly QueuedCommand<C>[] {
+    return this.#queued;
+  }
+
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  get watched(): ReadonlyMap<string, Stamp> {
+    return this.#watched;
+  }
+
+  /** Copies the arguments. False when there is no room: the transaction is broken then. */
+  add(entry: TableEntry<C>, args: readonly Buffer[]): boolean {
+    for (const arg of args) this.#queuedBytes += arg.length + ARGUMENT_OVERHEAD;
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) {
+      this.isBroken = true;
+      this.#queued = [];
+      return false;
+    }
+    this.#queued.push({ entry, args: args.map((arg) => Buffer.from(arg)) });
+    return true;
+  }
+
+  /** The first stamp counts: what has changed since stays changed. */
+  watch(name: string, stamp: Stamp): void {
+    if (this.#watched.has(name)) return;
+    this.#watchedCharacters += name.length;
+    const isTooMuch =
+      this.#watched.size >= WATCHED_MAX || this.#watchedCharacters > WATCHED_CHARACTERS_MAX;
+    if (isTooMuch) this.unwatch();
+    this.#watched.set(name, isTooMuch ? NEVER : stamp);
+  }
+
+  unwatch(): void {
+    this.#watched.clear();
+    this.#watchedCharacters = 0;
+  }
+
+  /** EXEC itself is refused. Ends the transaction, and returns the reply. */
+  abort({ text }: RedisError): RedisError {
+    this.end();
+    return new RedisError(
+      `EXECABORT Transaction discarded because of: ${text.replace(/^ERR /, '')}`,
+    );
+  }
+
+  /** Over, with its watches. */
+  end(): void {
+    this.#queued = [];
+    this.#queuedBytes = 0;
+    this.isOpen = false;
+    this.isBroken = false;
+    this.unwatch();
+  }
+}

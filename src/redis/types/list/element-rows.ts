@@ -1,0 +1,192 @@
+/**
+ * Turns elements into items and back. A long element has a row, and its item is a reference:
+ *
+ *   CRC-32 of the element u32 | length varint | number of the row varint
+ *
+ * So a search reads only the rows that are likely to match.
+ */
+import { compareArrays, equalBytes } from '../../../base/bytes.js';
+import { putVarint, readU32, varintLength, VarintReader, writeU32 } from '../../../base/codec.js';
+import { crc32 } from '../../../base/crc32.js';
+import { pooledBytes, pooledPart } from '../../../base/pooled-bytes.js';
+import type { Collection } from '../../keyspace/collection.js';
+import { BulkArray } from '../../protocol/reply.js';
+import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from './run.js';
+
+const ELEMENT = 0x65; // 'e', on disk, frozen
+const CRC_BYTES = 4;
+/** An element up to here is always stored in its item: a row would cost more than the element. */
+export const SHORT_BYTES_MAX = 48;
+
+/** The rows of one list. */
+export interface ListRows {
+  readonly collection: Collection;
+  /** Chunks, pages and elements take their numbers from here. */
+  nextNumber: number;
+}
+
+/** A run with these elements between two others. Long elements get rows, unless all new items fit into `room` bytes. */
+export function storeElements(
+  rows: ListRows,
+  before: Run,
+  elements: readonly Uint8Array[],
+  after: Run,
+  room: number,
+): Run {
+  let wholeSize = 0;
+  let shortSize = 0;
+  for (const { length } of elements) {
+    wholeSize += itemBytes(length);
+    shortSize += itemBytes(Math.min(length, SHORT_BYTES_MAX));
+  }
+  const fits = wholeSize <= room;
+  const bytes = pooledBytes(before.size + (fits ? wholeSize : shortSize) + after.size);
+  let at = before.copyTo(bytes, 0);
+  for (const element of elements) {
+    const needsRow = !fits && element.length > SHORT_BYTES_MAX;
+    at = putItem(bytes, at, needsRow ? storeInRow(rows, element) : element, needsRow);
+  }
+  return new Run(bytes, 0, after.copyTo(bytes, at), before.count + elements.length + after.count);
+}
+
+function storeInRow(rows: ListRows, element: Uint8Array): Uint8Array {
+  const { length } = element;
+  const number = rows.nextNumber++;
+  rows.collection.put(ELEMENT, number, element);
+  const reference = new Uint8Array(CRC_BYTES + varintLength(length) + varintLength(number));
+  writeU32(reference, 0, crc32(element, 0, length));
+  putVarint(reference, putVarint(reference, CRC_BYTES, length), number);
+  return reference;
+}
+
+interface Reference {
+  readonly crc: number;
+  readonly length: number;
+  readonly number: number;
+}
+
+function referenceAt(bytes: Uint8Array, at: number): Reference {
+  const start = payloadStart(bytes, at);
+  const reader = new VarintReader(bytes, start + CRC_BYTES, bytes.length);
+  return { crc: readU32(bytes, start), length: reader.read(), number: reader.read() };
+}
+
+function referencesIn(runs: readonly Run[]): Reference[] {
+  const references: Reference[] = [];
+  for (const { bytes, start, end } of runs) {
+    for (let at = start; at < end; at = itemEnd(bytes, at)) {
+      if (isReferenceAt(bytes, at)) references.push(referenceAt(bytes, at));
+    }
+  }
+  return references;
+}
+
+export function readElements(collection: Collection, runs: readonly Run[]): Uint8Array[] {
+  collection.prefetch(ELEMENT, () => referencesIn(runs).map(({ number }) => number));
+  const elements: Uint8Array[] = [];
+  for (const { bytes, start, end, count } of runs) {
+    if (count > 1) collection.onUnpacked(count);
+    for (let at = start; at < end;) {
+      const next = itemEnd(bytes, at);
+      const from = payloadStart(bytes, at);
+      elements.push(
+        isReferenceAt(bytes, at)
+          ? collection.require(ELEMENT, referenceAt(bytes, at).number)
+          : pooledPart(bytes, from, next - from),
+      );
+      at = next;
+    }
+  }
+  return elements;
+}
+
+/** undefined: some element has a row. */
+export function packedElements(runs: readonly Run[]): BulkArray | undefined {
+  if (referencesIn(runs).length > 0) return undefined;
+  const length = runs.reduce((sum, { count }) => sum + count, 0);
+  const heldBytes = runs.reduce((sum, { bytes }) => sum + bytes.length, 0);
+  return new BulkArray(length, heldBytes, (sink) => {
+    for (const { bytes, start, end } of runs) {
+      for (let at = start; at < end;) {
+        const from = payloadStart(bytes, at);
+        at = itemEnd(bytes, at);
+        sink.writeBytes(bytes, from, at - from);
+      }
+    }
+  });
+}
+
+/** Deletes the rows that these items refer to. */
+export function deleteElements(collection: Collection, { bytes, start, end }: Run): void {
+  for (let at = start; at < end; at = itemEnd(bytes, at)) {
+    if (isReferenceAt(bytes, at)) collection.delete(ELEMENT, referenceAt(bytes, at).number);
+  }
+}
+
+/** Bytes of these items and of their rows. Reads no row. */
+export function storedBytes(runs: readonly Run[]): number {
+  const inRuns = runs.reduce((sum, { size }) => sum + size, 0);
+  return referencesIn(runs).reduce((sum, { length }) => sum + length, inRuns);
+}
+
+/** The rows of these chunks and of their long elements. Reads no row. */
+export function storedRows(runs: readonly Run[]): number {
+  return runs.length + referencesIn(runs).length;
+}
+
+interface Candidate {
+  readonly index: number;
+  /** The row that has yet to be compared. */
+  readonly number: number | undefined;
+}
+
+/** A search for one element. */
+export class ElementSearch {
+  readonly #collection: Collection;
+  readonly #element: Uint8Array;
+  #crc: number | undefined;
+
+  constructor(collection: Collection, element: Uint8Array) {
+    this.#collection = collection;
+    this.#element = element;
+  }
+
+  /** Indexes of at most `limit` matches, counted from the first item of the first run. */
+  matches(runs: readonly Run[], isBackward: boolean, limit: number): number[] {
+    const candidates = this.#candidates(runs);
+    if (isBackward) candidates.reverse();
+    this.#collection.prefetch(ELEMENT, () =>
+      candidates.slice(0, limit).flatMap(({ number }) => number ?? []),
+    );
+    const found: number[] = [];
+    for (const { index, number } of candidates) {
+      if (found.length === limit) break;
+      const stored = number === undefined ? undefined : this.#collection.require(ELEMENT, number);
+      if (stored === undefined || compareArrays(stored, this.#element) === 0) found.push(index);
+    }
+    return found;
+  }
+
+  #candidates(runs: readonly Run[]): Candidate[] {
+    const element = this.#element;
+    const candidates: Candidate[] = [];
+    let index = 0;
+    for (const { bytes, start, end } of runs) {
+      for (let at = start; at < end; at = itemEnd(bytes, at), index++) {
+        const from = payloadStart(bytes, at);
+        if (isReferenceAt(bytes, at)) {
+          const { crc, length, number } = referenceAt(bytes, at);
+          if (length !== element.length) continue;
+          this.#crc ??= crc32(element, 0, length);
+          if (crc === this.#crc) candidates.push({ index, number });
+        } else if (
+          itemEnd(bytes, at) - from === element.length &&
+          equalBytes(bytes, from, element, 0, element.length)
+        ) {
+          candidates.push({ index, number: undefined });
+        }
+      }
+    }
+    return candidates;
+  }
+}

@@ -1,0 +1,143 @@
+/**
+ * Union, intersection and difference of sorted sets and plain sets. Results have no order. Scores are combined from the
+ * smallest source on, as in Redis: a sum of doubles depends on the order.
+ */
+import { watchName } from '../../backend.js';
+import { RedisError } from '../../protocol/reply.js';
+import { portionsOf } from '../portions.js';
+import { NameSet, refOf } from '../table/member-ref.js';
+import type { MemberTable } from '../table/member-table.js';
+import { slotRange } from '../table/members.js';
+import type { ScoredMember } from './score-key.js';
+import { compareScored, type SortedSet } from './sorted-set.js';
+
+const PORTION_FIRST = 128;
+/** A result is sorted in memory. */
+const RESULT_MEMBERS_MAX = 5_000_000;
+const TOO_LARGE = new RedisError(`ERR the result has more than ${RESULT_MEMBERS_MAX} members`);
+
+export type Source = Pick<SortedSet, 'size' | 'isRemote' | 'slice' | 'score' | 'prefetchScores'>;
+
+export interface Operand {
+  readonly source: Source;
+  readonly weight: number;
+}
+
+export type Aggregate = (total: number, score: number) => number;
+export type Operation = (
+  operands: readonly Operand[],
+  aggregate: Aggregate,
+) => Iterable<ScoredMember>;
+
+export const AGGREGATES = {
+  sum: (total, score) => zeroIfNaN(total + score),
+  min: (total, score) => (score < total ? score : total),
+  max: (total, score) => (score > total ? score : total),
+} satisfies Record<string, Aggregate>;
+
+/** Every member of a plain set has the score 1. */
+export function sourceOfSet(set: MemberTable): Source {
+  return {
+    size: set.size,
+    isRemote: set.isRemote,
+    slice: (from, to) =>
+      Array.from(
+        set.namesAt(() => slotRange(from, to)),
+        (member) => ({ member, score: 1 }),
+      ),
+    score: (member) => (set.has(member) ? 1 : undefined),
+    prefetchScores: (members) => set.rows?.prefetch(members),
+  };
+}
+
+/** @throws RedisError when the result is too large */
+export function union(operands: readonly Operand[], aggregate: Aggregate): Iterable<ScoredMember> {
+  if (operands.some(({ source }) => source.size > RESULT_MEMBERS_MAX)) throw TOO_LARGE;
+  const totals = new Map<string, { member: Uint8Array; score: number }>();
+  for (const { source, weight } of smallestFirst(operands)) {
+    for (const portion of portions(source)) {
+      for (const { member, score } of portion) {
+        const weighted = zeroIfNaN(score * weight);
+        const name = watchName(refOf(member));
+        const total = totals.get(name);
+        if (total === undefined) totals.set(name, { member, score: weighted });
+        else total.score = aggregate(total.score, weighted);
+      }
+      if (totals.size > RESULT_MEMBERS_MAX) throw TOO_LARGE;
+    }
+  }
+  return totals.values();
+}
+
+export function* intersection(
+  operands: readonly Operand[],
+  aggregate: Aggregate,
+): Generator<ScoredMember> {
+  const [first, ...others] = smallestFirst(operands) as [Operand, ...Operand[]];
+  for (const portion of portions(first.source)) {
+    let common = portion.map(({ member, score }) => ({
+      member,
+      score: zeroIfNaN(score * first.weight),
+    }));
+    for (const { source, weight } of others) {
+      prefetch(source, common);
+      common = common.flatMap(({ member, score }) => {
+        const other = source.score(member);
+        return other === undefined ? [] : { member, score: aggregate(score, other * weight) };
+      });
+    }
+    yield* common;
+  }
+}
+
+/** Much smaller sources are read once, the others are asked for each member. So the cost is at most that of the input. */
+export function* difference(operands: readonly Operand[]): Generator<ScoredMember> {
+  const [first, ...others] = operands.map(({ source }) => source) as [Source, ...Source[]];
+  const excluded = new NameSet();
+  const asked: Source[] = [];
+  for (const source of others) {
+    if (4 * source.size >= first.size) asked.push(source);
+    else
+      for (const portion of portions(source))
+        for (const { member } of portion) excluded.add(member);
+  }
+  for (const portion of portions(first)) {
+    let rest = portion.filter(({ member }) => !excluded.has(member));
+    for (const source of asked) {
+      prefetch(source, rest);
+      rest = rest.filter(({ member }) => source.score(member) === undefined);
+    }
+    yield* rest;
+  }
+}
+
+/** A result in the order of a sorted set. `checkSize` is called as it grows. @throws RedisError when it is too large */
+export function sorted(
+  result: Iterable<ScoredMember>,
+  checkSize?: (size: number) => void,
+): ScoredMember[] {
+  const entries: ScoredMember[] = [];
+  for (const entry of result) {
+    if (entries.push(entry) > RESULT_MEMBERS_MAX) throw TOO_LARGE;
+    checkSize?.(entries.length);
+  }
+  return entries.sort(compareScored);
+}
+
+function* portions(source: Source): Generator<ScoredMember[]> {
+  for (const [from, to] of portionsOf(0, source.size, source.isRemote, PORTION_FIRST)) {
+    yield source.slice(from, to);
+  }
+}
+
+function prefetch(source: Source, entries: readonly ScoredMember[]): void {
+  source.prefetchScores(() => entries.map(({ member }) => member));
+}
+
+function smallestFirst(operands: readonly Operand[]): Operand[] {
+  return operands.toSorted((a, b) => a.source.size - b.source.size);
+}
+
+function zeroIfNaN(value: number): number {
+  return Number.isNaN(value) ? 0 : value;
+}

@@ -1,0 +1,158 @@
+/**
+ * The cluster record: the identity, the cluster version and the default isolation of a cluster. Every store and every PD member
+ * keeps a durable copy. Nodes exchange their copies on each connection and merge them, so the record needs no leader and
+ * survives the loss of PD. See docs/operations/upgrading.md and docs/internals/formats/cluster-rows.md.
+ */
+import type { ByteReader } from '../../base/byte-reader.js';
+import { NokvError } from '../../base/errors.js';
+import { VERSION_OF_CLUSTER_RECORD } from '../format.js';
+
+/** The version of a cluster that was created before cluster versions existed. It admits nodes of protocol version 3. */
+export const CLUSTER_VERSION_MIN = 1;
+/** From this cluster version on, every store and PD member speaks protocol version 4. */
+export const CLUSTER_VERSION_OF_PROTOCOL_4 = 2;
+/** The newest cluster version that this build supports. New clusters start with it. */
+export const CLUSTER_VERSION_MAX = 2;
+
+/** In the order of their numbers on the wire and on disk. */
+export const ISOLATIONS = ['snapshot', 'serializable'] as const;
+export type DefaultIsolation = (typeof ISOLATIONS)[number];
+
+export interface ClusterRecord {
+  /** A random number that never changes once it is set. 0 means that the node does not know it yet. */
+  readonly identity: number;
+  /** The cluster version. It only grows. */
+  readonly version: number;
+  /** The isolation of transactions that do not choose one. */
+  readonly isolation: DefaultIsolation;
+  /** Orders the changes of `isolation`. 0 means that the node has not learned the setting yet. */
+  readonly revision: number;
+}
+
+/** The record of a new workdir that has not heard from its cluster yet. */
+export const BLANK_RECORD: ClusterRecord = {
+  identity: 0,
+  version: CLUSTER_VERSION_MIN,
+  isolation: 'serializable',
+  revision: 0,
+};
+
+/** Stands for the record of a workdir that has none, and of a node whose protocol cannot send one. */
+export const LEGACY_RECORD: ClusterRecord = { ...BLANK_RECORD, isolation: 'snapshot', revision: 1 };
+
+/** The record of a cluster that is created or migrated by this build. */
+export function newClusterRecord(identity: number): ClusterRecord {
+  const revision = LEGACY_RECORD.revision + 1;
+  return { identity, version: CLUSTER_VERSION_MAX, isolation: 'serializable', revision };
+}
+
+/** The other end of a connection. */
+export interface Remote {
+  /** 0 for a client. */
+  readonly storeId: number;
+  /** The protocol version of the connection. */
+  readonly protocol: number;
+  readonly record: ClusterRecord;
+}
+
+/** The owner of a copy of the record, as its connections see it. */
+export interface RecordHolder {
+  /** The current copy. A change replaces the object, and connections then send it to the other side. */
+  readonly record: ClusterRecord;
+  /**
+   * Checks the other side and learns from its record. A connection calls this when it opens, and about once a second afterwards.
+   * @throws NokvError NOKV_REFUSED to close the connection
+   */
+  observe(remote: Remote): void;
+}
+
+/** Merges two copies of one cluster's record. Returns `own` itself if `other` adds nothing. */
+export function mergeRecords(own: ClusterRecord, other: ClusterRecord): ClusterRecord {
+  const identity = own.identity || other.identity;
+  const version = Math.max(own.version, other.version);
+  // If two operators change the setting at once, the stricter isolation wins on every node.
+  const order =
+    other.revision - own.revision ||
+    ISOLATIONS.indexOf(other.isolation) - ISOLATIONS.indexOf(own.isolation);
+  if (order <= 0 && identity === own.identity && version === own.version) return own;
+  const { isolation, revision } = order > 0 ? other : own;
+  return { identity, version, isolation, revision };
+}
+
+/** An identity as messages, commands and watch tokens show it. */
+export const identityText = (identity: number): string => identity.toString(16).padStart(13, '0');
+
+/** @throws NokvError NOKV_REFUSED if `remote` belongs to another cluster, or is too old for the cluster version */
+export function checkRemote(own: ClusterRecord, { protocol, record }: Remote): void {
+  if (own.identity !== 0 && record.identity !== 0 && own.identity !== record.identity) {
+    const [found, wanted] = [identityText(record.identity), identityText(own.identity)];
+    const message = `Cannot connect: the other node belongs to another cluster (identity ${found}, not ${wanted})`;
+    throw new NokvError('NOKV_REFUSED', message, {
+      hint: 'Check the addresses in --pd, --peer and --cluster. To move a store to another cluster, give it an empty workdir',
+      details: { found, wanted },
+    });
+  }
+  if (own.version >= CLUSTER_VERSION_OF_PROTOCOL_4 && protocol < VERSION_OF_CLUSTER_RECORD) {
+    const message = `Cannot connect: cluster version ${own.version} refuses nodes of protocol version ${protocol}`;
+    throw new NokvError('NOKV_REFUSED', message, { hint: 'Upgrade nokv on the older node' });
+  }
+}
+
+/** The copy of a process that only calls nodes. It binds the process to the first cluster that names its identity. */
+export class ClientRecord implements RecordHolder {
+  record: ClusterRecord;
+
+  constructor(record: ClusterRecord = BLANK_RECORD) {
+    this.record = record;
+  }
+
+  observe(remote: Remote): void {
+    checkRemote(this.record, remote);
+    this.record = mergeRecords(this.record, remote.record);
+  }
+}
+
+/** For the calls that a node makes as a client. They reach only nodes that fit its record, and do not change the record. */
+export function pinnedTo(node: { readonly record: ClusterRecord }): RecordHolder {
+  return {
+    get record() {
+      return node.record;
+    },
+    observe: (remote) => checkRemote(node.record, remote),
+  };
+}
+
+/** Asks one node for its record. The node first merges `merge` into it, durably. */
+export interface RecordCall {
+  readonly kind: 'record';
+  readonly merge: ClusterRecord | undefined;
+}
+
+export interface RecordResult {
+  readonly kind: 'record';
+  readonly record: ClusterRecord;
+  /** The newest cluster version that the node supports. */
+  readonly versionMax: number;
+}
+
+/** Writes the four fields, for a message or a row. */
+export function writeRecord(writer: { varint(value: number): void }, record: ClusterRecord): void {
+  writer.varint(record.identity);
+  writer.varint(record.version);
+  writer.varint(ISOLATIONS.indexOf(record.isolation));
+  writer.varint(record.revision);
+}
+
+/** Clears `reader.ok` if a field is out of range. */
+export function readRecord(reader: ByteReader): ClusterRecord {
+  const [identity, version] = [reader.read(), reader.read()];
+  const isolation = ISOLATIONS[reader.read()];
+  const revision = reader.read();
+  if (isolation === undefined || version < CLUSTER_VERSION_MIN || revision > REVISION_MAX) {
+    reader.ok = false;
+  }
+  return { identity, version, isolation: isolation ?? 'snapshot', revision };
+}
+
+/** The isolation can be changed this many times. */
+const REVISION_MAX = 2 ** 32;

@@ -1,0 +1,309 @@
+/** What stores tell each other, as fields of a message (docs/internals/formats/rpc.md). Data of entries are views of the frame. */
+import {
+  ConfState,
+  Entry,
+  type EntryType,
+  MESSAGE_TYPE_NAMES,
+  Message,
+  NO_DATA,
+  Snapshot,
+} from '../../raft/core/index.js';
+import type {
+  FirstStartNote,
+  IdentityNote,
+  MergeNote,
+  MergeNoteState,
+  PeerNote,
+  PieceNote,
+  PieceState,
+  PullNote,
+  RaftEnvelope,
+  RemovalNote,
+} from './peer.js';
+import type { FieldReader } from './field-reader.js';
+import {
+  KIND_CLOCK,
+  KIND_FIRST_START,
+  KIND_IDENTITY,
+  KIND_MERGE,
+  KIND_PIECE,
+  KIND_PULL,
+  KIND_RAFT,
+  KIND_REMOVAL,
+  KIND_REST,
+} from '../format.js';
+import type { FrameWriter } from '../net/frame-writer.js';
+
+const FLAG_REJECT = 1;
+const FLAG_SNAPSHOT = 2;
+/** In the order of their numbers. */
+const PIECE_STATES: readonly PieceState[] = ['gone', 'waits', 'data'];
+const PIECE_STATE_NUMBERS = [0, 1, 2] as const;
+/** Likewise. */
+const MERGE_STATES: readonly MergeNoteState[] = ['ready', 'waiting', 'over', 'taken', 'free'];
+const ENTRY_TYPES: readonly EntryType[] = [0, 1, 2];
+const NO_ENTRIES: readonly Entry[] = [];
+
+export function writeNote(writer: FrameWriter, note: PeerNote): void {
+  switch (note.kind) {
+    case 'raft':
+      writeEnvelope(writer, note.envelope);
+      return;
+    case 'first-start':
+      writeFirstStart(writer, note.note);
+      return;
+    case 'pull':
+      writePull(writer, note.note);
+      return;
+    case 'piece':
+      writePiece(writer, note.note);
+      return;
+    case 'removal':
+      writeRemoval(writer, note.note);
+      return;
+    case 'rest':
+      writer.begin(KIND_REST);
+      writer.varint(note.note.regionId);
+      writer.varint(note.note.term);
+      writer.varint(note.note.index);
+      writer.end();
+      return;
+    case 'identity':
+      writeIdentity(writer, note.note);
+      return;
+    case 'clock':
+      writer.begin(KIND_CLOCK);
+      writer.varint(note.note.wallMs);
+      writer.varint(note.note.offsetMs);
+      writer.end();
+      return;
+    case 'merge':
+      writeMerge(writer, note.note);
+  }
+}
+
+/** undefined: it is not one of these kinds. */
+export function readNote(kind: number, reader: FieldReader): PeerNote | undefined {
+  switch (kind) {
+    case KIND_RAFT:
+      return readEnvelope(reader);
+    case KIND_FIRST_START:
+      return readFirstStart(reader);
+    case KIND_PULL:
+      return readPull(reader);
+    case KIND_PIECE:
+      return readPiece(reader);
+    case KIND_REMOVAL:
+      return readRemoval(reader);
+    case KIND_MERGE:
+      return readMerge(reader);
+    case KIND_IDENTITY:
+      return readIdentity(reader);
+    case KIND_CLOCK:
+      return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
+    case KIND_REST: {
+      const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
+      return { kind: 'rest', note: { regionId, term, index } };
+    }
+    default:
+      return undefined;
+  }
+}
+
+function writeIdentity(writer: FrameWriter, note: IdentityNote): void {
+  writer.begin(KIND_IDENTITY);
+  for (const number of [note.regionId, note.from, note.to, note.identity]) writer.varint(number);
+  writer.bool(note.isDecided);
+  writer.end();
+}
+
+function readIdentity(reader: FieldReader): PeerNote {
+  const [regionId, from, to] = [reader.read(), reader.read(), reader.read()];
+  const note = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
+  return { kind: 'identity', note };
+}
+
+function writeRemoval(writer: FrameWriter, note: RemovalNote): void {
+  writer.begin(KIND_REMOVAL);
+  writer.varint(note.regionId);
+  writer.varint(note.peerId);
+  writer.varint(note.memberVersion);
+  writer.bool(note.isRemoved);
+  writer.end();
+}
+
+function readRemoval(reader: FieldReader): PeerNote {
+  const [regionId, peerId, memberVersion] = [reader.read(), reader.read(), reader.read()];
+  return { kind: 'removal', note: { regionId, peerId, memberVersion, isRemoved: reader.bool() } };
+}
+
+function writeMerge(writer: FrameWriter, note: MergeNote): void {
+  writer.begin(KIND_MERGE);
+  for (const number of [note.regionId, note.into, note.version, note.index]) writer.varint(number);
+  writer.u8(MERGE_STATES.indexOf(note.state));
+  writer.end();
+}
+
+function readMerge(reader: FieldReader): PeerNote {
+  const [regionId, into, version, index] = [
+    reader.read(),
+    reader.read(),
+    reader.read(),
+    reader.read(),
+  ];
+  return {
+    kind: 'merge',
+    note: { regionId, into, version, index, state: reader.oneOf(MERGE_STATES) },
+  };
+}
+
+function writePull(writer: FrameWriter, note: PullNote): void {
+  writer.begin(KIND_PULL);
+  writer.varint(note.regionId);
+  writer.varint(note.ticket);
+  writer.varint(note.file);
+  writer.varint(note.at);
+  writer.bool(note.isDone);
+  writer.end();
+}
+
+function readPull(reader: FieldReader): PeerNote {
+  const [regionId, ticket, file, at] = [reader.read(), reader.read(), reader.read(), reader.read()];
+  return { kind: 'pull', note: { regionId, ticket, file, at, isDone: reader.bool() } };
+}
+
+function writePiece(writer: FrameWriter, note: PieceNote): void {
+  writer.begin(KIND_PIECE);
+  writer.varint(note.regionId);
+  writer.varint(note.ticket);
+  writer.u8(PIECE_STATES.indexOf(note.state));
+  writer.varint(note.files);
+  writer.varint(note.file);
+  writer.varint(note.fileBytes);
+  writer.varint(note.at);
+  writer.sized(note.data);
+  writer.end();
+}
+
+function readPiece(reader: FieldReader): PeerNote {
+  const [regionId, ticket] = [reader.read(), reader.read()];
+  const state = PIECE_STATES[reader.oneOf(PIECE_STATE_NUMBERS)] as PieceState;
+  const [files, file, fileBytes] = [reader.read(), reader.read(), reader.read()];
+  const at = reader.read();
+  const data = reader.sized();
+  return { kind: 'piece', note: { regionId, ticket, state, files, file, fileBytes, at, data } };
+}
+
+function writeEnvelope(writer: FrameWriter, envelope: RaftEnvelope): void {
+  const { message } = envelope;
+  const { entries, snapshot } = message;
+  writer.begin(KIND_RAFT);
+  writer.varint(envelope.regionId);
+  writer.varint(envelope.rangeVersion);
+  writer.varint(envelope.memberVersion);
+  writer.varint(message.to);
+  writer.varint(message.from);
+  writer.u8(message.type);
+  writer.varint(message.term);
+  writer.varint(message.logTerm);
+  writer.varint(message.index);
+  writer.varint(message.commit);
+  writer.u8((message.reject ? FLAG_REJECT : 0) | (snapshot === undefined ? 0 : FLAG_SNAPSHOT));
+  writer.varint(message.rejectHint);
+  writer.sized(message.context);
+  writer.varint(entries.length);
+  for (let i = 0; i < entries.length; i++) {
+    const entry = entries[i] as Entry;
+    writer.u8(entry.type);
+    writer.varint(entry.term);
+    writer.varint(entry.index);
+    writer.sized(entry.data);
+  }
+  if (snapshot !== undefined) writeSnapshot(writer, snapshot);
+  writer.end();
+}
+
+function writeSnapshot(writer: FrameWriter, { index, term, confState, data }: Snapshot): void {
+  writer.varint(index);
+  writer.varint(term);
+  writeIds(writer, confState.voters);
+  writeIds(writer, confState.learners);
+  writeIds(writer, confState.votersOutgoing);
+  writeIds(writer, confState.learnersNext);
+  writer.bool(confState.autoLeave);
+  writer.sized(data);
+}
+
+function writeIds(writer: FrameWriter, ids: readonly number[]): void {
+  writer.varint(ids.length);
+  for (const id of ids) writer.varint(id);
+}
+
+function writeFirstStart(writer: FrameWriter, note: FirstStartNote): void {
+  writer.begin(KIND_FIRST_START);
+  writer.varint(note.regionId);
+  writer.varint(note.storeId);
+  writer.varint(note.peerId);
+  writer.bool(note.isStarted);
+  writer.bool(note.kept !== undefined);
+  if (note.kept !== undefined) {
+    writer.varint(note.kept.size);
+    for (const [storeId, peerId] of note.kept) {
+      writer.varint(storeId);
+      writer.varint(peerId);
+    }
+  }
+  writer.end();
+}
+
+function readEnvelope(reader: FieldReader): PeerNote {
+  const [regionId, rangeVersion, memberVersion] = [reader.read(), reader.read(), reader.read()];
+  const to = reader.read();
+  const from = reader.read();
+  const type = reader.u8();
+  if (type >= MESSAGE_TYPE_NAMES.length) reader.ok = false;
+  const message = new Message(type, to);
+  message.from = from;
+  message.term = reader.read();
+  message.logTerm = reader.read();
+  message.index = reader.read();
+  message.commit = reader.read();
+  const flags = reader.u8();
+  if (flags > (FLAG_REJECT | FLAG_SNAPSHOT)) reader.ok = false;
+  message.reject = (flags & FLAG_REJECT) !== 0;
+  message.rejectHint = reader.read();
+  message.context = reader.sized();
+  message.entries = readEntries(reader);
+  if ((flags & FLAG_SNAPSHOT) !== 0) message.snapshot = readSnapshot(reader);
+  return { kind: 'raft', envelope: { regionId, rangeVersion, memberVersion, message } };
+}
+
+function readEntries(reader: FieldReader): readonly Entry[] {
+  let left = reader.read();
+  if (left === 0) return NO_ENTRIES;
+  const entries: Entry[] = [];
+  for (; left > 0 && reader.ok; left--) {
+    const type = reader.oneOf(ENTRY_TYPES);
+    const term = reader.read();
+    const index = reader.read();
+    const data = reader.sized();
+    entries.push(new Entry(type, term, index, data.length === 0 ? NO_DATA : data));
+  }
+  return entries;
+}
+
+function readSnapshot(reader: FieldReader): Snapshot {
+  const [index, term] = [reader.read(), reader.read()];
+  const readIds = (): number[] => reader.list((from) => from.read());
+  const confState = new ConfState(readIds(), readIds(), readIds(), readIds(), reader.bool());
+  return new Snapshot(index, term, confState, reader.sized());
+}
+
+function readFirstStart(reader: FieldReader): PeerNote {
+  const [regionId, storeId, peerId] = [reader.read(), reader.read(), reader.read()];
+  const isStarted = reader.bool();
+  const kept = reader.bool()
+    ? new Map(reader.list((from) => [from.read(), from.read()] as const))
+    : undefined;
+  return { kind: 'first-start', note: { regionId, storeId, peerId, isStarted, kept } };
+}

@@ -1,0 +1,149 @@
+/** How a node is doing, and moments, as fields of calls and answers (docs/internals/formats/rpc.md). */
+import type { Member, NodeStatus, ReadMoment, RegionStatus, Traffic } from './calls.js';
+import type { FieldReader } from './field-reader.js';
+import { VERSION_OF_CLOCKS } from '../format.js';
+import type { FrameWriter } from '../net/frame-writer.js';
+
+/** By their numbers on the wire. */
+const MEMBER_ROLES = ['voter', 'learner'] as const;
+const REPLICA_ROLES = [
+  'leader',
+  'follower',
+  'candidate',
+  'learner',
+  'failed',
+  'waiting',
+  'removed',
+] as const;
+
+export function writeMoment(writer: FrameWriter, at: ReadMoment): void {
+  writer.varint(at.version);
+  writer.varint(at.timeMs);
+  writer.varint(at.regionId);
+}
+
+export function readMoment(reader: FieldReader): ReadMoment {
+  return { version: reader.read(), timeMs: reader.read(), regionId: reader.read() };
+}
+
+export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
+  writer.text(status.clusterId);
+  writer.varint(status.storeId);
+  writer.text(status.host);
+  writer.varint(status.freeBytes);
+  writer.varint(status.stores.length);
+  for (const { storeId, address } of status.stores) {
+    writer.varint(storeId);
+    writer.text(address);
+  }
+  writer.varint(status.regions.length);
+  for (const region of status.regions) writeRegion(writer, region);
+}
+
+/** Ends a message that carries a status: the clocks of the node follow its other fields, if the receiver can read them. */
+export function writeNodeClock(writer: FrameWriter, { clock }: NodeStatus, protocol: number): void {
+  if (clock === undefined || protocol < VERSION_OF_CLOCKS) return;
+  for (const ms of [clock.wallMs, clock.offsetMs, clock.timeMs]) writer.varint(ms);
+}
+
+/** Returns the status with the clocks that end the message, if there are any. */
+export function withNodeClock(status: NodeStatus, reader: FieldReader): NodeStatus {
+  if (reader.isDone) return status;
+  const clock = { wallMs: reader.read(), offsetMs: reader.read(), timeMs: reader.read() };
+  return { ...status, clock };
+}
+
+function writeRegion(writer: FrameWriter, region: RegionStatus): void {
+  writer.varint(region.regionId);
+  writer.optional(region.start);
+  writer.optional(region.end);
+  writer.varint(region.rangeVersion);
+  writer.varint(region.memberVersion);
+  writer.varint(region.members.length);
+  for (const { peerId, storeId, role } of region.members) {
+    writer.varint(peerId);
+    writer.varint(storeId);
+    writer.u8(MEMBER_ROLES.indexOf(role));
+  }
+  writer.varint(region.peerId);
+  writer.u8(REPLICA_ROLES.indexOf(region.role));
+  writer.varint(region.term);
+  writer.varint(region.leaderStore);
+  writer.varint(region.firstIndex);
+  writer.varint(region.lastIndex);
+  writer.varint(region.committed);
+  writer.varint(region.applied);
+  writer.varint(region.progress.length);
+  for (const { storeId, match, isActive } of region.progress) {
+    writer.varint(storeId);
+    writer.varint(match);
+    writer.bool(isActive);
+  }
+  writer.bool(region.keepsHistory);
+  writer.varint(region.maxVersion);
+  writer.varint(region.safePoint);
+  writer.varint(region.oldestLock);
+  writer.varint(region.mergesInto);
+  writer.varint(region.bytes);
+  writer.varint(region.traffic.reads);
+  writer.varint(region.traffic.writes);
+  writer.varint(region.traffic.readBytes);
+  writer.varint(region.traffic.writtenBytes);
+  writer.text(region.problem);
+}
+
+export function readStatus(reader: FieldReader): NodeStatus {
+  return {
+    clusterId: reader.text(),
+    storeId: reader.read(),
+    host: reader.text(),
+    freeBytes: reader.read(),
+    stores: reader.list((from) => ({ storeId: from.read(), address: from.text() })),
+    regions: reader.list(readRegion),
+  };
+}
+
+function readRegion(reader: FieldReader): RegionStatus {
+  return {
+    regionId: reader.read(),
+    start: reader.optional(),
+    end: reader.optional(),
+    rangeVersion: reader.read(),
+    memberVersion: reader.read(),
+    members: reader.list(readMember),
+    peerId: reader.read(),
+    role: reader.oneOf(REPLICA_ROLES),
+    term: reader.read(),
+    leaderStore: reader.read(),
+    firstIndex: reader.read(),
+    lastIndex: reader.read(),
+    committed: reader.read(),
+    applied: reader.read(),
+    progress: reader.list((from) => ({
+      storeId: from.read(),
+      match: from.read(),
+      isActive: from.bool(),
+    })),
+    keepsHistory: reader.bool(),
+    maxVersion: reader.read(),
+    safePoint: reader.read(),
+    oldestLock: reader.read(),
+    mergesInto: reader.read(),
+    bytes: reader.read(),
+    traffic: readTraffic(reader),
+    problem: reader.text(),
+  };
+}
+
+function readTraffic(reader: FieldReader): Traffic {
+  return {
+    reads: reader.read(),
+    writes: reader.read(),
+    readBytes: reader.read(),
+    writtenBytes: reader.read(),
+  };
+}
+
+function readMember(reader: FieldReader): Member {
+  return { peerId: reader.read(), storeId: reader.read(), role: reader.oneOf(MEMBER_ROLES) };
+}

@@ -1,0 +1,118 @@
+/**
+ * Finds the frames in what arrives, checked by length and checksum. A frame that lies whole in one piece of input is read
+ * there; another is put together in memory of its own, which grows as it arrives: a length alone takes no more than
+ * FIRST_BYTES.
+ *
+ *   frames.add(bytes);
+ *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
+ */
+import { readU32 } from '../../base/codec.js';
+import { crc32 } from '../../base/crc32.js';
+import { KIB } from '../../base/limits.js';
+import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, nonsense } from '../format.js';
+
+const FIRST_BYTES = 256 * KIB;
+const NOTHING = new Uint8Array(0);
+
+export class FrameReader {
+  /** The messages of the frame; views of them stay valid. */
+  bytes: Uint8Array;
+  start: number;
+  end: number;
+  /** Of one frame; changes when the other side is known. */
+  bytesMax: number;
+  #input: Uint8Array;
+  #at: number;
+  /** The beginning of a frame that is not whole: its first #heldBytes, header included. */
+  #held: Uint8Array;
+  #heldBytes: number;
+
+  constructor(bytesMax: number) {
+    this.bytes = NOTHING;
+    this.start = 0;
+    this.end = 0;
+    this.bytesMax = bytesMax;
+    this.#input = NOTHING;
+    this.#at = 0;
+    this.#held = NOTHING;
+    this.#heldBytes = 0;
+  }
+
+  /** Requires: next() has returned false. */
+  add(input: Uint8Array): void {
+    this.#input = input;
+    this.#at = 0;
+  }
+
+  /** False when there is no whole frame any more. @throws NokvError NOKV_REFUSED for bytes that are none */
+  next(): boolean {
+    const isWhole = this.#heldBytes > 0 ? this.#nextHeld() : this.#nextOfInput();
+    // An idle connection keeps nothing.
+    if (!isWhole) this.#input = NOTHING;
+    return isWhole;
+  }
+
+  #nextOfInput(): boolean {
+    const left = this.#input.length - this.#at;
+    if (left >= FRAME_HEADER_BYTES) {
+      const total = this.#totalOf(this.#input, this.#at);
+      if (left >= total) {
+        this.#show(this.#input, this.#at, total);
+        this.#at += total;
+        return true;
+      }
+      this.#grow(total);
+    }
+    if (left > 0) this.#hold(left);
+    return false;
+  }
+
+  #nextHeld(): boolean {
+    if (this.#heldBytes < FRAME_HEADER_BYTES) this.#holdUpTo(FRAME_HEADER_BYTES);
+    if (this.#heldBytes < FRAME_HEADER_BYTES) return false;
+    const total = this.#totalOf(this.#held, 0);
+    this.#holdUpTo(total);
+    if (this.#heldBytes < total) return false;
+    const frame = this.#held;
+    this.#held = NOTHING;
+    this.#heldBytes = 0;
+    this.#show(frame, 0, total);
+    return true;
+  }
+
+  #holdUpTo(total: number): void {
+    const count = Math.min(total - this.#heldBytes, this.#input.length - this.#at);
+    if (this.#heldBytes + count > this.#held.length) this.#grow(total);
+    this.#hold(count);
+  }
+
+  #hold(count: number): void {
+    if (this.#held.length === 0) this.#grow(FRAME_HEADER_BYTES);
+    this.#held.set(this.#input.subarray(this.#at, this.#at + count), this.#heldBytes);
+    this.#heldBytes += count;
+    this.#at += count;
+  }
+
+  /** Room for what is there, and as much again. */
+  #grow(total: number): void {
+    const arrived = this.#heldBytes + this.#input.length - this.#at;
+    const grown = Buffer.allocUnsafeSlow(Math.min(total, Math.max(FIRST_BYTES, 2 * arrived)));
+    grown.set(this.#held.subarray(0, this.#heldBytes));
+    this.#held = grown;
+  }
+
+  #totalOf(bytes: Uint8Array, at: number): number {
+    const length = readU32(bytes, at);
+    if (length < MESSAGE_HEADER_BYTES) throw nonsense('a frame without a message');
+    if (length > this.bytesMax) throw nonsense('a frame that is too long');
+    return FRAME_HEADER_BYTES + length;
+  }
+
+  #show(bytes: Uint8Array, at: number, total: number): void {
+    this.bytes = bytes;
+    this.start = at + FRAME_HEADER_BYTES;
+    this.end = at + total;
+    const sum = crc32(bytes, this.start, this.end - this.start);
+    if (sum !== readU32(bytes, at + 4)) throw nonsense('a frame with a wrong checksum');
+  }
+}

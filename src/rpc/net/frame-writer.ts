@@ -1,0 +1,146 @@
+/**
+ * Puts messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one buffer, which is used again; long values
+ * go out from where they lie, and must not change until then.
+ *
+ *   writer.begin(KIND_PING); writer.varint(7); writer.end();   any number of messages
+ *   const pieces = writer.take();                              frames; valid until the next begin()
+ */
+import { ByteWriter } from '../../base/byte-writer.js';
+import { copyBytes } from '../../base/bytes.js';
+import { writeU32 } from '../../base/codec.js';
+import { crc32, crc32Of } from '../../base/crc32.js';
+import { KIB } from '../../base/limits.js';
+import { FRAME_BYTES_FULL, FRAME_HEADER_BYTES } from '../format.js';
+
+/** A copy of this costs as much as another piece of a write. */
+const REFERENCE_BYTES_MIN = 16 * KIB;
+/** A buffer that has grown beyond is not kept. */
+const KEPT_BYTES_MAX = 1024 * KIB;
+const FIRST_BYTES = 64 * KIB;
+
+export class FrameWriter extends ByteWriter {
+  /** outside[i] belongs before the byte at cuts[i]. */
+  readonly #outside: Uint8Array[];
+  readonly #cuts: number[];
+  #outsideBytes: number;
+  /** Where the frame begins that is being filled; -1: there is none. */
+  #frameAt: number;
+  #frameOutside: number;
+  #frameOutsideBytes: number;
+  #messageAt: number;
+  #messageOutsideBytes: number;
+
+  constructor(capacity = FIRST_BYTES) {
+    super(capacity);
+    this.#outside = [];
+    this.#cuts = [];
+    this.#outsideBytes = 0;
+    this.#frameAt = -1;
+    this.#frameOutside = 0;
+    this.#frameOutsideBytes = 0;
+    this.#messageAt = 0;
+    this.#messageOutsideBytes = 0;
+  }
+
+  get isEmpty(): boolean {
+    return this.length === 0;
+  }
+
+  begin(kind: number): void {
+    if (this.#frameAt >= 0 && this.#frameBytes() >= FRAME_BYTES_FULL) this.#endFrame();
+    if (this.#frameAt < 0) {
+      this.#frameAt = this.length;
+      this.#frameOutside = this.#outside.length;
+      this.#frameOutsideBytes = this.#outsideBytes;
+      this.reserve(FRAME_HEADER_BYTES);
+      this.length += FRAME_HEADER_BYTES;
+    }
+    this.#messageAt = this.length;
+    this.#messageOutsideBytes = this.#outsideBytes;
+    this.reserve(5);
+    this.length += 4;
+    this.bytes[this.length++] = kind;
+  }
+
+  end(): void {
+    const inside = this.length - this.#messageAt - 4;
+    const outside = this.#outsideBytes - this.#messageOutsideBytes;
+    writeU32(this.bytes, this.#messageAt, inside + outside);
+  }
+
+  override raw(source: Uint8Array): void {
+    const { length } = source;
+    if (length < REFERENCE_BYTES_MIN) {
+      this.reserve(length);
+      copyBytes(source, 0, this.bytes, this.length, length);
+      this.length += length;
+      return;
+    }
+    this.#outside.push(source);
+    this.#cuts.push(this.length);
+    this.#outsideBytes += length;
+  }
+
+  bool(value: boolean): void {
+    this.u8(value ? 1 : 0);
+  }
+
+  text(value: string): void {
+    this.sized(Buffer.from(value, 'utf8'));
+  }
+
+  /** Rounded down to a thousandth of a millisecond. */
+  clock(ms: number): void {
+    const thousandths = Math.floor(ms * 1000);
+    this.varint(thousandths >= 0 ? 2 * thousandths : -2 * thousandths - 1);
+  }
+
+  /** Everything since the last call, ready to be sent in this order. */
+  take(): Uint8Array[] {
+    if (this.#frameAt >= 0) this.#endFrame();
+    const pieces: Uint8Array[] = [];
+    let start = 0;
+    this.#outside.forEach((source, i) => {
+      const cut = this.#cuts[i] as number;
+      if (cut > start) pieces.push(this.bytes.subarray(start, cut));
+      pieces.push(source);
+      start = cut;
+    });
+    if (this.length > start) pieces.push(this.bytes.subarray(start, this.length));
+    this.#outside.length = 0;
+    this.#cuts.length = 0;
+    this.#outsideBytes = 0;
+    this.length = 0;
+    return pieces;
+  }
+
+  /** What was taken is somebody else's now. */
+  giveUpBuffer(): void {
+    this.bytes = new Uint8Array(FIRST_BYTES);
+  }
+
+  /** Lets go of a buffer that one large message has made. */
+  shrink(): void {
+    if (this.bytes.length > KEPT_BYTES_MAX) this.giveUpBuffer();
+  }
+
+  #frameBytes(): number {
+    return this.length - this.#frameAt + this.#outsideBytes - this.#frameOutsideBytes;
+  }
+
+  #endFrame(): void {
+    const at = this.#frameAt;
+    const first = at + FRAME_HEADER_BYTES;
+    let [sum, start] = [0, first];
+    for (let i = this.#frameOutside; i < this.#outside.length; i++) {
+      const cut = this.#cuts[i] as number;
+      sum = crc32(this.bytes, start, cut - start, sum);
+      sum = crc32Of(this.#outside[i] as Uint8Array, sum);
+      start = cut;
+    }
+    sum = crc32(this.bytes, start, this.length - start, sum);
+    writeU32(this.bytes, at, this.#frameBytes() - FRAME_HEADER_BYTES);
+    writeU32(this.bytes, at + 4, sum);
+    this.#frameAt = -1;
+  }
+}

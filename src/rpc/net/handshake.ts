@@ -1,0 +1,166 @@
+/** How a connection is opened: who calls whom, and proofs of a secret that both know (docs/internals/formats/rpc.md). */
+import { equalBytes } from '../../base/bytes.js';
+import type { Random, SharedSecret } from '../../base/env.js';
+import { NokvError, type NokvErrorCode } from '../../base/errors.js';
+import {
+  type ClusterRecord,
+  LEGACY_RECORD,
+  readRecord,
+  writeRecord,
+} from '../messages/cluster-record.js';
+import type { FieldReader } from '../messages/field-reader.js';
+import {
+  FRAME_HEADER_BYTES,
+  KIND_HELLO,
+  KIND_PROOF,
+  KIND_REFUSAL,
+  KIND_WELCOME,
+  MAGIC,
+  NONCE_BYTES,
+  nonsense,
+  PROOF_BYTES,
+  VERSION_MAX,
+  VERSION_MIN,
+  VERSION_OF_CLUSTER_RECORD,
+} from '../format.js';
+import { FrameWriter } from './frame-writer.js';
+
+export interface Hello {
+  readonly versionMin: number;
+  readonly versionMax: number;
+  /** '': any. */
+  readonly clusterId: string;
+  /** 0: a client. */
+  readonly storeId: number;
+  /** Who is meant; 0: any. */
+  readonly wantedStoreId: number;
+  /** Where others reach the caller; '': a client, or one that cannot say it. */
+  readonly address: string;
+}
+
+export interface Welcome {
+  readonly version: number;
+  readonly clusterId: string;
+  readonly storeId: number;
+  readonly clockMs: number;
+  readonly needsProof: boolean;
+  /** The node's cluster record when the connection opened. An older protocol version implies LEGACY_RECORD. */
+  readonly record: ClusterRecord;
+}
+
+export type Prover = 'caller' | 'node';
+
+/** One frame with one message; the message, as proofs are over it, begins after the header. */
+function frameOf(kind: number, write: (writer: FrameWriter) => void): Uint8Array {
+  const writer = new FrameWriter(512);
+  writer.begin(kind);
+  write(writer);
+  writer.end();
+  return writer.take()[0] as Uint8Array;
+}
+
+/** A frame as `proofOf` takes it. */
+export function messageOf(frame: Uint8Array): Uint8Array {
+  return frame.subarray(FRAME_HEADER_BYTES);
+}
+
+function nonceOf(random: Random): Uint8Array {
+  const words = Uint32Array.from({ length: NONCE_BYTES / 4 }, () => random.u32());
+  return new Uint8Array(words.buffer);
+}
+
+export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, random: Random) {
+  return frameOf(KIND_HELLO, (writer) => {
+    writer.raw(MAGIC);
+    writer.varint(VERSION_MIN);
+    writer.varint(VERSION_MAX);
+    writer.text(hello.clusterId);
+    writer.varint(hello.storeId);
+    writer.varint(hello.wantedStoreId);
+    writer.text(hello.address);
+    writer.raw(nonceOf(random));
+  });
+}
+
+export function readHello(fields: FieldReader): Hello {
+  const magic = fields.raw(MAGIC.length);
+  if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length)) throw nonsense('no greeting');
+  const hello = {
+    versionMin: fields.read(),
+    versionMax: fields.read(),
+    clusterId: fields.text(),
+    storeId: fields.read(),
+    wantedStoreId: fields.read(),
+    address: fields.text(),
+  };
+  fields.raw(NONCE_BYTES);
+  fields.finish();
+  return hello;
+}
+
+export function welcomeFrame(welcome: Welcome, random: Random): Uint8Array {
+  return frameOf(KIND_WELCOME, (writer) => {
+    writer.varint(welcome.version);
+    writer.text(welcome.clusterId);
+    writer.varint(welcome.storeId);
+    writer.clock(welcome.clockMs);
+    writer.bool(welcome.needsProof);
+    writer.raw(nonceOf(random));
+    if (welcome.version >= VERSION_OF_CLUSTER_RECORD) writeRecord(writer, welcome.record);
+  });
+}
+
+export function readWelcome(fields: FieldReader): Welcome {
+  const welcome = {
+    version: fields.read(),
+    clusterId: fields.text(),
+    storeId: fields.read(),
+    clockMs: fields.clock(),
+    needsProof: fields.bool(),
+  };
+  fields.raw(NONCE_BYTES);
+  const record = welcome.version >= VERSION_OF_CLUSTER_RECORD ? readRecord(fields) : LEGACY_RECORD;
+  fields.finish();
+  return { ...welcome, record };
+}
+
+/** Of the messages `hello` and `welcome`, each with its length and kind. */
+export function proofOf(
+  secret: SharedSecret,
+  prover: Prover,
+  hello: Uint8Array,
+  welcome: Uint8Array,
+): Uint8Array {
+  const said = new Uint8Array(1 + hello.length + welcome.length);
+  said[0] = prover === 'caller' ? 1 : 2;
+  said.set(hello, 1);
+  said.set(welcome, 1 + hello.length);
+  return secret.proof(said);
+}
+
+export function proofFrame(proof: Uint8Array): Uint8Array {
+  return frameOf(KIND_PROOF, (writer) => writer.raw(proof));
+}
+
+/** Is it the expected one? Takes the same time whatever differs. */
+export function readProof(fields: FieldReader, expected: Uint8Array): boolean {
+  const proof = fields.raw(PROOF_BYTES);
+  fields.finish();
+  let difference = 0;
+  for (let i = 0; i < PROOF_BYTES; i++) difference |= (proof[i] as number) ^ (expected[i] ?? 0);
+  return difference === 0;
+}
+
+export function refusalFrame({ code, message, hint }: NokvError): Uint8Array {
+  return frameOf(KIND_REFUSAL, (writer) => {
+    writer.text(code);
+    writer.text(message);
+    writer.text(hint);
+  });
+}
+
+export function readRefusal(fields: FieldReader): NokvError {
+  const [code, message, hint] = [fields.text(), fields.text(), fields.text()];
+  fields.finish();
+  return new NokvError(code as NokvErrorCode, message, { hint, retryable: code === 'NOKV_BUSY' });
+}

@@ -1,0 +1,435 @@
+/**
+ * A connection as the node has it: finds out who calls, passes requests on and sends the answers. States: hello -> (proof
+ * ->) open -> closed.
+ */
+import type { Connection, Env, SharedSecret } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import { writeAnswer } from '../messages/response-codec.js';
+import type { Answer, Call, Failure, Request } from '../messages/calls.js';
+import type { StoreService } from '../services.js';
+import type { PeerNote } from '../messages/peer.js';
+import { Channel, type ChannelHost } from './channel.js';
+import {
+  BLANK_RECORD,
+  checkRemote,
+  type ClusterRecord,
+  LEGACY_RECORD,
+  type Remote,
+} from '../messages/cluster-record.js';
+import type { FieldReader } from '../messages/field-reader.js';
+import {
+  CALLER_SILENCE_MS_MAX,
+  FRAME_BYTES_MAX_CALL,
+  KIND_CANCEL,
+  KIND_HELLO,
+  KIND_PING,
+  KIND_PONG,
+  KIND_PROOF,
+  KIND_RECORD,
+  KIND_REQUEST,
+  nonsense,
+  OPENING_MS_MAX,
+  VERSION_MAX,
+  VERSION_MIN,
+  VERSION_OF_CLUSTER_RECORD,
+} from '../format.js';
+import type { FrameWriter } from './frame-writer.js';
+import {
+  type Hello,
+  messageOf,
+  proofFrame,
+  proofOf,
+  readHello,
+  readProof,
+  refusalFrame,
+  welcomeFrame,
+} from './handshake.js';
+import { readNote } from '../messages/peer-codec.js';
+import { NO_HOLDER, RecordExchange } from './record-exchange.js';
+import { readRequest } from '../messages/request-codec.js';
+import type { RequestTimes } from './request-times.js';
+import type { TurnOutbox } from './turn-outbox.js';
+
+/** What the connections of a server share. */
+export interface ServerState {
+  readonly env: Env;
+  readonly service: StoreService;
+  readonly storeId: number;
+  readonly secret: SharedSecret | undefined;
+  readonly connectionsMax: number;
+  readonly requestsMax: number;
+  readonly requestBytesMax: number;
+  readonly outbox: TurnOutbox;
+  readonly times: RequestTimes;
+  clients: number;
+  stores: number;
+  /** Of requests under way, all connections. */
+  requestBytes: number;
+  /** When the log last told of a refusal, by caller and reason. */
+  readonly refusals: Map<string, number>;
+  readonly forget: (connection: ServedConnection) => void;
+}
+
+/** Answers that nobody reads: with so many bytes no further request is read. */
+const UNREAD_BYTES_MAX = 64 * MIB;
+const UNREAD_MS_MAX = 30_000;
+/** The log says the same of the same caller once in this time. */
+const SAME_LINE_MS = 60_000;
+const REFUSALS_MAX = 1000;
+/** A get or a scan is cut after so much. */
+const RESULT_BYTES_MAX = 4 * MIB;
+
+/** A request under way. */
+class Served {
+  readonly id: number;
+  readonly bytes: number;
+  readonly beganMs: number;
+  kind: Call['kind'];
+  isGone: boolean;
+  answer: Answer | undefined;
+
+  constructor(id: number, bytes: number, beganMs: number) {
+    this.id = id;
+    this.bytes = bytes;
+    this.beganMs = beganMs;
+    this.kind = 'status';
+    this.isGone = false;
+    this.answer = undefined;
+  }
+}
+
+export class ServedConnection implements ChannelHost {
+  readonly channel: Channel;
+  readonly #state: ServerState;
+  readonly #openedMs: number;
+  /** undefined until it has said who it is, and proved it. */
+  #caller: Hello | undefined;
+  #expected: { readonly hello: Hello; readonly proof: Uint8Array; own: Uint8Array } | undefined;
+  /** The cluster record that the welcome carried. */
+  #welcomed: ClusterRecord | undefined;
+  /** Set together with `#caller`. */
+  #records: RecordExchange | undefined;
+  /** False while the caller is a node that has not yet sent an acceptable cluster record. */
+  #isAdmitted: boolean;
+  readonly #requests: Map<number, Served>;
+  #answered: Served[];
+  #pings: number[];
+  #notes: PeerNote[];
+  /** Since when it reads nothing, and what waited then. */
+  #unreadMs: number;
+  #unreadBytes: number;
+
+  constructor(connection: Connection, state: ServerState) {
+    this.#state = state;
+    this.#openedMs = state.env.clock.monotonicMs();
+    this.#caller = undefined;
+    this.#expected = undefined;
+    this.#welcomed = undefined;
+    this.#records = undefined;
+    this.#isAdmitted = false;
+    this.#requests = new Map();
+    this.#answered = [];
+    this.#pings = [];
+    this.#notes = [];
+    this.#unreadMs = 0;
+    this.#unreadBytes = 0;
+    this.channel = new Channel(connection, state.env.clock, state.outbox, this);
+  }
+
+  receive(kind: number, fields: FieldReader): void {
+    if (this.#caller === undefined) {
+      this.#open(kind, fields);
+      return;
+    }
+    if (kind === KIND_RECORD && this.#caller.storeId !== 0) {
+      this.#records?.receive(fields);
+      this.#admit(this.#caller);
+      return;
+    }
+    if (!this.#isAdmitted) throw nonsense('a message of a node before its cluster record');
+    const note = readNote(kind, fields);
+    if (note !== undefined) {
+      if (this.#caller.storeId === 0) throw nonsense('a client that speaks as a store');
+      fields.finish();
+      this.#notes.push(note);
+      return;
+    }
+    switch (kind) {
+      case KIND_REQUEST:
+        this.#request(fields);
+        return;
+      case KIND_CANCEL: {
+        const request = this.#requests.get(fields.read());
+        fields.finish();
+        if (request !== undefined) request.isGone = true;
+        return;
+      }
+      case KIND_PING:
+        this.#pings.push(fields.read());
+        fields.finish();
+        this.channel.speak();
+        return;
+      default:
+        throw nonsense('a message of an unknown kind');
+    }
+  }
+
+  received(): void {
+    if (this.#notes.length === 0 || this.#caller === undefined) return;
+    const notes = this.#notes;
+    this.#notes = [];
+    this.#state.service.receive(this.#caller.storeId, notes);
+  }
+
+  #open(kind: number, fields: FieldReader): void {
+    if (this.#expected !== undefined) {
+      if (kind !== KIND_PROOF) throw nonsense('a message before the connection is open');
+      if (!readProof(fields, this.#expected.proof)) {
+        this.#refuse('NOKV_REFUSED', 'another secret', 'Give both sides the same secret');
+        return;
+      }
+      this.channel.connection.write(proofFrame(this.#expected.own));
+      this.#enter(this.#expected.hello);
+      return;
+    }
+    if (kind !== KIND_HELLO) throw nonsense('a message before the connection is open');
+    const said = fields.bytes.slice(fields.at - 5, fields.end);
+    const hello = readHello(fields);
+    if (this.#isRefused(hello)) return;
+    const { env, service, storeId, secret } = this.#state;
+    this.#welcomed = (service.records ?? NO_HOLDER).record;
+    const welcome = welcomeFrame(
+      {
+        version: Math.min(hello.versionMax, VERSION_MAX),
+        clusterId: service.clusterId,
+        storeId,
+        clockMs: env.clock.monotonicMs(),
+        needsProof: secret !== undefined,
+        record: this.#welcomed,
+      },
+      env.random,
+    );
+    this.channel.connection.write(welcome);
+    if (secret === undefined) {
+      this.#enter(hello);
+      return;
+    }
+    const proof = proofOf(secret, 'caller', said, messageOf(welcome));
+    this.#expected = { hello, proof, own: proofOf(secret, 'node', said, messageOf(welcome)) };
+  }
+
+  #isRefused(hello: Hello): boolean {
+    const { service, storeId, clients, connectionsMax } = this.#state;
+    const { clusterId } = service;
+    if (hello.versionMin > VERSION_MAX || hello.versionMax < VERSION_MIN) {
+      const known = `${VERSION_MIN} to ${VERSION_MAX}`;
+      this.#refuse('NOKV_REFUSED', `protocol versions ${known} only`, 'Use the nokv of the nodes');
+    } else if (hello.clusterId !== '' && hello.clusterId !== clusterId) {
+      const hint = 'Check the address: it belongs to another cluster';
+      this.#refuse('NOKV_REFUSED', `a node of cluster ${clusterId}`, hint);
+    } else if (hello.wantedStoreId !== 0 && hello.wantedStoreId !== storeId) {
+      const hint = 'Check the addresses of the stores';
+      this.#refuse('NOKV_REFUSED', `store ${storeId}, not ${hello.wantedStoreId}`, hint);
+    } else if (hello.storeId === storeId) {
+      const hint = 'Give each store an id of its own';
+      this.#refuse('NOKV_REFUSED', `two stores with id ${storeId}`, hint);
+    } else if (hello.storeId === 0 && clients >= connectionsMax) {
+      this.#refuse('NOKV_BUSY', 'too many connections', 'Close some, or ask another node');
+    } else {
+      return hello.storeId !== 0 && this.#isTooOld(hello);
+    }
+    return true;
+  }
+
+  /** An older node cannot check the cluster version itself, so the refusal tells it why. */
+  #isTooOld(hello: Hello): boolean {
+    try {
+      checkRemote((this.#state.service.records ?? NO_HOLDER).record, remoteOf(hello));
+      return false;
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.channel.closeWith(refusalFrame(error), error);
+      return true;
+    }
+  }
+
+  #refuse(code: 'NOKV_REFUSED' | 'NOKV_BUSY', reason: string, hint: string): void {
+    const error = new NokvError(code, `Cannot connect: ${reason}`, { hint });
+    this.channel.closeWith(refusalFrame(error), error);
+  }
+
+  #enter(hello: Hello): void {
+    this.#expected = undefined;
+    this.#caller = hello;
+    if (hello.storeId === 0) this.#state.clients++;
+    else this.#state.stores++;
+    this.channel.allow(FRAME_BYTES_MAX_CALL);
+    const { records = NO_HOLDER } = this.#state.service;
+    const remote = remoteOf(hello);
+    this.#records = new RecordExchange(records, remote, true, this.#welcomed);
+    if (hello.storeId !== 0 && remote.protocol >= VERSION_OF_CLUSTER_RECORD) return;
+    this.#records.check();
+    this.#admit(hello);
+  }
+
+  #admit({ storeId, address }: Hello): void {
+    this.#isAdmitted = true;
+    if (storeId !== 0) this.#state.service.greeted(storeId, address, this.#records?.remote);
+  }
+
+  /** The own record may have changed: the caller gets it, and must still fit it. */
+  #recheckRecords(): void {
+    try {
+      if (this.#isAdmitted) this.#records?.check();
+      if (this.#records?.isDue === true) this.channel.speak();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.channel.close(error);
+    }
+  }
+
+  #request(fields: FieldReader): void {
+    const state = this.#state;
+    const bytes = fields.end - fields.at;
+    const request = new Served(fields.read(), bytes, state.env.clock.monotonicMs());
+    if (this.#requests.has(request.id)) throw nonsense('a request with an id that is under way');
+    const asked = readRequest(fields);
+    fields.finish();
+    request.kind = asked.call.kind;
+    this.#requests.set(request.id, request);
+    state.requestBytes += bytes;
+    if (this.#requests.size > state.requestsMax || state.requestBytes > state.requestBytesMax) {
+      this.#answer(request, this.#failed('none', BUSY));
+      return;
+    }
+    state.service
+      .handle(withinLimits(asked), () => request.isGone, this.#records?.remote)
+      .then(
+        (answer) => this.#answer(request, answer),
+        (error: unknown) => {
+          state.env.log.write('error', 'a request failed', { message: String(error) });
+          this.#answer(request, this.#failed('unknown', DEFECT));
+        },
+      );
+  }
+
+  #failed(outcome: 'none' | 'unknown', failure: Failure): Answer {
+    const clockMs = this.#state.env.clock.monotonicMs();
+    return { outcome, clockMs, leaderStore: 0, term: 0, result: undefined, failure };
+  }
+
+  #answer(request: Served, answer: Answer): void {
+    const { env, times } = this.#state;
+    this.#state.requestBytes -= request.bytes;
+    times.record(request.kind, env.clock.monotonicMs() - request.beganMs, answer);
+    if (this.channel.isClosed) return;
+    request.answer = answer;
+    this.#answered.push(request);
+    this.channel.speak();
+  }
+
+  compose(writer: FrameWriter): void {
+    const { clock } = this.#state.env;
+    this.#records?.compose(writer);
+    for (const number of this.#pings.splice(0)) {
+      writer.begin(KIND_PONG);
+      writer.varint(number);
+      writer.clock(clock.monotonicMs());
+      writer.end();
+    }
+    const answered = this.#answered;
+    this.#answered = [];
+    for (const { id, answer } of answered) {
+      this.#requests.delete(id);
+      writeAnswer(writer, id, answer as Answer, this.#records?.remote.protocol);
+    }
+  }
+
+  onDrain(): void {
+    if (this.#unreadMs === 0) return;
+    this.#unreadMs = 0;
+    this.channel.connection.resume();
+  }
+
+  /** Now and then: has it anything to say, and does it listen? */
+  look(nowMs: number): void {
+    const { channel } = this;
+    const silentMs = nowMs - channel.heardMs;
+    const { bufferedBytes } = channel.connection;
+    if (this.#caller === undefined) {
+      if (nowMs - this.#openedMs > OPENING_MS_MAX) this.close();
+      return;
+    }
+    this.#recheckRecords();
+    if (this.#unreadMs === 0) {
+      if (silentMs > CALLER_SILENCE_MS_MAX) this.close();
+      if (bufferedBytes <= UNREAD_BYTES_MAX) return;
+      channel.connection.pause();
+    } else if (bufferedBytes >= this.#unreadBytes) {
+      if (nowMs - this.#unreadMs > UNREAD_MS_MAX) this.close();
+      return;
+    }
+    this.#unreadMs = nowMs;
+    this.#unreadBytes = bufferedBytes;
+  }
+
+  close(): void {
+    this.channel.close(undefined);
+  }
+
+  onClosed(reason: Error | undefined): void {
+    const state = this.#state;
+    state.forget(this);
+    if (this.#caller?.storeId === 0) state.clients--;
+    else if (this.#caller !== undefined) state.stores--;
+    for (const request of this.#requests.values()) request.isGone = true;
+    this.#requests.clear();
+    if (!(reason instanceof NokvError) || reason.code !== 'NOKV_REFUSED') return;
+    const { remoteAddress } = this.channel.connection;
+    if (!this.#isNews(`${remoteAddress.replace(/:\d+$/, '')} ${reason.message}`)) return;
+    const fields = { address: remoteAddress, store: this.#caller?.storeId, reason: reason.message };
+    state.env.log.write('warn', 'a connection was closed', fields);
+  }
+
+  /** Who was given a wrong address or cluster comes again and again. */
+  #isNews(text: string): boolean {
+    const { env, refusals } = this.#state;
+    const nowMs = env.clock.monotonicMs();
+    if (nowMs - (refusals.get(text) ?? Number.NEGATIVE_INFINITY) < SAME_LINE_MS) return false;
+    if (refusals.size >= REFUSALS_MAX) refusals.clear();
+    refusals.set(text, nowMs);
+    return true;
+  }
+}
+
+/** The caller as its hello shows it, before it has sent a cluster record. */
+function remoteOf({ storeId, versionMax }: Hello): Remote {
+  const protocol = Math.min(versionMax, VERSION_MAX);
+  const record = protocol < VERSION_OF_CLUSTER_RECORD ? LEGACY_RECORD : BLANK_RECORD;
+  return { storeId, protocol, record };
+}
+
+/** One answer must not take all memory: who wants more asks again. */
+function withinLimits(request: Request): Request {
+  const { call } = request;
+  if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'changes') return request;
+  if (call.bytesMax <= RESULT_BYTES_MAX) return request;
+  return { ...request, call: { ...call, bytesMax: RESULT_BYTES_MAX } };
+}
+
+const BUSY: Failure = {
+  code: 'NOKV_BUSY',
+  message: 'Cannot take more: too much is under way',
+  hint: 'Ask again after a moment, or with less at once',
+  isRetryable: true,
+  details: { queue: 'requests' },
+};
+
+const DEFECT: Failure = {
+  code: 'NOKV_IO',
+  message: 'Cannot answer: the node failed, its log says how',
+  hint: 'See the log of the node',
+  isRetryable: false,
+  details: {},
+};

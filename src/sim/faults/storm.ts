@@ -1,0 +1,375 @@
+/** The faults of a run: which comes next, whom it meets and when it ends follow from the seed. */
+import type { Prng } from '../../base/prng.js';
+import { type CrashPolicy, LOSE_UNSYNCED } from '../env/mem-crash.js';
+import type { Cluster, Store } from '../cluster.js';
+import type { Counts } from '../counts.js';
+import { EVENT_KINDS } from '../world/event-kind.js';
+import type { Death } from '../world/machine.js';
+import type { Link } from '../net/link.js';
+import { PdStorm } from './pd-storm.js';
+import type { StrikeKind, Plan } from '../plan.js';
+import { TimeStorm } from './time-storm.js';
+import type { World } from '../world/world.js';
+
+/** A process that was told to die at a call of the disk dies all the same after this. */
+const SIDES = ['both ways', 'inwards', 'outwards'];
+const DEATH_MS_MAX = 2000;
+/** One election in so many is answered with a coup. */
+const COUP_ONE_IN = 4;
+const CALLS_MAX = [2, 10, 60];
+/** A store is away for up to one of these: shorter than an election, about as long, longer. */
+const DOWN_MS = [10, 100, 100, 400, 400, 1500, 6000];
+
+export class Storm {
+  readonly #world: World;
+  readonly #cluster: Cluster;
+  readonly #plan: Plan;
+  readonly #counts: Counts;
+  readonly #random: Prng;
+  readonly #pd: PdStorm;
+  readonly #time: TimeStorm;
+  #isOver: boolean;
+
+  constructor(world: World, cluster: Cluster, plan: Plan, counts: Counts) {
+    this.#world = world;
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.#counts = counts;
+    this.#random = world.random('storm');
+    this.#pd = new PdStorm(world, cluster, counts, plan.api?.hasTrueClocks === true);
+    this.#time = new TimeStorm(world, cluster, plan, counts);
+    this.#isOver = false;
+  }
+
+  begin(): void {
+    this.#cluster.onElection = (leader) => this.#maybeCoup(leader);
+    this.#cluster.onChange = () => this.#maybeDisturb();
+    if (this.#plan.faults.length > 0) this.#next();
+    this.#time.begin();
+  }
+
+  /** The way is free, disks have room, and everybody who can is woken up and started. */
+  end(): void {
+    this.#isOver = true;
+    this.#world.note('the faults are over');
+    this.#time.end();
+    this.#cluster.net.healAll();
+    for (const { machine } of [...this.#cluster.stores, ...this.#cluster.pdMembers]) {
+      machine.cancelDeath();
+      machine.delaySyncs(0);
+      machine.disk.setCapacity(undefined);
+      if (machine.process !== undefined) machine.process.busyUntilUs = 0;
+    }
+  }
+
+  /** Right after an election the voters lose their power, and the leader is cut off from them when they are back. */
+  #maybeCoup(leader: Store): void {
+    const { faults } = this.#plan;
+    if (this.#isOver || !faults.includes('power')) return;
+    // With many regions there are many elections at a time.
+    if (!this.#random.chance(1, COUP_ONE_IN * this.#cluster.regionIds.length)) return;
+    const others = this.#cluster.stores.filter((store) => store !== leader);
+    this.#cutOff([leader], 0, 100 + this.#random.below(3000));
+    this.#later(0, () => {
+      for (const store of others) {
+        if (!store.machine.isRunning) continue;
+        this.#counts.powerCuts++;
+        this.#world.note(`${store.machine.process?.name} dies: power`);
+        const death: Death = { kind: 'power', policy: LOSE_UNSYNCED };
+        this.#cluster.kill(store, death, this.#random.below(10));
+      }
+    });
+  }
+
+  /** In the middle of a change of members. */
+  #maybeDisturb(): void {
+    const { faults } = this.#plan;
+    if (faults.length === 0 || !this.#random.chance(1, 4)) return;
+    this.#later(this.#random.below(50), () => {
+      if (!this.#isOver) this.#strike(faults[this.#random.below(faults.length)] as StrikeKind);
+    });
+  }
+
+  #later(ms: number, callback: () => void): void {
+    this.#world.at(
+      this.#world.nowUs + Math.round(ms * 1000),
+      undefined,
+      EVENT_KINDS.fault,
+      callback,
+    );
+  }
+
+  #next(): void {
+    this.#later(this.#random.below(2 * this.#plan.faultEveryMs), () => {
+      if (this.#isOver) return;
+      const { faults } = this.#plan;
+      this.#strike(faults[this.#random.below(faults.length)] as StrikeKind);
+      this.#next();
+    });
+  }
+
+  #strike(kind: StrikeKind): void {
+    const store = this.#pickStore();
+    switch (kind) {
+      case 'kill':
+        this.#counts.kills++;
+        this.#kill(store, { kind: 'kill' });
+        return;
+      case 'power':
+        this.#cutPower(store);
+        return;
+      case 'freeze':
+        this.#freeze(store);
+        return;
+      case 'cut':
+        this.#cut();
+        return;
+      case 'reset':
+        this.#reset(store);
+        return;
+      case 'slow':
+        this.#slow(store);
+        return;
+      case 'clock':
+        this.#jumpClock(store);
+        return;
+      case 'sync':
+        this.#failSync(store);
+        return;
+      case 'full':
+        this.#fill(store);
+        return;
+      case 'lose':
+        this.#loseDisk(store);
+        return;
+      case 'pd':
+        this.#pd.strike();
+    }
+  }
+
+  /** Half of the faults meet the leader: most bugs are about what it does. */
+  #pickStore(): Store {
+    const { leader } = this.#cluster;
+    if (leader !== undefined && this.#random.chance(1, 2)) return leader;
+    return this.#cluster.stores[this.#random.below(this.#cluster.stores.length)] as Store;
+  }
+
+  #downMs(): number {
+    return this.#random.below(DOWN_MS[this.#random.below(DOWN_MS.length)] as number);
+  }
+
+  /** At once, or in the middle of what it writes next. */
+  #kill(store: Store, death: Death): void {
+    const { machine } = store;
+    if (!machine.isRunning) return;
+    const { process } = machine;
+    const downMs = this.#downMs();
+    if (this.#random.chance(1, 2)) {
+      this.#world.note(`${process?.name} dies: ${death.kind}`);
+      this.#cluster.kill(store, death, downMs);
+      return;
+    }
+    machine.dieAtCall(
+      1 + this.#random.below(CALLS_MAX[this.#random.below(CALLS_MAX.length)] as number),
+      death,
+      () => this.#cluster.revive(store, downMs),
+    );
+    this.#later(DEATH_MS_MAX, () => {
+      if (machine.process === process && process?.isDead === false && !this.#isOver) {
+        this.#cluster.kill(store, death, downMs);
+      }
+    });
+  }
+
+  /** Of one machine, or of all. */
+  #cutPower(store: Store): void {
+    const isForAll = this.#random.chance(1, 4);
+    for (const one of isForAll ? this.#cluster.stores : [store]) {
+      this.#counts.powerCuts++;
+      this.#kill(one, { kind: 'power', policy: this.#drawLoss() });
+    }
+  }
+
+  #drawLoss(): CrashPolicy {
+    if (this.#random.chance(1, 3)) return loseDirectory(this.#random.chance(1, 2));
+    const tearPercent = this.#random.chance(1, 2) ? 30 : 0;
+    return { seed: this.#random.u32(), tearPercent };
+  }
+
+  #freeze({ machine }: Store): void {
+    const { process } = machine;
+    if (process === undefined) return;
+    if (this.#random.chance(1, 4)) {
+      this.#slowDown({ machine }, 100 + this.#random.below(5000));
+      return;
+    }
+    this.#counts.freezes++;
+    const ms = 10 + this.#random.below(this.#random.chance(1, 5) ? 10_000 : 1500);
+    this.#world.note(`${process.name} stands still for ${ms} ms`);
+    process.stall(ms * 1000);
+  }
+
+  #cut(): void {
+    const { leader, stores } = this.#cluster;
+    const ms = 50 + this.#random.below(this.#random.chance(1, 8) ? 12_000 : 1500);
+    if (leader !== undefined && this.#random.chance(1, 3)) {
+      // Others take over, and it is late to notice.
+      this.#cutOff([leader], 0, ms);
+      if (this.#plan.faults.includes('freeze')) this.#slowDown(leader, ms);
+      return;
+    }
+    const group = stores.filter(() => this.#random.chance(1, 2));
+    this.#cutOff(group, this.#random.below(SIDES.length), ms);
+  }
+
+  /** The machine has no time for its process, but for a moment now and then. */
+  #slowDown({ machine }: Pick<Store, 'machine'>, ms: number): void {
+    const { process } = machine;
+    if (process === undefined) return;
+    this.#counts.freezes++;
+    this.#world.note(`${process.name} is slow for ${ms} ms`);
+    const endUs = this.#world.nowUs + ms * 1000;
+    const stallUs = 20_000 + this.#random.below(200_000);
+    const again = (): void => {
+      if (process.isDead || this.#isOver || this.#world.nowUs > endUs) return;
+      process.stall(stallUs);
+      this.#later((stallUs + this.#random.below(20_000)) / 1000, again);
+    };
+    again();
+  }
+
+  /** Stores are cut off from the others, in both directions or one. Clients are on either side, or reach both. */
+  #cutOff(group: readonly Store[], side: number, ms: number): void {
+    const { stores, clients, net } = this.#cluster;
+    const near = group.map(({ machine }) => machine);
+    const far = stores.filter((store) => !group.includes(store)).map(({ machine }) => machine);
+    if (near.length === 0 || far.length === 0) return;
+    for (const client of clients) [near, far, []][this.#random.below(3)]?.push(client);
+    const ways: Link[] = [];
+    for (const a of near) {
+      for (const b of far) {
+        if (side !== 1) ways.push(net.link(a.address, b.address));
+        if (side !== 2) ways.push(net.link(b.address, a.address));
+      }
+    }
+    this.#counts.cuts += ways.length;
+    const names = group.map(({ machine }) => machine.name).join(' ');
+    this.#world.note(`${names} cut off for ${ms} ms, ${SIDES[side]}`);
+    for (const way of ways) way.cut();
+    if (this.#random.chance(1, 2)) {
+      // Those who talked across hear of it; else they wait.
+      const nearBy = new Set(near.map(({ address }) => address));
+      const farOff = new Set(far.map(({ address }) => address));
+      net.breakConnections(
+        (a, b) => (nearBy.has(a) && farOff.has(b)) || (nearBy.has(b) && farOff.has(a)),
+      );
+    }
+    this.#later(ms, () => {
+      for (const way of ways) way.heal();
+    });
+  }
+
+  #reset({ machine }: Store): void {
+    const count = this.#cluster.net.breakConnections(
+      (from, to) =>
+        (from === machine.address || to === machine.address) && this.#random.chance(2, 3),
+    );
+    this.#counts.resets += count;
+    this.#world.note(`${count} connections of ${machine.name} break`);
+  }
+
+  #slow(store: Store): void {
+    const { machine } = store;
+    const { stores, net } = this.#cluster;
+    const slowMs = this.#random.below(10_000);
+    if (this.#random.chance(1, 2)) {
+      this.#counts.slowDisks++;
+      const delayMs = 20 << this.#random.below(6);
+      this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
+      machine.delaySyncs(delayMs);
+      this.#later(slowMs, () => machine.delaySyncs(0));
+      // The best moment for a power cut: much is written, and little is synced.
+      if (this.#plan.faults.includes('power') && this.#random.chance(1, 2)) {
+        this.#later(this.#random.below(slowMs + 1), () => {
+          if (this.#isOver) return;
+          this.#counts.powerCuts++;
+          this.#kill(store, { kind: 'power', policy: loseDirectory(true) });
+        });
+      }
+      return;
+    }
+    const factor = 4 << this.#random.below(5);
+    this.#counts.slowLinks++;
+    this.#world.note(`the ways to ${machine.name} take ${factor} times as long`);
+    for (const { machine: other } of stores) {
+      const link = net.link(other.address, machine.address);
+      const { options } = link;
+      link.options = {
+        ...this.#plan.link,
+        delayUs: this.#plan.link.delayUs * factor,
+        lossPerMille: this.#random.chance(1, 3) ? 300 : options.lossPerMille,
+      };
+    }
+    this.#later(slowMs, () => {
+      for (const { machine: other } of stores) {
+        net.link(other.address, machine.address).options = this.#plan.link;
+      }
+    });
+  }
+
+  #jumpClock({ machine }: Store): void {
+    this.#counts.clockJumps++;
+    const ms = this.#random.below(this.#random.chance(1, 2) ? 2000 : 1_200_000);
+    machine.jumpClock(this.#random.chance(1, 2) ? ms : -ms);
+    this.#world.note(`the clock of ${machine.name} jumps by up to ${ms} ms`);
+  }
+
+  /** An operator boots the machine: what the system dropped is then seen to be missing. */
+  #failSync(store: Store): void {
+    const { machine } = store;
+    if (!machine.isRunning) return;
+    this.#counts.failedSyncs++;
+    store.excuses++;
+    this.#world.note(`the next sync of ${machine.name} fails`);
+    machine.failSync();
+    this.#later(500 + this.#random.below(3000), () => {
+      store.excuses--;
+      this.#world.note(`${machine.name} is booted`);
+      this.#cluster.kill(store, { kind: 'power', policy: this.#drawLoss() }, this.#downMs());
+    });
+  }
+
+  #fill(store: Store): void {
+    const { machine } = store;
+    this.#counts.fullDisks++;
+    store.excuses++;
+    const room = this.#random.below(20_000);
+    this.#world.note(`the disk of ${machine.name} has room for ${room} bytes`);
+    machine.disk.setCapacity(machine.disk.usedBytes + room);
+    this.#later(200 + this.#random.below(5000), () => {
+      machine.disk.setCapacity(undefined);
+      this.#later(2000, () => store.excuses--);
+    });
+  }
+
+  /** One at a time, and there are enough others; without an operator one in a run. */
+  #loseDisk(store: Store): void {
+    if (!this.#cluster.mayLoseDisk || store.isLost || this.#random.chance(2, 3)) return;
+    this.#cluster.mayLoseDisk = false;
+    this.#counts.lostDisks++;
+    this.#world.note(`the disk of ${store.machine.name} is lost`);
+    if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
+    store.machine.replaceDisk();
+    store.isLost = true;
+    store.isAwaited = false;
+    this.#later(this.#downMs(), () => this.#cluster.startLost(store));
+  }
+}
+
+/** The system had written one of two directories back, and nothing yet of the other: the raft log, or the engine. */
+function loseDirectory(isLogLost: boolean): CrashPolicy {
+  return {
+    choose: ({ kind, path, count }) =>
+      kind === 'directory' || path.includes('/raft/') !== isLogLost ? count - 1 : 0,
+  };
+}

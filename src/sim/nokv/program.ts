@@ -1,0 +1,166 @@
+/**
+ * The product in a simulated cluster: nodes as `nokv serve` starts them, clients as `nokv/client` has them. Memtables and
+ * segments are small, so that flushes, compactions and truncations come within seconds.
+ */
+import type { Env, Log } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { connectWithEnv } from '../../client/index.js';
+import { startJob } from '../../engine/jobs.js';
+import type { FirstRegion } from '../../raftstore/region/first-region.js';
+import { addressOf } from '../../rpc/address.js';
+import { startNode } from '../../node/store/node.js';
+import { startPdMember } from '../../node/pd/member.js';
+import { nokvBank } from './bank.js';
+import { NOKV_MIGRATION } from './migration.js';
+import { findLocks, operate } from './operator.js';
+import { CLUSTER_ID, decodeValue, encodeValue, ENGINE, readReplicas, WORKDIR } from './rows.js';
+import { nokvTransactions } from './transactions.js';
+import type {
+  ClusterProgram,
+  OnLeader,
+  PdStart,
+  SimClient,
+  SimRegion,
+  StoreStart,
+} from '../program.js';
+
+const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, restTicks: 15 };
+/** Stores are away for seconds here. */
+const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
+/** With several regions: a lost packet must not end all leaderships. */
+const PATIENT_TIMES = { tickMs: 30, electionTicks: 20, heartbeatTicks: 4, restTicks: 60 };
+
+export const NOKV_PROGRAM: ClusterProgram = {
+  startJob,
+  runStore,
+  runPd,
+  connect,
+  hasApi: true,
+  operate,
+  migration: NOKV_MIGRATION,
+  readReplicas,
+  findLocks,
+};
+
+async function runStore(start: StoreStart, onLeader: OnLeader): Promise<never> {
+  const { env, storeId, stores, regions, pd, isNew, isJoining } = start;
+  const list = [...stores].map(([id, address]) => ({ storeId: id, address }));
+  const failure = new Promise<never>((_resolve, reject) => {
+    const log = new WatchedLog(env.log, onLeader, start, reject);
+    const options = {
+      workdir: WORKDIR,
+      clusterId: isNew ? CLUSTER_ID : '',
+      storeId,
+      listen: addressOf(stores.get(storeId) ?? ''),
+      host: start.host,
+      stores: list,
+      pd,
+      ...(regions === undefined ? {} : { regions: regions.map(firstRegion) }),
+      isFirstStart: isNew,
+      isJoining,
+      allowEverybody: true,
+      times: pd.length === 0 ? TIMES : PATIENT_TIMES,
+      engine: ENGINE,
+      raftLog: { segmentBytes: 32_768, cacheBytes: 4096 },
+      limits: { keptBytes: 8192, keptBytesMax: 16_384 },
+    };
+    startNode({ ...env, log }, options).catch(reject);
+  });
+  return failure;
+}
+
+function firstRegion({ regionId, start, end, members }: SimRegion): FirstRegion {
+  const bytes = (key: string | undefined) => (key === undefined ? undefined : Buffer.from(key));
+  return { regionId, start: bytes(start), end: bytes(end), members };
+}
+
+function runPd(start: PdStart, onLeader: OnLeader): Promise<never> {
+  const { env, member, members, isNew, isSpreading } = start;
+  return new Promise((_resolve, reject) => {
+    const log = new WatchedLog(env.log, onLeader, start, reject);
+    const options = {
+      workdir: WORKDIR,
+      clusterId: CLUSTER_ID,
+      member,
+      listen: addressOf(members.get(member) ?? ''),
+      addresses: members,
+      isFirstStart: isNew,
+      allowEverybody: true,
+      times: PATIENT_TIMES,
+      engine: ENGINE,
+      schedule: isSpreading ? { ...SCHEDULE, ...start.schedule } : undefined,
+    };
+    startPdMember({ ...env, log }, options).catch(reject);
+  });
+}
+
+type Events = Partial<
+  Pick<StoreStart, 'onCopy' | 'onMembers' | 'onRemoved'> & Pick<PdStart, 'onMove'>
+>;
+
+/** What a store says of itself: it leads, or can not go on. Then it answers no more, and somebody must start it again. */
+class WatchedLog implements Log {
+  readonly #log: Log;
+  readonly #onLeader: OnLeader;
+  readonly #events: Events;
+  readonly #onFailure: (error: unknown) => void;
+
+  constructor(log: Log, onLeader: OnLeader, events: Events, onFailure: (error: unknown) => void) {
+    this.#events = events;
+    this.#log = log;
+    this.#onLeader = onLeader;
+    this.#onFailure = onFailure;
+  }
+
+  write(...[level, event, fields]: Parameters<Log['write']>): void {
+    this.#log.write(level, event, fields);
+    const message = String(fields?.['message']);
+    if (event === 'region has a leader' && fields?.['isHere'] === true) {
+      const { term, peer, region } = fields;
+      this.#onLeader(Number(term), Number(peer), Number(region));
+    } else if (event === 'copy of a region installed') {
+      this.#events.onCopy?.();
+    } else if (event === 'region has other members') {
+      this.#events.onMembers?.();
+    } else if (event === 'replica removed') {
+      this.#events.onRemoved?.(Number(fields?.['peer']));
+    } else if (event === 'operator done') {
+      this.#events.onMove?.();
+    } else if (String(fields?.['reason']).includes('another cluster')) {
+      // A simulation has one cluster, so all of its nodes must arrive at one identity.
+      this.#onFailure(new Error(`${event}: ${String(fields?.['reason'])}`));
+    } else if (event === 'store stopped') {
+      this.#onFailure(new NokvError('NOKV_READ_ONLY', message));
+    } else if (event === 'replica failed') {
+      this.#onFailure(new Error(`${event}: ${message}`));
+    }
+  }
+}
+
+async function connect(
+  env: Env,
+  addresses: readonly string[],
+  isSplit: boolean,
+  timeoutMs: number,
+): Promise<SimClient> {
+  const client = await connectWithEnv(env, addresses, { timeoutMs });
+  return {
+    get: async (key) => decodeValue(await client.get(key)),
+    set: (key, value) =>
+      value === undefined ? client.del(key) : client.put(key, encodeValue(value)),
+    swap: async (key, expected, value) => {
+      const condition =
+        expected === undefined ? { ifAbsent: true as const } : { ifValue: encodeValue(expected) };
+      try {
+        if (value === undefined) await client.del(key, condition);
+        else await client.put(key, encodeValue(value), condition);
+        return true;
+      } catch (error) {
+        if (error instanceof NokvError && error.code === 'NOKV_CONFLICT') return false;
+        throw error;
+      }
+    },
+    bank: nokvBank(client, isSplit),
+    transactions: nokvTransactions(client),
+  };
+}

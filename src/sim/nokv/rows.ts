@@ -1,0 +1,165 @@
+/** The rows of the product in a simulated cluster: how they are written, and what a disk holds of them. */
+import type { Env } from '../../base/env.js';
+import { Prng } from '../../base/prng.js';
+import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
+import type { Db } from '../../engine/db.js';
+import type { StoredEntry } from '../../engine/read/entry-scan.js';
+import { startJob } from '../../engine/jobs.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf, ROW_FAMILIES } from '../../engine/key.js';
+import type { FamilyName, OpenOptions } from '../../engine/options.js';
+import type { Snapshot } from '../../engine/read/snapshot.js';
+import type { MemFs } from '../env/mem-fs.js';
+import { createSimEnv } from '../env/sim-env.js';
+import { decodeRegionRow, type RegionRow } from '../../raftstore/region/metadata.js';
+import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { decodeLock } from '../../raftstore/region/transaction-rows.js';
+import { holdsKey } from '../../raftstore/region/contains.js';
+import type { Value } from '../check/register.js';
+import { isTransactional } from '../workloads/keys.js';
+import type { KeptRow, Replica, WrittenRow } from '../program.js';
+import { seedOf } from '../seeds.js';
+
+export const WORKDIR = '/store';
+export const CLUSTER_ID = 'simulated';
+export const FAMILIES: readonly FamilyName[] = ['default', 'lock', 'write'];
+const LOCKS = ROW_FAMILIES.map(locksOf);
+const FILL_BYTES_MAX = 600;
+
+export const ENGINE: OpenOptions = {
+  memtableBytes: 65_536,
+  memtableCount: 3,
+  tableBytes: 16_384,
+  baseLevelBytes: 65_536,
+  blockBytes: 512,
+  l0CompactionTrigger: 2,
+  valueThreshold: 300,
+  valueLogFileBytes: 65_536,
+  manifestRewriteBytes: 4096,
+  cacheBytes: 262_144,
+  indexCacheBytes: 65_536,
+};
+
+/** With more behind it, always the same for a value: some go into the value log. */
+export function encodeValue(value: string): string {
+  return `${value} ${'.'.repeat(new Prng(seedOf(0, value)).below(FILL_BYTES_MAX))}`;
+}
+
+export function decodeValue(bytes: Uint8Array | undefined): Value {
+  if (bytes === undefined) return undefined;
+  const text = new TextDecoder().decode(bytes);
+  const value = text.slice(0, text.indexOf(' '));
+  return encodeValue(value) === text ? value : `torn: ${text}`;
+}
+
+export async function readReplicas(disk: MemFs): Promise<readonly Replica[]> {
+  if (disk.stat(`${WORKDIR}/CURRENT`) === undefined) return [];
+  const env = createSimEnv(1, disk, { startJob });
+  const opened = await openClusterDb(env, WORKDIR, { ...ENGINE, readOnly: true });
+  const replicas = replicasOf(opened, liveRegions(opened, WORKDIR));
+  env.executor.abandon();
+  return replicas;
+}
+
+/** A directory of a store that does not run. */
+export interface ReadWorkdir {
+  readonly replicas: readonly Replica[];
+  /** What locked rows were to become, as far as compactions have left that; also of locks that are gone. */
+  readonly locks: readonly Value[];
+  /** Of versions before it only the last ones may be there; wall milliseconds. */
+  readonly keptFromMs: number;
+}
+
+/** @throws as openClusterDb */
+export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdir> {
+  const opened = await openClusterDb(env, workdir, { readOnly: true });
+  try {
+    const locks: Value[] = [];
+    for (const { family, value } of opened.db.storedEntries()) {
+      if (!LOCKS.includes(family) || value === undefined) continue;
+      locks.push(decodeValue(decodeLock(value, workdir).value));
+    }
+    const live = liveRegions(opened, workdir);
+    const keptFromMs = wallMsOf(Math.max(...live.map((row) => row.safePoint)));
+    return { replicas: replicasOf(opened, live), locks, keptFromMs };
+  } finally {
+    await opened.db.close();
+  }
+}
+
+function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionRow[] {
+  const store = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+  const ids = store === undefined ? [] : decodeStoreRow(store, workdir).regions;
+  return ids.flatMap((id) => {
+    const bytes = reader.get(FAMILY_SYSTEM, regionKey(id), 1);
+    const row = bytes === undefined ? undefined : decodeRegionRow(bytes, workdir);
+    return row?.state === 'live' ? [row] : [];
+  });
+}
+
+function replicasOf(opened: ClusterDb, live: readonly RegionRow[]): readonly Replica[] {
+  const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
+  return live.map((row) => replicaOf(opened, row, entries));
+}
+
+/** `entries`: all of the disk. */
+function replicaOf(opened: ClusterDb, row: RegionRow, entries: readonly StoredEntry[]): Replica {
+  const versions = new Map<string, number>();
+  const locked = new Map<string, string>();
+  const written: WrittenRow[] = [];
+  for (const { family, key, version, kind, value } of entries) {
+    if (!holdsKey(row, key)) continue;
+    const name = new TextDecoder().decode(key);
+    // The newest one comes first.
+    if (LOCKS.includes(family) && !locked.has(`${family} ${name}`)) {
+      locked.set(`${family} ${name}`, kind === 'put' ? ` ${name} is locked @${version}` : '');
+    }
+    if (family !== FAMILY_DEFAULT) continue;
+    if (!versions.has(name)) versions.set(name, version);
+    if (isTransactional(name)) written.push({ key: name, version, value: decodeValue(value) });
+  }
+  const rows: string[] = [];
+  const snapshot = opened.snapshotAt(row.nowMs);
+  const kept = rowsOf(opened.db, { snapshot, ...row }, (key, value) => {
+    rows.push(`${key}@${versions.get(key)}=${decodeValue(value) ?? ''}`);
+  });
+  snapshot.close();
+  rows.push(...kept.map(({ text }) => text));
+  const { voters, learners } = row.members;
+  const members = `members ${voters.join()} learners ${learners.join()}`;
+  const content = `${members} ${rows.join(' ')}${[...locked.values()].join('')}`;
+  const { regionId, applied, nowMs } = row;
+  return { regionId, applied, content, nowMs, kept, written };
+}
+
+/** Rows of a range; `snapshot` undefined: as of now. */
+export interface ReadRange {
+  readonly snapshot?: Snapshot;
+  readonly start?: Uint8Array | undefined;
+  readonly end?: Uint8Array | undefined;
+}
+
+/** Live rows that clients of a cluster leave alone; `onOther` hears of theirs. */
+export function rowsOf(
+  db: Db,
+  { snapshot, start, end }: ReadRange,
+  onOther: (key: string, value: Uint8Array) => void = () => undefined,
+): KeptRow[] {
+  const kept: KeptRow[] = [];
+  for (const columnFamily of FAMILIES) {
+    const iterator = db.iterator({
+      columnFamily,
+      ...(snapshot && { snapshot }),
+      ...(start && { gte: start }),
+      ...(end && { lt: end }),
+    });
+    for (let isRow = iterator.first(); isRow; isRow = iterator.next()) {
+      const { value, expiresAt } = iterator;
+      const key = new TextDecoder().decode(iterator.key);
+      if (columnFamily === 'default' && key.startsWith('k')) onOther(key, value);
+      else kept.push({ text: `${columnFamily} ${key}=${decodeValue(value) ?? ''}`, expiresAt });
+    }
+    iterator.close();
+  }
+  return kept;
+}

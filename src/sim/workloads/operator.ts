@@ -1,0 +1,218 @@
+/**
+ * Who runs the cluster while faults strike: moves the lead, takes members out and puts others in, and replaces a store whose disk is lost
+ * by a new replica on an empty one. One change after the other, as a careful person does it.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import type { Cluster, Store } from '../cluster.js';
+import type { Counts } from '../counts.js';
+import type { Plan } from '../plan.js';
+import type { SimMember, SimOperator } from '../program.js';
+import { Violation } from '../violation.js';
+
+const PAUSE_MS_MAX = 4000;
+const RETRY_MS = 300;
+
+export interface OperatorHost {
+  readonly cluster: Cluster;
+  readonly counts: Counts;
+  readonly random: Prng;
+  readonly plan: Plan;
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly note: (text: string) => void;
+}
+
+export class Operator {
+  readonly #host: OperatorHost;
+  readonly #program: SimOperator;
+  /** Peer ids of all members so far, with the stores that had them. */
+  readonly #known: Map<number, number>;
+  /** Peer ids. One that was asked for and never took part may be asked for again. */
+  readonly #voted: Set<number>;
+  /** Peer ids of replicas whose disks were lost. */
+  readonly #lost: Set<number>;
+  /** The last change came to nothing, and may still come. */
+  #isUnsure: boolean;
+
+  constructor(host: OperatorHost, program: SimOperator) {
+    this.#host = host;
+    this.#program = program;
+    this.#known = new Map();
+    this.#voted = new Set();
+    this.#lost = new Set();
+    this.#isUnsure = false;
+  }
+
+  /** Until the storm is over; then until the members are whole again, and the same. @throws Violation */
+  async run(isOver: () => boolean): Promise<void> {
+    const { random, sleep, cluster, plan } = this.#host;
+    // Which replicas a lost disk had is not known for sure while new ones are born.
+    const isGrowing = plan.splitEveryMs > 0;
+    while (!isOver()) {
+      // A disk may be lost only while nothing is under way, and nothing else is missing.
+      cluster.mayLoseDisk = !isGrowing && !this.#isUnsure && (await this.#isWhole());
+      await sleep(random.below(PAUSE_MS_MAX));
+      cluster.mayLoseDisk = false;
+      await this.#act(false);
+    }
+    while (!(await this.#isWhole())) {
+      await this.#act(true);
+      await sleep(RETRY_MS);
+    }
+    await this.#compare();
+  }
+
+  /** Rows of all replicas, while clients go on. @throws Violation */
+  async #compare(): Promise<void> {
+    for (;;) {
+      const difference = await this.#try(() => this.#program.compare());
+      if (difference === '') return;
+      if (difference !== undefined) throw new Violation('replicas-equal', difference);
+    }
+  }
+
+  /** Empty: nobody leads, or nobody answers. */
+  async #members(regionId: number): Promise<readonly SimMember[]> {
+    this.#noteLost();
+    const members = await this.#try(() => this.#program.members(regionId));
+    for (const { peerId, storeId, isVoter } of members ?? []) {
+      this.#note(peerId, storeId);
+      if (isVoter) this.#voted.add(peerId);
+      // An addition that nobody heard the end of.
+      const store = this.#host.cluster.stores.find(({ id }) => id === storeId);
+      if (store?.isAwaited === true) store.isLost = false;
+    }
+    return members ?? [];
+  }
+
+  /** All replicas of a store whose disk was lost are; it may have new ones soon. */
+  #noteLost(): void {
+    for (const { id, isLost, isAwaited } of this.#host.cluster.stores) {
+      if (!isLost || isAwaited) continue;
+      for (const [peerId, storeId] of this.#known) if (storeId === id) this.#lost.add(peerId);
+    }
+  }
+
+  #note(peerId: number, storeId: number): void {
+    const before = this.#known.get(peerId);
+    this.#known.set(peerId, storeId);
+    if (before === undefined || before === storeId) return;
+    const text = `store ${storeId} has the peer id ${peerId} of store ${before}`;
+    throw new Violation('ids-once', text);
+  }
+
+  async #isWhole(): Promise<boolean> {
+    for (const regionId of await this.#regionIds()) {
+      if (!(await this.#isRegionWhole(regionId))) return false;
+    }
+    return true;
+  }
+
+  async #regionIds(): Promise<readonly number[]> {
+    const { cluster, plan } = this.#host;
+    if (plan.splitEveryMs === 0) return cluster.regionIds;
+    for (;;) {
+      const regions = await this.#try(() => this.#program.regions());
+      if (regions !== undefined && regions.length > 0) return regions;
+    }
+  }
+
+  async #isRegionWhole(regionId: number): Promise<boolean> {
+    const { cluster, plan } = this.#host;
+    const members = await this.#members(regionId);
+    const isWell = ({ storeId, peerId, isVoter }: SimMember): boolean =>
+      isVoter &&
+      !this.#lost.has(peerId) &&
+      cluster.stores.some(({ id, isLost }) => id === storeId && !isLost);
+    return members.length >= plan.stores && members.every(isWell);
+  }
+
+  /** In one region, or in every one that needs it. */
+  async #act(isOver: boolean): Promise<void> {
+    const { random } = this.#host;
+    const regionIds = await this.#regionIds();
+    const [only = 0] = regionIds;
+    if (regionIds.length === 1) await this.#actIn(only, isOver);
+    else if (!isOver) await this.#actIn(regionIds[random.below(regionIds.length)] ?? only, isOver);
+    else {
+      for (const regionId of regionIds) {
+        if (!(await this.#isRegionWhole(regionId))) await this.#actIn(regionId, isOver);
+      }
+    }
+  }
+
+  async #actIn(regionId: number, isOver: boolean): Promise<void> {
+    const { cluster, random, plan } = this.#host;
+    const voters = plan.stores;
+    const members = await this.#members(regionId);
+    if (members.length === 0) return;
+    const [inside, outside] = [true, false].map((isInside) =>
+      cluster.stores.filter(({ id }) => members.some(({ storeId }) => storeId === id) === isInside),
+    ) as [Store[], Store[]];
+    const pick = (stores: readonly Store[]): Store => stores[random.below(stores.length)] as Store;
+    const isGone = ({ storeId, peerId }: SimMember, { id }: Store): boolean =>
+      storeId === id && this.#lost.has(peerId);
+    const lost = inside.find(
+      (store) => store.isLost || members.some((member) => isGone(member, store)),
+    );
+    const isReplaced = outside.length > 0 && members.length >= voters && random.chance(1, 2);
+    if (isReplaced && (lost !== undefined || !isOver)) {
+      await this.#add(regionId, pick(outside), lost ?? pick(inside));
+    } else if (lost !== undefined) await this.#remove(regionId, lost);
+    else if (members.length < voters) await this.#add(regionId, pick(outside));
+    else if (isOver) return;
+    else if (random.chance(1, 3)) await this.#lead(regionId, pick(inside));
+    else if (outside.length > 0 && random.chance(1, 3)) await this.#add(regionId, pick(outside));
+    else await this.#remove(regionId, pick(inside.filter((store) => store !== cluster.leader)));
+  }
+
+  async #lead(regionId: number, { id }: Store): Promise<void> {
+    this.#host.note(`the operator asks store ${id} to lead${this.#where(regionId)}`);
+    const done = await this.#try(() => this.#program.lead(regionId, id));
+    if (done !== undefined) this.#host.counts.moves++;
+  }
+
+  #where(regionId: number): string {
+    return this.#host.cluster.regionIds.length === 1 ? '' : ` region ${regionId}`;
+  }
+
+  async #remove(regionId: number, { id }: Store): Promise<void> {
+    this.#host.note(`the operator removes store ${id}${this.#where(regionId)}`);
+    const done = await this.#try(() => this.#program.remove(regionId, id));
+    this.#isUnsure = done === undefined;
+    if (done !== undefined) this.#host.counts.removals++;
+  }
+
+  /** `leaving`: whose place it takes. */
+  async #add(regionId: number, store: Store, leaving?: Store): Promise<void> {
+    const { cluster, counts } = this.#host;
+    const place = leaving === undefined ? '' : ` in the place of store ${leaving.id}`;
+    this.#host.note(`the operator adds store ${store.id}${place}${this.#where(regionId)}`);
+    cluster.startToJoin(store);
+    const before = new Set(this.#voted);
+    const address = cluster.addressOf(store);
+    const adding = (): Promise<readonly SimMember[]> =>
+      this.#program.add(regionId, store.id, address, leaving?.id);
+    const done = await this.#try(adding);
+    this.#isUnsure = done === undefined;
+    if (done === undefined) return;
+    counts.additions++;
+    if (leaving !== undefined) counts.replacements++;
+    const peerId = done.find(({ storeId }) => storeId === store.id)?.peerId ?? 0;
+    if (before.has(peerId)) {
+      throw new Violation('ids-once', `store ${store.id} was added again as peer ${peerId}`);
+    }
+  }
+
+  /** What came to nothing is looked at anew. */
+  async #try<T>(call: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await call();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#host.note(`the operator hears: ${error.message}`);
+      await this.#host.sleep(RETRY_MS);
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/** Who splits regions while faults strike, at keys that clients use or between them; and who makes one of two again. */
+import { NokvError } from '../../base/errors.js';
+import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
+import type { OperatorHost } from './operator.js';
+import type { SimOperator } from '../program.js';
+
+export async function splitRegions(
+  { plan, counts, random, sleep, note }: OperatorHost,
+  program: SimOperator,
+  isOver: () => boolean,
+): Promise<void> {
+  const registers = Array.from({ length: plan.keys }, (_, i) => registerName(i));
+  const keys = plan.api === undefined ? [...registers, ...ACCOUNTS, ...RECORDED] : API_CUTS;
+  // The first split of the only region leaves a quiet region behind, whose snapshots lag behind the writes of the new one.
+  // The second one separates the two rows of each counter.
+  const firstCuts =
+    plan.api !== undefined && plan.cuts.length === 0 ? [QUIET_END, COUNTER_CUT] : [];
+  for (;;) {
+    await sleep(random.below(2 * plan.splitEveryMs));
+    if (isOver()) return;
+    const at = keys[random.below(keys.length)] as string;
+    const drawn = random.chance(1, 3) ? `${at}.1` : at;
+    const key = firstCuts[0] ?? drawn;
+    note(`a region is split at ${key}`);
+    try {
+      await program.split(key);
+      counts.splits++;
+      firstCuts.shift();
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      // A split that reported a failure may have happened, and could then never succeed.
+      if (firstCuts.length > 0 && random.chance(1, 2)) firstCuts.shift();
+      note(`it is not split at ${key}: ${error.message}`);
+    }
+  }
+}
+
+/** Of one that there is and a neighbour, as often. */
+export async function mergeRegions(
+  { plan, counts, random, sleep, note }: OperatorHost,
+  program: SimOperator,
+  isOver: () => boolean,
+): Promise<void> {
+  for (;;) {
+    await sleep(random.below(2 * plan.splitEveryMs));
+    if (isOver()) return;
+    try {
+      // The first one stays.
+      const regions = (await program.regions()).filter((id) => id !== 1);
+      const region = regions[random.below(Math.max(1, regions.length))];
+      if (region === undefined) continue;
+      note(`region ${region} is merged`);
+      await program.merge(region);
+      counts.merges++;
+      note(`region ${region} is no more`);
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      note(`it is not merged: ${error.message}`);
+    }
+  }
+}

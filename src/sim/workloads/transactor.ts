@@ -1,0 +1,175 @@
+/**
+ * A client whose transactions are recorded: it reads, scans and writes rows that lie in several regions, also rows that were never there,
+ * and does so without transactions, too. Every value is written once.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import type { RecordedTransaction, TransactionHistory } from '../check/transaction-history.js';
+import type { Counts } from '../counts.js';
+import { RECORDED, RECORDED_END, RECORDED_FIRST } from './keys.js';
+import type { SimTransaction, SimTransactions } from '../program.js';
+
+export interface TransactorHost {
+  readonly client: string;
+  readonly pauseMs: number;
+  readonly isSerializable: boolean;
+  readonly transactions: Pick<TransactionHistory, 'begin'>;
+  /** Rows that it uses, ascending, from RECORDED_FIRST up to RECORDED_END; absent: RECORDED. */
+  readonly rows?: readonly string[];
+  readonly counts: Counts;
+  readonly random: Prng;
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly isOver: () => boolean;
+  /** Hears when a commit begins. */
+  readonly onCommit: (txn: RecordedTransaction) => void;
+  /** Hears when one is over, and why it did not go well. */
+  readonly onEnd?: (txn: RecordedTransaction, error?: NokvError) => void;
+}
+
+/** New rows behind each of the others. */
+const NEW_ROWS = 30;
+const OPS_MAX = 5;
+/** So many of the host's rows, at most, with the new ones behind them. */
+const SCANNED_MAX = 8;
+
+export class Transactor {
+  readonly #program: SimTransactions;
+  readonly #host: TransactorHost;
+  readonly #rows: readonly string[];
+
+  constructor(program: SimTransactions, host: TransactorHost) {
+    this.#program = program;
+    this.#host = host;
+    this.#rows = host.rows ?? RECORDED;
+  }
+
+  /** Until it is over. @throws Violation */
+  async run(): Promise<void> {
+    const { random, sleep, pauseMs, isOver } = this.#host;
+    while (!isOver()) {
+      await this.#next(random.below(12));
+      await sleep(random.below(4 * pauseMs + 1));
+    }
+  }
+
+  /** Reads everything, so that nothing is left locked there. False when it did not go well. @throws Violation */
+  check(): Promise<boolean> {
+    return this.#record(async (txn) => {
+      await this.#program.view(async (open) => {
+        const rows = await open.scan(RECORDED_FIRST, RECORDED_END, Infinity, false);
+        txn.readRange(RECORDED_FIRST, RECORDED_END, rows);
+      });
+    });
+  }
+
+  async #next(choice: number): Promise<void> {
+    if (choice < 5) await this.#record((txn) => this.#update(txn));
+    else if (choice < 8) await this.#record((txn) => this.#view(txn));
+    else if (choice < 9)
+      await this.#record((txn) => this.#write(txn, 2 + this.#host.random.below(3)));
+    else if (choice < 10) {
+      const isPast = this.#host.random.chance(1, 3);
+      const staleMs = isPast ? 100 + this.#host.random.below(4000) : 0;
+      await this.#record((txn) => this.#read(txn, staleMs), isPast);
+    } else {
+      // Who sees one of them sees all before it.
+      for (let i = 2 + this.#host.random.below(3); i > 0; i--) {
+        if (!(await this.#record((txn) => this.#write(txn, 1)))) return;
+      }
+    }
+  }
+
+  /** False when it was refused, or nobody knows. @throws Violation */
+  async #record(
+    work: (txn: RecordedTransaction) => Promise<void>,
+    isPast = false,
+  ): Promise<boolean> {
+    const { transactions, client, counts, onEnd } = this.#host;
+    const txn = transactions.begin(client, isPast);
+    try {
+      await work(txn);
+      txn.over('done');
+      onEnd?.(txn);
+      counts.transactions++;
+      return true;
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      txn.over(error.outcome === 'none' ? 'none' : 'open');
+      onEnd?.(txn, error);
+      return false;
+    }
+  }
+
+  #update(txn: RecordedTransaction): Promise<void> {
+    const { random, isSerializable, onCommit } = this.#host;
+    return this.#program.run(async (open) => {
+      for (let i = random.below(OPS_MAX); i > 0; i--) await this.#look(txn, open);
+      const keys = new Set(Array.from({ length: 1 + random.below(3) }, () => this.#key()));
+      for (const key of keys) open.write(key, txn.write(key));
+      onCommit(txn);
+    }, isSerializable);
+  }
+
+  #view(txn: RecordedTransaction): Promise<void> {
+    const { random, sleep } = this.#host;
+    return this.#program.view(async (open) => {
+      for (let i = 1 + random.below(OPS_MAX); i > 0; i--) {
+        await this.#look(txn, open);
+        if (random.chance(1, 2)) await sleep(random.below(100));
+      }
+    });
+  }
+
+  async #write(txn: RecordedTransaction, count: number): Promise<void> {
+    const keys = new Set(Array.from({ length: count }, () => this.#key()));
+    const rows = new Map([...keys].map((key) => [key, txn.write(key)]));
+    this.#host.onCommit(txn);
+    await this.#program.write(rows);
+  }
+
+  async #read(txn: RecordedTransaction, staleMs: number): Promise<void> {
+    const keys = this.#keys();
+    const values = await this.#program.read(keys, staleMs);
+    keys.forEach((key, i) => {
+      txn.read(key, values[i]);
+    });
+  }
+
+  async #look(txn: RecordedTransaction, open: SimTransaction): Promise<void> {
+    const { random } = this.#host;
+    if (random.chance(2, 3)) {
+      const keys = this.#keys();
+      const values = await open.read(keys);
+      keys.forEach((key, i) => {
+        txn.read(key, values[i]);
+      });
+      return;
+    }
+    const from = random.below(this.#rows.length);
+    const to = from + 1 + random.below(SCANNED_MAX);
+    await this.#scan(txn, open, this.#rows[from] ?? '', this.#rows[to] ?? RECORDED_END);
+  }
+
+  /** Perhaps cut short: then it has looked up to its last row. */
+  async #scan(txn: RecordedTransaction, open: SimTransaction, from: string, to: string) {
+    const { random } = this.#host;
+    const limit = random.chance(1, 3) ? 1 + random.below(3) : 1000;
+    const isReverse = random.chance(1, 2);
+    const rows = await open.scan(from, to, limit, isReverse);
+    const last = [...rows.keys()].at(-1);
+    const isCut = rows.size === limit && last !== undefined;
+    const lower = isCut && isReverse ? last : from;
+    txn.readRange(lower, isCut && !isReverse ? `${last}\0` : to, rows);
+  }
+
+  #keys(): readonly string[] {
+    const count = 1 + this.#host.random.below(3);
+    return [...new Set(Array.from({ length: count }, () => this.#key()))];
+  }
+
+  #key(): string {
+    const { random } = this.#host;
+    const hot = this.#rows[random.below(this.#rows.length)] as string;
+    return random.chance(1, 4) ? `${hot}.${random.below(NEW_ROWS)}` : hot;
+  }
+}

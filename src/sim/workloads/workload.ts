@@ -1,0 +1,169 @@
+/**
+ * The clients of a run: each asks for one thing after the other, on few keys, and writes down what it was told. Every
+ * value is written once, so that a reader knows whose it is.
+ */
+import { NokvError } from '../../base/errors.js';
+import type { Prng } from '../../base/prng.js';
+import { checkBank, openBank, useBank } from './bank.js';
+import type { History } from '../check/history.js';
+import type { RegisterCall, Value } from '../check/register.js';
+import type { TransactionHistory } from '../check/transaction-history.js';
+import type { Counts } from '../counts.js';
+import { registerName } from './keys.js';
+import type { SimClient } from '../program.js';
+import { Transactor } from './transactor.js';
+import { Violation } from '../violation.js';
+
+export interface Workload {
+  readonly keys: number;
+  readonly pauseMs: number;
+  readonly history: History;
+  readonly counts: Counts;
+  /** Sleeps in the time of the client. */
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly isOver: () => boolean;
+  /** Of transactions over several regions; undefined: there is one region. */
+  readonly transactions: TransactionHistory | undefined;
+  readonly isSerializable: boolean;
+}
+
+/** One key gets so many of a hundred calls. */
+const HOT_PERCENT = 40;
+
+export class SimUser {
+  readonly #name: string;
+  readonly #client: SimClient;
+  readonly #workload: Workload;
+  readonly #random: Prng;
+  #values: number;
+  /** What it saw last, by key: swaps are to succeed now and then. */
+  readonly #known: Map<string, Value>;
+
+  constructor(name: string, client: SimClient, workload: Workload, random: Prng) {
+    this.#name = name;
+    this.#client = client;
+    this.#workload = workload;
+    this.#random = random;
+    this.#values = 0;
+    this.#known = new Map();
+  }
+
+  /** @throws Violation */
+  async run(): Promise<void> {
+    const { keys, pauseMs, sleep, isOver } = this.#workload;
+    while (!isOver()) {
+      const isHot = this.#random.chance(HOT_PERCENT, 100);
+      await this.#call(registerName(isHot ? 0 : this.#random.below(keys)), this.#random.below(100));
+      await sleep(this.#random.below(2 * pauseMs + 1));
+    }
+  }
+
+  /** Beside `run`: transactions, if the client has them. `onCommit` hears when a commit begins. @throws Violation */
+  async trade(random: Prng, onCommit: () => void): Promise<void> {
+    const { bank } = this.#client;
+    if (bank === undefined) return;
+    const isSplit = this.#workload.transactions !== undefined;
+    const host = { ...this.#workload, random, isSplit, onCommit };
+    if (await openBank(bank, host)) await useBank(bank, host);
+  }
+
+  /** Likewise: recorded ones. @throws Violation */
+  async transact(random: Prng, onCommit: () => void): Promise<void> {
+    await this.#transactor(random, onCommit)?.run();
+  }
+
+  #transactor(random: Prng, onCommit: () => void): Transactor | undefined {
+    const { transactions } = this.#workload;
+    const program = this.#client.transactions;
+    if (transactions === undefined || program === undefined) return undefined;
+    const host = { ...this.#workload, client: this.#name, transactions, random, onCommit };
+    return new Transactor(program, host);
+  }
+
+  /** Whether everything works: writes and reads each key until both went well, for as long as `isOver` lets it. */
+  async check(): Promise<boolean> {
+    for (let key = 0; key < this.#workload.keys; key++) {
+      for (const choice of [READ, WRITE, READ]) {
+        if (!(await this.#untilWell(() => this.#call(registerName(key), choice)))) return false;
+      }
+    }
+    return true;
+  }
+
+  /** Likewise: all money is there, and nothing that belongs to transactions is locked for good. @throws Violation */
+  async checkTransactions(): Promise<boolean> {
+    const { bank } = this.#client;
+    const transactor = this.#transactor(this.#random, () => undefined);
+    if (bank === undefined || transactor === undefined) return true;
+    if (!(await openBank(bank, this.#workload))) return false;
+    if (!(await this.#untilWell(() => checkBank(bank)))) return false;
+    return this.#untilWell(() => transactor.check());
+  }
+
+  async #untilWell(work: () => Promise<boolean>): Promise<boolean> {
+    const { sleep, isOver } = this.#workload;
+    while (!(await work())) {
+      if (isOver()) return false;
+      await sleep(200);
+    }
+    return true;
+  }
+
+  /** False when it was not answered. */
+  async #call(key: string, choice: number): Promise<boolean> {
+    const { history, counts } = this.#workload;
+    const call = this.#draw(key, choice);
+    const open = history.begin(this.#name, key, call);
+    try {
+      const answered = await this.#ask(key, call);
+      open.done(answered);
+      counts.operations++;
+      return true;
+    } catch (error) {
+      if (!(error instanceof NokvError)) {
+        const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
+        throw new Violation('typed-errors', `${this.#name} got ${text}`);
+      }
+      if (error.outcome === 'none') {
+        open.dropped();
+        counts.failed++;
+      } else {
+        counts.unknown++;
+      }
+      return false;
+    }
+  }
+
+  #draw(key: string, choice: number): RegisterCall {
+    if (choice < READS) return { kind: 'get', found: undefined };
+    const value = `${this.#name}.${++this.#values}`;
+    if (choice < SWAPS) {
+      return { kind: 'swap', expected: this.#known.get(key), value, isDone: undefined };
+    }
+    return { kind: 'set', value: choice < WRITES ? value : undefined };
+  }
+
+  async #ask(key: string, call: RegisterCall): Promise<RegisterCall> {
+    if (call.kind === 'get') {
+      const found = await this.#client.get(key);
+      this.#known.set(key, found);
+      return { kind: 'get', found };
+    }
+    if (call.kind === 'set') {
+      await this.#client.set(key, call.value);
+      this.#known.set(key, call.value);
+      return call;
+    }
+    const isDone = await this.#client.swap(key, call.expected, call.value);
+    if (isDone) this.#known.set(key, call.value);
+    else this.#known.delete(key);
+    return { ...call, isDone };
+  }
+}
+
+/** Choices below it, of a hundred, are reads; then swaps, writes, deletes. */
+const READS = 45;
+const SWAPS = 70;
+const WRITES = 95;
+const READ = 0;
+const WRITE = SWAPS;

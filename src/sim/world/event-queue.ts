@@ -1,0 +1,135 @@
+/**
+ * What is going to happen, as a binary heap by time; what is due at the same microsecond comes in the order in which
+ * it was scheduled. A cancelled event stays until it is due, or until most of the heap is such events.
+ */
+import type { Timer } from '../../base/env.js';
+import type { SimProcess } from './process.js';
+
+export class SimEvent implements Timer {
+  atUs: number;
+  order: number;
+  /** Whose program it runs; undefined: the world's own. */
+  readonly process: SimProcess | undefined;
+  /** One of event-kind.ts, for the trace. */
+  readonly kind: number;
+  /** undefined: cancelled, or over. */
+  callback: (() => void) | undefined;
+  readonly #queue: EventQueue;
+
+  constructor(
+    queue: EventQueue,
+    atUs: number,
+    order: number,
+    process: SimProcess | undefined,
+    kind: number,
+    callback: () => void,
+  ) {
+    this.#queue = queue;
+    this.atUs = atUs;
+    this.order = order;
+    this.process = process;
+    this.kind = kind;
+    this.callback = callback;
+  }
+
+  /** Idempotent; a no-op after it happened. */
+  cancel(): void {
+    if (this.callback === undefined) return;
+    this.callback = undefined;
+    this.#queue.noteCancelled();
+  }
+}
+
+/** Fewer cancelled events are not worth a look through the heap. */
+const CANCELLED_MIN = 1024;
+
+export class EventQueue {
+  #heap: SimEvent[];
+  #order: number;
+  #cancelled: number;
+
+  constructor() {
+    this.#heap = [];
+    this.#order = 0;
+    this.#cancelled = 0;
+  }
+
+  /** Cancelled ones included. */
+  get size(): number {
+    return this.#heap.length;
+  }
+
+  add(atUs: number, process: SimProcess | undefined, kind: number, callback: () => void): SimEvent {
+    const event = new SimEvent(this, atUs, ++this.#order, process, kind, callback);
+    this.#push(event);
+    return event;
+  }
+
+  /** An event that was taken comes later instead, behind what is already due then. */
+  postpone(event: SimEvent, atUs: number): void {
+    event.atUs = atUs;
+    event.order = ++this.#order;
+    this.#push(event);
+  }
+
+  /** Takes the first event due by `untilUs`; its callback is there. */
+  take(untilUs: number): SimEvent | undefined {
+    for (;;) {
+      const first = this.#heap[0];
+      if (first === undefined || first.atUs > untilUs) return undefined;
+      this.#dropFirst();
+      if (first.callback !== undefined) return first;
+      this.#cancelled--;
+    }
+  }
+
+  noteCancelled(): void {
+    this.#cancelled++;
+    if (this.#cancelled < CANCELLED_MIN || this.#cancelled * 2 < this.#heap.length) return;
+    this.#heap = this.#heap.filter(({ callback }) => callback !== undefined);
+    this.#cancelled = 0;
+    for (let i = (this.#heap.length >> 1) - 1; i >= 0; i--) this.#sink(i);
+  }
+
+  #push(event: SimEvent): void {
+    const heap = this.#heap;
+    let at = heap.length;
+    heap.push(event);
+    while (at > 0) {
+      const parent = (at - 1) >> 1;
+      const above = heap[parent] as SimEvent;
+      if (!isBefore(event, above)) break;
+      heap[at] = above;
+      at = parent;
+    }
+    heap[at] = event;
+  }
+
+  #dropFirst(): void {
+    const last = this.#heap.pop() as SimEvent;
+    if (this.#heap.length === 0) return;
+    this.#heap[0] = last;
+    this.#sink(0);
+  }
+
+  #sink(from: number): void {
+    const heap = this.#heap;
+    const event = heap[from] as SimEvent;
+    let at = from;
+    for (;;) {
+      let child = 2 * at + 1;
+      if (child >= heap.length) break;
+      const right = heap[child + 1];
+      if (right !== undefined && isBefore(right, heap[child] as SimEvent)) child++;
+      const below = heap[child] as SimEvent;
+      if (!isBefore(below, event)) break;
+      heap[at] = below;
+      at = child;
+    }
+    heap[at] = event;
+  }
+}
+
+function isBefore(a: SimEvent, b: SimEvent): boolean {
+  return a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order);
+}

@@ -1,0 +1,252 @@
+/**
+ * A simulated machine: a disk, a clock, an address, and at most one process of ours. The process dies as a whole: its
+ * calls, jobs, timers and connections end at once. The disk keeps what the kind of death leaves, and the next process
+ * finds it.
+ */
+import { unreachable } from '../../base/assert.js';
+import type { Env, Log, LogFields, LogLevel } from '../../base/env.js';
+import type { Prng } from '../../base/prng.js';
+import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
+import type { StartJob } from '../../env/workers/job-channel.js';
+import { type CrashPolicy, KEEP_UNSYNCED } from '../env/mem-crash.js';
+import { MemFs } from '../env/mem-fs.js';
+import type { PendingSync } from '../env/mem-operation.js';
+import { EVENT_KINDS } from './event-kind.js';
+import { MachineClock, type TimeOfMachine } from './machine-clock.js';
+import type { NetHost, SimNet } from '../net/sim-net.js';
+import type { SimProcess } from './process.js';
+import { type World, WORLD_START_MS } from './world.js';
+
+export interface MachineOptions {
+  /** Ahead of the world's time of day, milliseconds; may be negative. */
+  readonly wallOffsetMs?: number;
+  /** Seconds too many in a million. */
+  readonly driftPpm?: number;
+  /** A sync takes so long, microseconds, and up to `syncSpreadUs` more. Default 500 and 1500. */
+  readonly syncUs?: number;
+  readonly syncSpreadUs?: number;
+  /** What runs background jobs; absent: nobody has any. */
+  readonly startJob?: StartJob;
+  /** Default: a disk without end. */
+  readonly diskBytes?: number;
+}
+
+/** How a process may end: the program alone, or the whole machine, whose disk loses by `policy` what was not synced. */
+export type Death =
+  { readonly kind: 'kill' } | { readonly kind: 'power'; readonly policy: CrashPolicy };
+
+interface Running {
+  readonly process: SimProcess;
+  readonly executors: readonly InlineExecutor[];
+}
+
+/** One sync in so many takes up to SLOW_FACTOR times as long. */
+const SLOW_ONE_IN = 50;
+const SLOW_FACTOR = 40;
+
+export class Machine implements NetHost {
+  readonly name: string;
+  readonly address: string;
+  readonly #world: World;
+  readonly #net: SimNet;
+  readonly #options: MachineOptions;
+  readonly #random: Prng;
+  readonly #time: TimeOfMachine;
+  #disk: MemFs;
+  #running: Running | undefined;
+  #isUp: boolean;
+  #starts: number;
+  /** Calls of the disk until the death that was ordered; 0: none was. */
+  #callsLeft: number;
+  #death: { readonly death: Death; readonly onDeath: () => void } | undefined;
+  /** What a sync takes on top, microseconds. */
+  #syncDelayUs: number;
+  /** A sync failed: the system may have dropped pages that programs still see. The machine boots before the next process. */
+  #hasLostPages: boolean;
+
+  constructor(
+    world: World,
+    net: SimNet,
+    name: string,
+    address: string,
+    options: MachineOptions = {},
+  ) {
+    this.name = name;
+    this.address = address;
+    this.#world = world;
+    this.#net = net;
+    this.#options = options;
+    this.#random = world.random(`machine ${name}`);
+    this.#time = {
+      rate: 1 + (options.driftPpm ?? 0) / 1e6,
+      wallStartMs: WORLD_START_MS + (options.wallOffsetMs ?? 0),
+    };
+    this.#disk = this.#emptyDisk();
+    this.#running = undefined;
+    this.#isUp = true;
+    this.#starts = 0;
+    this.#callsLeft = 0;
+    this.#death = undefined;
+    this.#syncDelayUs = 0;
+    this.#hasLostPages = false;
+    net.addHost(this);
+  }
+
+  get isUp(): boolean {
+    return this.#isUp;
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== undefined;
+  }
+
+  get process(): SimProcess | undefined {
+    return this.#running?.process;
+  }
+
+  /** As the next process will find it, or the present one sees it. */
+  get disk(): MemFs {
+    return this.#disk;
+  }
+
+  /** Starts a process. Requires that none runs. `newEnv`: another one for it, since a database that is closed ends its jobs. */
+  start(): { env: Env; process: SimProcess; newEnv: () => Env } {
+    this.#isUp = true;
+    const life = ++this.#starts;
+    const name = `${this.name}#${life}`;
+    const process = this.#world.createProcess(name);
+    const random = this.#world.random(`process ${name}`);
+    const clock = new MachineClock(this.#time, process, random, () => this.#world.nowUs);
+    const disk = this.#disk;
+    this.#watch(disk, process);
+    const log = new StoryLog(this.#world, name);
+    const { simulation } = this.#world;
+    const shared = {
+      clock,
+      random: this.#world.random(`program ${name}`),
+      fs: disk,
+      log,
+      host: { bootId: `sim-boot-${disk.bootCount}`, pid: 100 + disk.processCount, name: this.name },
+      net: this.#net.netOf(process, this),
+      ...(simulation && { simulation }),
+    };
+    const executors: InlineExecutor[] = [];
+    const newEnv = (): Env => {
+      const executor = new InlineExecutor(
+        this.#options.startJob ?? noJobs,
+        { clock, fs: disk, log },
+        randomSteps(random.u32(), 64),
+      );
+      executors.push(executor);
+      return { ...shared, executor };
+    };
+    this.#running = { process, executors };
+    return { env: newEnv(), process, newEnv };
+  }
+
+  /** The process ends now. */
+  die(death: Death): void {
+    const running = this.#running;
+    if (running === undefined) return;
+    this.#running = undefined;
+    this.#callsLeft = 0;
+    const disk = this.#disk;
+    const isPower = death.kind === 'power';
+    // Programs would go on to see the pages that a failed sync dropped, until a power cut takes them: nothing can mend that.
+    const isBooted = isPower || this.#hasLostPages;
+    const policy = isPower ? death.policy : KEEP_UNSYNCED;
+    this.#disk = isBooted ? disk.crashClone(policy) : disk.killClone();
+    this.#hasLostPages = false;
+    this.#isUp = !isPower;
+    running.process.isDead = true;
+    disk.halt();
+    disk.onPendingSync = undefined;
+    for (const executor of running.executors) executor.abandon();
+    this.#net.forget(running.process);
+  }
+
+  /** The same at the `calls`-th call from now on that changes the disk, before that call has any effect. */
+  dieAtCall(calls: number, death: Death, onDeath: () => void = () => undefined): void {
+    this.#callsLeft = calls;
+    this.#death = { death, onDeath };
+  }
+
+  cancelDeath(): void {
+    this.#callsLeft = 0;
+  }
+
+  /** From now on syncs take up to `ms` longer. */
+  delaySyncs(ms: number): void {
+    this.#syncDelayUs = ms * 1000;
+  }
+
+  /** The next sync fails, and some of what it should have written is lost. */
+  failSync(): void {
+    this.#disk.injectFault({ op: 'sync', errno: 'EIO' });
+    this.#hasLostPages = true;
+  }
+
+  /** Everything on the disk is gone. Requires that no process runs. */
+  replaceDisk(): void {
+    this.#disk = this.#emptyDisk();
+    this.#hasLostPages = false;
+  }
+
+  /** Sets the clock forward or back. */
+  jumpClock(ms: number): void {
+    this.#time.wallStartMs += ms;
+  }
+
+  #emptyDisk(): MemFs {
+    const { diskBytes } = this.#options;
+    return new MemFs({
+      seed: this.#random.u32(),
+      nowMs: () => WORLD_START_MS + Math.floor(this.#world.nowUs / 1000),
+      syncMode: 'manual',
+      ...(diskBytes === undefined ? {} : { capacity: diskBytes }),
+    });
+  }
+
+  #watch(disk: MemFs, process: SimProcess): void {
+    disk.onPendingSync = (pending) => this.#endLater(pending);
+    disk.onOperation = (operation, when) => {
+      if (when !== 'before' || process.isDead) return;
+      this.#world.trace.mix(operation.offset * 16 + operation.op.length);
+      this.#world.trace.mix(operation.bytes + process.id * 65_536);
+      if (this.#callsLeft > 0 && --this.#callsLeft === 0 && this.#death !== undefined) {
+        const { death, onDeath } = this.#death;
+        this.#world.note(
+          `${process.name} dies before ${operation.op} ${operation.path}: ${death.kind}`,
+        );
+        this.die(death);
+        onDeath();
+      }
+    };
+  }
+
+  #endLater(pending: PendingSync): void {
+    const { syncUs = 500, syncSpreadUs = 1500 } = this.#options;
+    let us = syncUs + this.#random.below(syncSpreadUs + 1);
+    if (this.#random.below(SLOW_ONE_IN) === 0) us *= 1 + this.#random.below(SLOW_FACTOR);
+    if (this.#syncDelayUs > 0) us += this.#random.below(this.#syncDelayUs);
+    this.#running?.process.post(us, EVENT_KINDS.sync, () => pending.complete());
+  }
+}
+
+/** What the programs log is part of the story. */
+class StoryLog implements Log {
+  readonly #world: World;
+  readonly #name: string;
+
+  constructor(world: World, name: string) {
+    this.#world = world;
+    this.#name = name;
+  }
+
+  write(level: LogLevel, event: string, fields: LogFields = {}): void {
+    if (level === 'debug') return;
+    this.#world.note(`${this.#name} ${level} ${event} ${JSON.stringify(fields)}`);
+  }
+}
+
+const noJobs: StartJob = () => unreachable('machine: a job was run, pass startJob');

@@ -1,0 +1,110 @@
+/**
+ * A simulated world: one time for all machines, and the events that are due. Each runs alone, with all microtasks that it
+ * leaves; then the next one comes, and time moves to it. The same seed gives the same trace.
+ */
+import type { Prng } from '../../base/prng.js';
+import type { SimulationHooks } from '../../base/simulation.js';
+import { runTicks } from '../env/sim-ticks.js';
+import { EventQueue, type SimEvent } from './event-queue.js';
+import { type Schedule, SimProcess } from './process.js';
+import { randomOf } from '../seeds.js';
+import { Trace } from './trace.js';
+
+/** 2024-01-01T00:00:00Z: where the wall time of the world starts. Machines may think otherwise. */
+export const WORLD_START_MS = 1_704_067_200_000;
+
+export class World implements Schedule {
+  readonly seed: number;
+  readonly trace: Trace;
+  /** Hears what an event of a process threw; unset, run() throws it. */
+  onUncaught: ((process: SimProcess, error: unknown) => void) | undefined;
+  /** The hooks that every process gets in its Env. */
+  simulation: SimulationHooks | undefined;
+  readonly #queue: EventQueue;
+  #nowUs: number;
+  #processes: number;
+  #events: number;
+
+  constructor(seed: number, trace = new Trace()) {
+    this.seed = seed;
+    this.trace = trace;
+    this.onUncaught = undefined;
+    this.simulation = undefined;
+    this.#queue = new EventQueue();
+    this.#nowUs = 0;
+    this.#processes = 0;
+    this.#events = 0;
+  }
+
+  /** Microseconds since the world began. */
+  get nowUs(): number {
+    return this.#nowUs;
+  }
+
+  /** Events so far. */
+  get events(): number {
+    return this.#events;
+  }
+
+  random(part: string): Prng {
+    return randomOf(this.seed, part);
+  }
+
+  createProcess(name: string): SimProcess {
+    return new SimProcess(this, name, ++this.#processes);
+  }
+
+  /** Runs `callback` at that time, in `process` or, without one, whatever becomes of the processes. */
+  at(atUs: number, process: SimProcess | undefined, kind: number, callback: () => void): SimEvent {
+    return this.#queue.add(Math.max(atUs, this.#nowUs), process, kind, callback);
+  }
+
+  /** A line of the story. */
+  note(text: string): void {
+    this.trace.note(`${(this.#nowUs / 1e6).toFixed(6)} ${text}`);
+  }
+
+  /** Lets `ms` pass, or as much of it as it takes until `isDone`, which is asked between events. */
+  async run(ms: number, isDone?: () => boolean): Promise<void> {
+    const endUs = this.#nowUs + Math.round(ms * 1000);
+    let isStopped = false;
+    await runTicks(() => {
+      isStopped = isDone?.() ?? false;
+      return !isStopped && this.#step(endUs);
+    });
+    if (!isStopped) this.#nowUs = endUs;
+  }
+
+  /** False when nothing more is due by `endUs`. */
+  #step(endUs: number): boolean {
+    for (;;) {
+      const event = this.#queue.take(endUs);
+      if (event === undefined) return false;
+      this.#nowUs = event.atUs;
+      const { process, callback } = event;
+      if (process !== undefined) {
+        if (process.isDead) continue;
+        if (process.busyUntilUs > event.atUs) {
+          this.#queue.postpone(event, process.busyUntilUs);
+          continue;
+        }
+      }
+      event.callback = undefined;
+      this.#events++;
+      this.trace.mix(event.atUs);
+      this.trace.mix((process?.id ?? 0) * 256 + event.kind);
+      this.call(process, callback as () => void);
+      return true;
+    }
+  }
+
+  /** What an event of that process does. */
+  call(process: SimProcess | undefined, callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      if (process === undefined || this.onUncaught === undefined) throw error;
+      this.onUncaught(process, error);
+    }
+  }
+}

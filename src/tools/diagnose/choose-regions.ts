@@ -1,0 +1,70 @@
+/** Which regions of a cluster an operator wants to see, and which keys have none. Pure. */
+import { compareArrays } from '../../base/bytes.js';
+import type { RegionProblem } from '../../client/admin/member-states.js';
+import type { ReportedRegion } from './region-report.js';
+
+/** undefined: all. */
+export interface WantedRegions {
+  readonly id?: number | undefined;
+  /** Those that have one of these. */
+  readonly problems?: readonly RegionProblem[] | undefined;
+  /** The one that has it. */
+  readonly key?: Uint8Array | undefined;
+  /** Those with the most of it, the first one first. */
+  readonly top?: RegionMeasure | undefined;
+}
+
+export const REGION_MEASURES = ['size', 'write', 'read'] as const;
+export type RegionMeasure = (typeof REGION_MEASURES)[number];
+
+/** Of `top`. */
+export const TOP_REGIONS = 20;
+
+const MEASURES: Readonly<Record<RegionMeasure, (region: ReportedRegion) => number>> = {
+  size: ({ bytes }) => bytes,
+  write: ({ traffic }) => traffic.writtenBytes,
+  read: ({ traffic }) => traffic.readBytes,
+};
+
+export function chooseRegions(
+  regions: readonly ReportedRegion[],
+  { id, problems, key, top }: WantedRegions,
+): readonly ReportedRegion[] {
+  const found = regions.filter(
+    (region) =>
+      (id === undefined || region.id === id) &&
+      (problems?.some((problem) => region.problems.includes(problem)) ?? true) &&
+      (key === undefined || (region.members.length > 0 && holds(region, key))),
+  );
+  if (top === undefined) return found;
+  const measure = MEASURES[top];
+  return found.sort((a, b) => measure(b) - measure(a)).slice(0, TOP_REGIONS);
+}
+
+/** undefined: no bound. */
+export function holds({ start, end }: KeyGap, key: Uint8Array): boolean {
+  if (start !== undefined && compareArrays(key, start) < 0) return false;
+  return end === undefined || compareArrays(key, end) < 0;
+}
+
+/** Keys that no region has of those that are known: all nodes that have theirs are silent. */
+export interface KeyGap {
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
+
+/** `regions`: all, in the order of their keys. */
+export function gapsIn(regions: readonly ReportedRegion[]): readonly KeyGap[] {
+  const gaps: KeyGap[] = [];
+  let end: Uint8Array | undefined = new Uint8Array(0);
+  for (const region of regions.filter(({ members }) => members.length > 0)) {
+    if (end === undefined) break;
+    const start: Uint8Array = region.start ?? new Uint8Array(0);
+    if (compareArrays(end, start) < 0)
+      gaps.push({ start: end.length === 0 ? undefined : end, end: start });
+    // Of two that overlap one tells what was, before a split.
+    if (region.end === undefined || compareArrays(region.end, end) > 0) end = region.end;
+  }
+  if (end !== undefined && end.length > 0) gaps.push({ start: end, end: undefined });
+  return gaps;
+}

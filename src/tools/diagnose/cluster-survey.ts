@@ -1,0 +1,152 @@
+/** The facts about a cluster for `nokv doctor` and `nokv top`, from the answers of its nodes and its control plane. Pure. */
+import { readableKey } from '../../base/escaped-text.js';
+import type {
+  ClusterSurvey,
+  ControlPlaneMember,
+  RegionSurvey,
+  RegionTrouble,
+  StoreSurvey,
+} from '../../base/survey.js';
+import { reserveFor } from '../../engine/write/disk-room.js';
+import { LATE } from '../../raftstore/region/first-start.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { RegionStatus } from '../../rpc/messages/calls.js';
+import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import { REGION_BYTES } from '../../node/store/region-splitter.js';
+import { clockSurvey, timeOffsetOf } from './clock-survey.js';
+import { COPIES_WANTED } from './explain-members.js';
+import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
+import {
+  addressesOf,
+  answeringStores,
+  memberStates,
+  problemsOf,
+} from '../../client/admin/member-states.js';
+import { leads } from '../playground/playground-health.js';
+import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+import { compareStarts } from '../../config/topology.js';
+
+/** The report of the control plane, or why there is none. undefined: the cluster has no control plane. */
+export type ControlPlaneAnswer = StoresReport | Error | undefined;
+
+export function clusterSurvey(
+  statuses: Statuses,
+  answer: ControlPlaneAnswer,
+  wallMs: number,
+  controlPlaneMembers: readonly ControlPlaneMember[] = [],
+): ClusterSurvey {
+  const nowMs = wallMs + timeOffsetOf(statuses);
+  const report = answer instanceof Error ? undefined : answer;
+  const operators = report?.operators ?? [];
+  const regions = seenRegions(statuses).filter(({ replicas }) =>
+    replicas.some(({ status }) => isInUse(status)),
+  );
+  const stores = storeSurveys(statuses, regions, report);
+  const controlPlane = report === undefined ? 'down' : 'up';
+  return {
+    stores,
+    regions: regionSurveys(statuses, regions, nowMs),
+    // When all stores answer, a gap is a split that happened between their answers.
+    gaps: regions.length === 0 || [...statuses.values()].includes(undefined) ? gapsOf(regions) : [],
+    controlPlane: answer === undefined ? 'none' : controlPlane,
+    controlPlaneError: answer instanceof Error ? answer.message : '',
+    controlPlaneMembers,
+    clocks: clockSurvey(statuses),
+    blockedMoves: operators
+      .filter(({ state }) => state === 'refused')
+      .map(({ regionId, reason }) => `region ${regionId}: ${reason}`),
+    explain: (regionId) =>
+      explainRegion(statuses, {
+        regionId,
+        cluster: '',
+        nowMs,
+        regionBytes: REGION_BYTES,
+        operators,
+      })?.findings.map(({ text }) => text) ?? [],
+  };
+}
+
+/** Not left over from a move, and not prepared for a split. */
+const isInUse = ({ role, problem }: RegionStatus): boolean =>
+  role !== 'removed' && problem !== LATE;
+
+function storeSurveys(
+  statuses: Statuses,
+  regions: readonly SeenRegion[],
+  report: StoresReport | undefined,
+): StoreSurvey[] {
+  const reported = new Map(report?.stores.map((store) => [store.storeId, store]));
+  const addresses = new Map(addressesOf(statuses));
+  for (const [id, { address }] of reported) if (!addresses.has(id)) addresses.set(id, address);
+  const members = new Set(
+    regions.flatMap(({ best }) => best.status.members.map(({ storeId }) => storeId)),
+  );
+  const stores: StoreSurvey[] = [];
+  for (const [id, address] of addresses) {
+    const answer = statuses.get(address);
+    const status = answer?.storeId === id ? answer : undefined;
+    const state = reported.get(id)?.state;
+    // Nodes remember the addresses of stores that were emptied and switched off.
+    const isRetired = !members.has(id) && (state ?? 'drained') === 'drained';
+    if (status === undefined && isRetired) continue;
+    const own = status?.regions.filter(isInUse) ?? [];
+    const led = own.filter(({ role }) => role === 'leader');
+    const bytes = own.reduce((sum, region) => sum + region.bytes, 0);
+    stores.push({
+      id,
+      address,
+      state: status === undefined ? 'down' : (state ?? 'up'),
+      regions: own.length,
+      leaders: led.length,
+      bytes,
+      freeBytes: status === undefined || status.freeBytes === 0 ? null : status.freeBytes,
+      reserveBytes: reserveFor(bytes),
+      reads: led.reduce((sum, { traffic }) => sum + traffic.reads, 0),
+      writes: led.reduce((sum, { traffic }) => sum + traffic.writes, 0),
+    });
+  }
+  return stores.sort((a, b) => a.id - b.id);
+}
+
+function regionSurveys(
+  statuses: Statuses,
+  regions: readonly SeenRegion[],
+  nowMs: number,
+): RegionSurvey[] {
+  const [addresses, answering] = [addressesOf(statuses), answeringStores(statuses)];
+  return regions.map((region) => {
+    const { status, storeId } = region.best;
+    const { start, bytes, traffic, oldestLock } = status;
+    const members = memberStates(region, addresses, answering);
+    const isLed = leads(status);
+    // Without a leader nothing else can be put right.
+    const troubles: RegionTrouble[] = [...problemsOf(isLed, isLed ? members : [])];
+    if (isLed && members.length < Math.min(COPIES_WANTED, answering.size))
+      troubles.push('few-replicas');
+    if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
+      troubles.push('old-lock');
+    return {
+      id: region.regionId,
+      start: start === undefined ? '' : readableKey(start),
+      leader: isLed ? storeId : null,
+      bytes,
+      reads: traffic.reads,
+      writes: traffic.writes,
+      troubles,
+    };
+  });
+}
+
+/** `regions` are sorted by their first keys. They may overlap, when a replica has missed a split. */
+function gapsOf(regions: readonly SeenRegion[]): string[] {
+  const gaps: string[] = [];
+  let covered: Uint8Array | undefined;
+  const from = (): string => (covered === undefined ? 'the first key' : readableKey(covered));
+  for (const { start, end } of regions.map(({ best }) => best.status)) {
+    if (start !== undefined && compareStarts(start, covered) > 0)
+      gaps.push(`from ${from()} to before ${readableKey(start)}`);
+    if (end === undefined) return gaps;
+    if (compareStarts(end, covered) > 0) covered = end;
+  }
+  return [...gaps, `from ${from()} to the last key`];
+}

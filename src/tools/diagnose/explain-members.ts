@@ -1,0 +1,145 @@
+/** Of a region: why nobody leads it, and what is wrong with its members. Pure. */
+import type { MemberState } from '../../client/admin/member-states.js';
+import type { Finding, RegionCase } from './region-case.js';
+
+export const COPIES_WANTED = 3;
+
+const trouble = (text: string, run = ''): Finding => ({ kind: 'trouble', text, run });
+const note = (text: string, run = ''): Finding => ({ kind: 'note', text, run });
+
+const storeText = ({ storeId, address }: MemberState): string =>
+  `store ${storeId}${address === '' ? '' : ` at ${address}`}`;
+
+const majorityOf = (voters: readonly MemberState[]): number => Math.floor(voters.length / 2) + 1;
+
+/** It can vote. */
+const isThere = ({ condition }: MemberState): boolean =>
+  condition === 'well' || condition === 'behind';
+
+export function explainLeader(found: RegionCase): readonly Finding[] {
+  const { region, members, asked } = found;
+  const voters = members.filter(({ isVoter }) => isVoter);
+  const needed = majorityOf(voters);
+  const { role, progress } = region.best.status;
+  if (role === 'leader') {
+    const heard = progress.filter(({ isActive }) => isActive).length;
+    if (2 * heard > progress.length) return [];
+    const text = `It leads on store ${region.best.storeId}, which hears ${heard} of ${progress.length} members: nothing can be written.`;
+    return [trouble(`${text} Start the others, or mend the way to them.`)];
+  }
+  const away = voters.filter((voter) => !isThere(voter));
+  if (voters.length - away.length >= needed) {
+    const text =
+      'It has no leader at the moment, and enough members to choose one: that takes a second or two. If it stays so, they do not reach ' +
+      `each other: ${voters.map(storeText).join(', ')}.`;
+    return [trouble(text, `nokv regions --region ${asked.regionId} --cluster ${asked.cluster}`)];
+  }
+  const reasons = away.map((voter) => `${storeText(voter)} ${WHY_AWAY[voter.condition]}`);
+  const text =
+    `It has no leader, because ${away.length} of its ${voters.length} voting members cannot take part, and ${needed} must: ` +
+    `${reasons.join(', ')}. Its keys can be neither read nor written until then.`;
+  const silent = away.filter(({ condition }) => condition === 'silent');
+  const advice = silent.length === 0 ? '' : ' Start them again, on the disks that they had.';
+  return [trouble(`${text}${advice}`)];
+}
+
+const WHY_AWAY: Readonly<Record<MemberState['condition'], string>> = {
+  silent: 'does not answer',
+  absent: 'has lost its replica',
+  failed: 'has failed',
+  copying: 'gets its copy',
+  behind: 'is behind',
+  well: 'is there',
+};
+
+export function explainMembers(found: RegionCase): readonly Finding[] {
+  const { region, members } = found;
+  const isLed = region.best.status.role === 'leader';
+  return [
+    ...members.flatMap((member) => explainMember(found, member, isLed)),
+    ...explainCopies(found),
+  ];
+}
+
+function explainMember(found: RegionCase, member: MemberState, isLed: boolean): readonly Finding[] {
+  const { regionId, cluster } = found.asked;
+  const { storeId, behind, problem } = member;
+  const name = storeText(member).replace('store', 'Store');
+  const place = `--region ${regionId} --store ${storeId}`;
+  switch (member.condition) {
+    case 'well':
+      return [];
+    case 'silent': {
+      // Without a leader it has been named, and no command can change the members.
+      if (!isLed) return [];
+      const text =
+        `${name} does not answer. The others go on without it. ` +
+        'Start it again. If it is lost for good, the control plane gives its place to another store after a while, or you do so now.';
+      return [trouble(text, replacement(found, member))];
+    }
+    case 'absent': {
+      if (!isLed) return [];
+      const text =
+        `${name} is a member, and has no replica: its disk was lost. ` +
+        'Remove it from the members, then add it again with add-peer.';
+      return [trouble(text, `nokv regions remove-peer ${place} --cluster ${cluster}`)];
+    }
+    case 'failed':
+      return [trouble(`${name} takes no part: ${problem}.`)];
+    case 'copying': {
+      const why = problem === '' ? '' : ` The last try: ${problem}.`;
+      return [note(`${name} gets its copy, and votes when it has caught up.${why}`)];
+    }
+    case 'behind':
+      return [note(`${name} is ${behind} entries behind. ${howItCatchesUp(found, storeId)}`)];
+  }
+}
+
+function howItCatchesUp({ region }: RegionCase, storeId: number): string {
+  const own = region.replicas.find((replica) => replica.storeId === storeId);
+  const isInLog = region.best.status.firstIndex <= (own?.status.lastIndex ?? 0) + 1;
+  return isInLog
+    ? 'It catches up from the log of the leader.'
+    : 'The logs of the others begin later: it gets a whole copy.';
+}
+
+/** Stores that answer, and have no replica; those on other machines first. */
+function freeStores({ members, answering, hosts }: RegionCase): readonly number[] {
+  const taken = new Set(members.map(({ storeId }) => hosts.get(storeId)));
+  const isNear = (storeId: number): number => Number(taken.has(hosts.get(storeId)));
+  return [...answering]
+    .filter((storeId) => members.every((member) => member.storeId !== storeId))
+    .sort((a, b) => isNear(a) - isNear(b) || a - b);
+}
+
+/** '': there is no other store. */
+function replacement(found: RegionCase, { storeId }: MemberState): string {
+  const { regionId, cluster } = found.asked;
+  const [next] = freeStores(found);
+  if (next === undefined) return '';
+  return `nokv regions replace-peer --region ${regionId} --store ${storeId} --with ${next} --cluster ${cluster}`;
+}
+
+function explainCopies(found: RegionCase): readonly Finding[] {
+  const { members, hosts, asked } = found;
+  const [next] = freeStores(found);
+  if (next === undefined) return [];
+  if (members.length < COPIES_WANTED) {
+    const some = members.length === 1 ? 'one replica' : 'two replicas';
+    const text = `It has ${some} only: the loss of one store stops it. Another store could have a third.`;
+    const run = `nokv regions add-peer --region ${asked.regionId} --store ${next} --cluster ${asked.cluster}`;
+    return [note(text, run)];
+  }
+  const isSame = (member: MemberState, other: MemberState): boolean => {
+    const host = hosts.get(member.storeId) ?? '';
+    return member !== other && host !== '' && host === hosts.get(other.storeId);
+  };
+  const [twin] = members.filter((member) => members.some((other) => isSame(member, other)));
+  const isElsewhere = twin !== undefined && ![...hostsOf(found)].includes(hosts.get(next) ?? '');
+  if (!isElsewhere) return [];
+  const text = `Several of its replicas are on one machine, ${hosts.get(twin.storeId) ?? ''}: they may be lost together.`;
+  return [note(text, replacement(found, twin))];
+}
+
+const hostsOf = ({ members, hosts }: RegionCase): ReadonlySet<string> =>
+  new Set(members.map(({ storeId }) => hosts.get(storeId) ?? ''));

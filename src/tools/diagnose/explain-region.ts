@@ -1,0 +1,121 @@
+/** Why a region is as it is, in sentences, and what to run: from what the nodes of its cluster say. Pure. */
+import { readableKey } from '../../base/escaped-text.js';
+import { MIB } from '../../base/limits.js';
+import { LATE } from '../../raftstore/region/first-start.js';
+import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { explainLeader, explainMembers } from './explain-members.js';
+import { addressesOf, answeringStores, memberStates } from '../../client/admin/member-states.js';
+import { explainPlans } from './explain-plans.js';
+import type { Asked, Finding, RegionCase } from './region-case.js';
+import { seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+
+export interface Explanation {
+  readonly region: number;
+  /** What it is. */
+  readonly summary: string;
+  /** What is worst first. None: nothing is wrong. */
+  readonly findings: readonly Finding[];
+}
+
+/** A client that lives may take so long for a transaction. */
+export const OLD_LOCK_MS = 60_000;
+const KEY_LENGTH_MAX = 60;
+
+/** undefined: no node that answers has it. */
+export function explainRegion(statuses: Statuses, asked: Asked): Explanation | undefined {
+  const region = seenRegions(statuses).find(({ regionId }) => regionId === asked.regionId);
+  if (region === undefined) return undefined;
+  const addresses = addressesOf(statuses);
+  const answering = answeringStores(statuses);
+  const hosts = new Map(
+    [...statuses.values()].flatMap((status) => (status ? [[status.storeId, status.host]] : [])),
+  );
+  const members = memberStates(region, addresses, answering);
+  const found: RegionCase = { asked, region, members, addresses, answering, hosts };
+  if (members.length === 0) return { ...unborn(found), region: asked.regionId };
+  const findings = [
+    ...explainLeader(found),
+    ...explainMembers(found),
+    ...explainMerge(found),
+    ...explainPlans(found),
+    ...explainLocks(found),
+    ...explainSize(found),
+    ...explainHistory(found),
+  ];
+  const isTrouble = ({ kind }: Finding): number => Number(kind === 'trouble');
+  findings.sort((a, b) => isTrouble(b) - isTrouble(a));
+  return { region: asked.regionId, summary: summaryOf(found), findings };
+}
+
+/** Stores have drawn replicas for it, and none has begun. */
+function unborn({ region }: RegionCase): Omit<Explanation, 'region'> {
+  const stores = region.replicas.map(({ storeId }) => storeId).join(', ');
+  const isLate = region.replicas.every(({ status }) => status.problem === LATE);
+  const text = isLate
+    ? 'It has no keys: it was drawn for a split that was not taken, or for members that have not been added yet.'
+    : `It has not begun yet: ${region.best.status.problem}. At its first start every member has to run.`;
+  const summary = `waits on store ${stores}`;
+  return { summary, findings: [{ kind: isLate ? 'note' : 'trouble', text, run: '' }] };
+}
+
+function summaryOf({ region }: RegionCase): string {
+  const { best } = region;
+  const { start, end, traffic, members, role } = best.status;
+  const from = start === undefined ? 'the first key' : shown(start);
+  const to = end === undefined ? 'the last one' : `before ${shown(end)}`;
+  const stores = members.map(({ storeId }) => storeId).sort((a, b) => a - b);
+  const some = stores.length === 1 ? 'store' : 'stores';
+  const leader = role === 'leader' ? `led by store ${best.storeId} at ${best.node}` : 'no leader';
+  const rates = `${traffic.writes} rows written and ${traffic.reads} read a second`;
+  const place = `from ${from} to ${to}, on ${some} ${stores.join(', ')}`;
+  return `${place}; ${leader}; ${sizeOf(bytesOf(region))}; ${rates}`;
+}
+
+const bytesOf = ({ replicas }: RegionCase['region']): number =>
+  Math.max(...replicas.map(({ status }) => status.bytes));
+
+const sizeOf = (bytes: number): string =>
+  bytes < MIB ? 'less than 1 MiB' : `${Math.round(bytes / MIB)} MiB`;
+
+function shown(key: Uint8Array): string {
+  const text = readableKey(key);
+  return text.length <= KEY_LENGTH_MAX ? text : `${text.slice(0, KEY_LENGTH_MAX)}...`;
+}
+
+function explainMerge({ region, members }: RegionCase): readonly Finding[] {
+  const { mergesInto } = region.best.status;
+  if (mergesInto === 0) return [];
+  const isWhole = members.every(({ condition }) => condition === 'well');
+  const text =
+    `It is becoming part of region ${mergesInto}: until then nothing is written here. ` +
+    'That takes a moment, or is given up when a member of the two does not answer.';
+  return [{ kind: isWhole ? 'note' : 'trouble', text, run: '' }];
+}
+
+function explainLocks({ region, asked }: RegionCase): readonly Finding[] {
+  const { oldestLock } = region.best.status;
+  const minutes = Math.floor((asked.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
+  if (oldestLock === 0 || minutes < 1) return [];
+  const text =
+    `A transaction that began ${minutes} min ago still has locks here: who needs these rows waits, and old versions stay. ` +
+    'A client that lives holds them; of one that has died, a store removes them within half a minute, if the control plane answers.';
+  return [{ kind: 'note', text, run: '' }];
+}
+
+function explainSize({ region, members, asked }: RegionCase): readonly Finding[] {
+  const bytes = bytesOf(region);
+  if (bytes <= 1.5 * asked.regionBytes) return [];
+  const isWhole = members.every(({ condition }) => condition !== 'silent');
+  const why = isWhole
+    ? 'It is split by itself within seconds, where there is a control plane.'
+    : 'It is not split before all of its members answer.';
+  const text = `It is larger than ${sizeOf(asked.regionBytes)}, where stores split a region unless --region-size says otherwise. ${why}`;
+  return [{ kind: 'note', text, run: '' }];
+}
+
+function explainHistory({ region, asked }: RegionCase): readonly Finding[] {
+  if (!region.best.status.keepsHistory) return [];
+  const text = 'It keeps all versions that an application wrote before the migration.';
+  const run = `nokv regions drop-history --region ${asked.regionId} --cluster ${asked.cluster}`;
+  return [{ kind: 'note', text, run }];
+}

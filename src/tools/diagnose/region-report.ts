@@ -1,0 +1,127 @@
+/** What `nokv regions --cluster` says: each region, and how each of its replicas is doing. */
+import type { RegionStatus, Traffic } from '../../rpc/messages/calls.js';
+import {
+  addressesOf,
+  answeringStores,
+  memberStates,
+  problemsOf,
+  type RegionProblem,
+} from '../../client/admin/member-states.js';
+import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+
+export interface ReportedReplica {
+  readonly region: number;
+  readonly node: string;
+  readonly store_id: number;
+  readonly role: RegionStatus['role'] | 'silent';
+  readonly term: number;
+  readonly applied: number;
+  readonly last_index: number;
+  readonly first_index: number;
+  /** Entries that another node has applied, and this one has not. */
+  readonly behind: number;
+  readonly problem: string;
+}
+
+export interface ReportedRegion {
+  readonly id: number;
+  /** undefined: no bound. */
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+  readonly rangeVersion: number;
+  readonly memberVersion: number;
+  /** Address; undefined: none leads. */
+  readonly leader: string | undefined;
+  readonly members: RegionStatus['members'];
+  readonly replicas: readonly ReportedReplica[];
+  /** About what a replica takes on its disk. */
+  readonly bytes: number;
+  readonly traffic: Traffic;
+  readonly problems: readonly RegionProblem[];
+}
+
+/** In the order of their keys. */
+export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
+  const seen = seenRegions(statuses);
+  const silent = silentNodes(statuses, seen);
+  const order = [...statuses.keys()];
+  const [addresses, storeIds] = [addressesOf(statuses), answeringStores(statuses)];
+  return seen.map((region, i): ReportedRegion => {
+    const { best, regionId: id } = region;
+    const { start, end, rangeVersion, memberVersion, members, role, traffic } = best.status;
+    const leader = role === 'leader' ? best.node : undefined;
+    const missing = silent.filter(({ storeId, isMember }) =>
+      // One that is nowhere a member is named once.
+      isMember ? members.some((member) => member.storeId === storeId) : i === 0,
+    );
+    const replicas = [...answering(region), ...missing.map((one) => silentReplica(id, one))];
+    return {
+      id,
+      start,
+      end,
+      rangeVersion,
+      memberVersion,
+      leader,
+      members,
+      replicas: replicas.sort((a, b) => order.indexOf(a.node) - order.indexOf(b.node)),
+      bytes: Math.max(...region.replicas.map(({ status }) => status.bytes)),
+      traffic,
+      problems: problemsOf(leader !== undefined, memberStates(region, addresses, storeIds)),
+    };
+  });
+}
+
+interface SilentNode {
+  readonly node: string;
+  readonly storeId: number;
+  /** Of a region. */
+  readonly isMember: boolean;
+}
+
+function silentNodes(statuses: Statuses, seen: readonly SeenRegion[]): readonly SilentNode[] {
+  const stores = [...statuses.values()].flatMap((status) => status?.stores ?? []);
+  const members = new Set(
+    seen.flatMap(({ best }) => best.status.members.map((one) => one.storeId)),
+  );
+  return [...statuses].flatMap(([node, status]) => {
+    if (status !== undefined) return [];
+    const storeId = stores.find(({ address }) => address === node)?.storeId ?? 0;
+    return [{ node, storeId, isMember: members.has(storeId) }];
+  });
+}
+
+function silentReplica(region: number, { node, storeId }: SilentNode): ReportedReplica {
+  const nothing = { term: 0, applied: 0, first_index: 0, last_index: 0, behind: 0 };
+  const problem = 'does not answer';
+  return { region, node, store_id: storeId, role: 'silent', ...nothing, problem };
+}
+
+function answering({ regionId: region, replicas }: SeenRegion): readonly ReportedReplica[] {
+  const rows = replicas.map(({ node, storeId, status }) => ({
+    region,
+    node,
+    store_id: storeId,
+    role: status.role,
+    term: status.term,
+    applied: status.applied,
+    first_index: status.firstIndex,
+    last_index: status.lastIndex,
+    behind: 0,
+    problem: status.problem,
+  }));
+  return withLag(rows);
+}
+
+/** One that is behind the logs of all that are ahead of it cannot catch up. */
+function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
+  const applied = Math.max(...rows.map((row) => row.applied));
+  return rows.map((row) => {
+    const behind = applied - row.applied;
+    if (behind === 0) return row;
+    const ahead = rows.filter((one) => one.applied > row.applied);
+    const isLost = ahead.every((one) => one.first_index > row.last_index + 1);
+    const problem =
+      isLost && row.problem === '' ? 'further behind than the logs reach: gets a whole copy' : '';
+    return { ...row, behind, problem: row.problem || problem };
+  });
+}

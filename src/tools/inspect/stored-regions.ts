@@ -1,0 +1,51 @@
+/** The regions of a workdir, read without writing a byte: of a node that is stopped, has crashed, or runs. */
+import { NokvError } from '../../base/errors.js';
+import { openClusterDb } from '../../engine/region/cluster-db.js';
+import { FAMILY_SYSTEM } from '../../engine/key.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
+import { type ReplayedRegion, replayRaftLog } from '../../raft/log/log-replay.js';
+import { decodeRegionRow, type RegionRow } from '../../raftstore/region/metadata.js';
+import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
+
+export interface StoredRegion {
+  readonly row: RegionRow;
+  /** undefined: the raft log knows nothing of it. */
+  readonly log: ReplayedRegion | undefined;
+}
+
+export interface StoredRegions {
+  readonly clusterId: string;
+  readonly storeId: number;
+  readonly regions: readonly StoredRegion[];
+}
+
+/** @throws ModeError when the workdir is not one of a cluster; NokvError NOKV_NOT_FOUND, CorruptionError, IoError */
+export async function readRegions(workdir: string): Promise<StoredRegions> {
+  const env = createNodeEnv({ keepAccessTimes: true });
+  const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
+  try {
+    const bytes = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
+    if (bytes === undefined) {
+      throw new NokvError(
+        'NOKV_NOT_FOUND',
+        'Cannot read regions: the first start is not finished',
+        {
+          details: { workdir },
+        },
+      );
+    }
+    const store = decodeStoreRow(bytes, workdir);
+    const directory = env.fs.join(workdir, RAFT_DIRECTORY);
+    const log = replayRaftLog(env.fs, directory, { bootId: '', synced: undefined });
+    const regions = store.regions.flatMap((regionId) => {
+      const found = reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
+      if (found === undefined) return [];
+      const row = decodeRegionRow(found, workdir);
+      return [{ row, log: log.regions.find((one) => one.regionId === regionId) }];
+    });
+    return { clusterId: store.clusterId, storeId: store.storeId, regions };
+  } finally {
+    await db.close();
+  }
+}

@@ -1,0 +1,114 @@
+/** The topology of a playground: all of its processes are on this machine, at ports that nobody has. */
+import { parseBytes } from '../../base/byte-size.js';
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/escaped-text.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { freePorts } from '../../env/node-processes.js';
+import { pdMembersOf, regionsOf, type Topology } from '../../config/topology.js';
+import { newTopology } from '../../config/topology-file.js';
+
+const { fs, random } = createNodeEnv();
+
+/** Of all processes. */
+const HOST = '127.0.0.1';
+const NODES = 3;
+/** Where the search for free ports begins. */
+const FIRST_PORTS = { ports: 20_170, metrics: 21_170, redis: 22_170, pd: 23_170, pdHttp: 24_170 };
+
+type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
+
+/** What is wanted of a cluster; undefined: as it is, or the usual for a new one. */
+export interface WantedPlayground {
+  readonly nodes?: number | undefined;
+  /** Processes of the control plane. */
+  readonly pd?: number | undefined;
+  readonly regions?: number | undefined;
+  /** In its place: the first keys of all regions but the first one. */
+  readonly splitKeys?: readonly Uint8Array[] | undefined;
+  /** Bytes from which on a region is split. */
+  readonly regionBytes?: number | undefined;
+}
+
+export async function newLocalTopology(home: string, wanted: WantedPlayground): Promise<Topology> {
+  const { nodes = NODES, pd = 1, regions, splitKeys, regionBytes } = wanted;
+  const found = await choosePorts(nodes, pd, 0);
+  const pdDir = fs.join(home, '{name}', 'data');
+  return newTopology({
+    nodes,
+    host: HOST,
+    ports: found.ports,
+    metricsPorts: found.metrics,
+    redisPorts: found.redis,
+    workdirTemplate: fs.join(home, 'node-{id}', 'data'),
+    pd: pd === 0 ? undefined : { ports: found.pd, httpPorts: found.pdHttp, workdirTemplate: pdDir },
+    regions,
+    splitKeys,
+    regionBytes,
+  });
+}
+
+/** The same cluster at ports from a place that is drawn: two that were in each other's way would meet again. */
+export async function withOtherPorts(topology: Topology): Promise<Topology> {
+  const { stores, pd } = topology;
+  const pdMembers = pdMembersOf(pd);
+  const offset = 10 * (1 + (random.u32() % 80));
+  const found = await choosePorts(stores.length, pdMembers.length, offset);
+  const at = (ports: readonly number[], i: number): string => `${HOST}:${ports[i]}`;
+  const moved = stores.map((store, i) => ({
+    ...store,
+    addr: at(found.ports, i),
+    metrics_addr: at(found.metrics, i),
+    redis_addr: at(found.redis, i),
+  }));
+  if (pd === undefined) return { ...topology, stores: moved };
+  const places = pdMembers.map((_, i) => ({
+    addr: at(found.pd, i),
+    http_addr: at(found.pdHttp, i),
+  }));
+  const members = pd.members?.map((member, i) => ({ ...member, ...places[i] }));
+  const movedPd = members === undefined ? { ...pd, ...places[0] } : { members };
+  return { ...topology, stores: moved, pd: movedPd };
+}
+
+/** Ports that nobody has now. */
+async function choosePorts(nodes: number, pd: number, offset: number): Promise<Ports> {
+  const counts = { ports: nodes, metrics: nodes, redis: nodes, pd, pdHttp: pd };
+  const chosen: Partial<Record<keyof Ports, readonly number[]>> = {};
+  let next = 0;
+  for (const name of Object.keys(FIRST_PORTS) as (keyof Ports)[]) {
+    const ports = await freePorts(Math.max(FIRST_PORTS[name] + offset, next), counts[name]);
+    next = (ports.at(-1) ?? next - 1) + 1;
+    chosen[name] = ports;
+  }
+  return chosen as Ports;
+}
+
+/** @throws NokvError NOKV_INVALID when the cluster that is there is not as it is wanted */
+export function mustMatch(home: string, topology: Topology, wanted: WantedPlayground): void {
+  const { nodes, pd, regions, splitKeys, regionBytes } = wanted;
+  const { stores } = topology;
+  const there = regionsOf(topology);
+  const pdCount = pdMembersOf(topology.pd).length;
+  const refuse = (found: string, flag: string): never => {
+    throw new NokvError('NOKV_INVALID', `The cluster in ${home} has ${found}`, {
+      hint: `Leave out ${flag}, or start another cluster with another --home`,
+    });
+  };
+  if ((nodes ?? stores.length) !== stores.length) refuse(`${stores.length} nodes`, '--nodes');
+  if ((pd ?? pdCount) !== pdCount) {
+    const some = pdCount === 1 ? '1 process' : `${pdCount} processes`;
+    refuse(pdCount === 0 ? 'no control plane' : `${some} of the control plane`, '--pd');
+  }
+  if ((regions ?? there.length) !== there.length) refuse(`${there.length} regions`, '--regions');
+  const size = topology.region_size;
+  if (regionBytes !== undefined && regionBytes !== (size && parseBytes(size))) {
+    refuse(`regions of up to ${size ?? 'the usual size'}`, '--region-size');
+  }
+  const keysOf = (keys: readonly Uint8Array[]): string =>
+    [...keys].sort(compareArrays).map(readableKey).join(' ');
+  const starts = there.flatMap(({ start }) => (start === undefined ? [] : [start]));
+  if (splitKeys !== undefined && keysOf(splitKeys) !== keysOf(starts)) {
+    refuse(`regions that begin at ${keysOf(starts) || 'no key'}`, '--split');
+  }
+}

@@ -1,0 +1,199 @@
+/**
+ * Writes imported keys to a backend, in batches of bounded size.
+ *
+ * A key appears whole or not at all. A value that is too large for one batch grows under a temporary name, and gets its own
+ * name with its last portion. The temporary key expires, and a repeated import uses the same name again.
+ */
+import { compareArrays } from '../../base/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import { type Backend, NO_EXPIRY, type StoredValue, type View } from '../../redis/backend.js';
+import { goneAfter } from '../../redis/commands/expiry-time.js';
+import { Keyspace } from '../../redis/keyspace/keyspace.js';
+import { rowKeyOf } from '../../redis/keyspace/row-keys.js';
+import { Crc64 } from '../../redis/rdb/crc64.js';
+import { type Item, itemBytes } from '../../redis/rdb/items.js';
+import type { KeyStart } from '../../redis/rdb/read-file.js';
+import { storeItems } from '../../redis/rdb/store-items.js';
+
+/** A batch has up to 4,096 items. With all their rows, that fits one write of a cluster. */
+const BATCH_WEIGHT = 2 * MIB;
+const ITEM_WEIGHT = 512;
+const TEMPORARY_PREFIX = 'nokv:importing:';
+const TEMPORARY_MS = 3_600_000;
+
+/** What became of a key. */
+type Outcome = 'added' | 'replaced' | 'kept' | 'expired';
+export type OutcomeCounts = Record<Outcome, number>;
+
+interface Portion {
+  readonly start: KeyStart;
+  readonly items: Item[];
+  readonly isFirst: boolean;
+  isLast: boolean;
+  weight: number;
+}
+
+/** Call `begin`, `add` and `end` for each key, `write` whenever `isFull`, and `finish` at last. */
+export class KeyWriter {
+  readonly counts: OutcomeCounts = { added: 0, replaced: 0, kept: 0, expired: 0 };
+  readonly #backend: Backend;
+  readonly #keepsExisting: boolean;
+  readonly #full: Portion[][] = [];
+  #batch: Portion[] = [];
+  #batchWeight = 0;
+  #portion: Portion | undefined;
+  /** The temporary key, and its row as the last batch has left it. */
+  #temporary: { readonly start: KeyStart; readonly head: Uint8Array } | undefined;
+  /** A large key whose first portion has shown that it is not written. */
+  #passed: KeyStart | undefined;
+
+  constructor(backend: Backend, keepsExisting: boolean) {
+    this.#backend = backend;
+    this.#keepsExisting = keepsExisting;
+  }
+
+  get isFull(): boolean {
+    return this.#full.length > 0;
+  }
+
+  begin(start: KeyStart): void {
+    this.#portion = { start, items: [], isFirst: true, isLast: false, weight: start.key.length };
+  }
+
+  add(item: Item): void {
+    const weight = ITEM_WEIGHT + itemBytes(item);
+    let portion = this.#portion as Portion;
+    if (portion.items.length > 0 && portion.weight + weight > BATCH_WEIGHT) {
+      this.#enqueue(portion);
+      portion = this.#portion = { ...portion, items: [], isFirst: false, weight: 0 };
+    }
+    portion.items.push(item);
+    portion.weight += weight;
+  }
+
+  /** As in Redis, an empty collection makes no key. */
+  end(): void {
+    const portion = this.#portion as Portion;
+    portion.isLast = true;
+    if (portion.items.length > 0) this.#enqueue(portion);
+  }
+
+  async write(): Promise<void> {
+    for (const batch of this.#full.splice(0)) {
+      const first = batch[0] as Portion;
+      await (isWhole(first) ? this.#writeKeys(batch) : this.#writePortion(first));
+    }
+  }
+
+  async finish(): Promise<void> {
+    this.#closeBatch();
+    await this.write();
+  }
+
+  /** Deletes the temporary key, if there is one. */
+  async abandon(): Promise<void> {
+    const start = this.#temporary?.start;
+    if (start === undefined) return;
+    await this.#backend.update([], (view) => keyspaceOf(view, start).delete(temporaryName(start)));
+  }
+
+  /** A portion of a large key is a batch by itself. */
+  #enqueue(portion: Portion): void {
+    if (!isWhole(portion) || this.#batchWeight + portion.weight > BATCH_WEIGHT) this.#closeBatch();
+    this.#batch.push(portion);
+    this.#batchWeight += portion.weight;
+    if (!isWhole(portion)) this.#closeBatch();
+  }
+
+  #closeBatch(): void {
+    if (this.#batch.length > 0) this.#full.push(this.#batch);
+    this.#batch = [];
+    this.#batchWeight = 0;
+  }
+
+  async #writeKeys(batch: readonly Portion[]): Promise<void> {
+    const rows = batch.map(({ start }) => rowKeyOf(start.db, start.key));
+    const outcomes = await this.#backend.update(rows, (view) => {
+      view.prefetch?.(rows);
+      return batch.map(({ start, items }) => {
+        const keyspace = keyspaceOf(view, start);
+        const outcome = this.#outcomeOf(keyspace, start);
+        if (outcome === 'replaced') keyspace.delete(start.key);
+        if (isWritten(outcome)) storeItems(keyspace, start.key, items, expiryOf(start));
+        return outcome;
+      });
+    });
+    for (const outcome of outcomes) this.counts[outcome]++;
+  }
+
+  async #writePortion(portion: Portion): Promise<void> {
+    const { start } = portion;
+    if (start === this.#passed) return;
+    const rows = [start.key, temporaryName(start)].map((key) => rowKeyOf(start.db, key));
+    const result = await this.#backend.update(rows, (view) =>
+      this.#grow(keyspaceOf(view, start), portion),
+    );
+    if (typeof result === 'string') {
+      this.counts[result]++;
+      this.#passed = start;
+      this.#temporary = undefined;
+    } else {
+      this.#temporary = { start, head: result };
+    }
+  }
+
+  /** Returns the row of the temporary key, or the outcome when the key is done. */
+  #grow(keyspace: Keyspace, { start, items, isFirst, isLast }: Portion): Uint8Array | Outcome {
+    const name = temporaryName(start);
+    const head = (): Uint8Array =>
+      keyspace.view.get(rowKeyOf(start.db, name))?.bytes ?? new Uint8Array(0);
+    const outcome = isFirst || isLast ? this.#outcomeOf(keyspace, start) : 'added';
+    if (isFirst || !isWritten(outcome)) keyspace.delete(name);
+    else if (compareArrays(head(), this.#temporary?.head as Uint8Array) !== 0)
+      throw disturbed(name);
+    if (!isWritten(outcome)) return outcome;
+    storeItems(keyspace, name, items, keyspace.nowMs + TEMPORARY_MS);
+    if (!isLast) return head();
+    keyspace.delete(start.key);
+    keyspace.attach(start.key, keyspace.detach(name) as StoredValue);
+    keyspace.expire(start.key, expiryOf(start));
+    return outcome;
+  }
+
+  #outcomeOf(keyspace: Keyspace, { key, expiresAt }: KeyStart): Outcome {
+    if (expiresAt !== undefined && expiresAt < keyspace.nowMs) return 'expired';
+    if (!keyspace.has(key)) return 'added';
+    return this.#keepsExisting ? 'kept' : 'replaced';
+  }
+}
+
+function isWhole({ isFirst, isLast }: Portion): boolean {
+  return isFirst && isLast;
+}
+
+function isWritten(outcome: Outcome): boolean {
+  return outcome === 'added' || outcome === 'replaced';
+}
+
+function keyspaceOf(view: View, { db }: KeyStart): Keyspace {
+  return new Keyspace(view, db, 2);
+}
+
+function expiryOf({ expiresAt }: KeyStart): number {
+  return expiresAt === undefined ? NO_EXPIRY : goneAfter(expiresAt);
+}
+
+function temporaryName({ key }: KeyStart): Buffer {
+  return Buffer.from(TEMPORARY_PREFIX + new Crc64().update(key).digest().toString('hex'));
+}
+
+function disturbed(name: Buffer): NokvError {
+  return new NokvError(
+    'NOKV_CONFLICT',
+    `Cannot import: somebody has changed the temporary key ${String(name)}`,
+    {
+      hint: 'Run the import again. Do not flush the database or import the same key meanwhile',
+    },
+  );
+}

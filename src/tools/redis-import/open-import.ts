@@ -1,0 +1,67 @@
+/** The two ends of `nokv redis import`, as its flags name them. */
+import { NokvError } from '../../base/errors.js';
+import { readInputFile } from '../../env/input-file.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import { type RowPlace, workdirOf } from '../open-rows.js';
+import {
+  openClusterStore,
+  openDatabaseStore,
+  optionsOf,
+  type RedisStore,
+} from '../../node/redis/redis-store.js';
+import { type Download, download, type DownloadOptions } from './download.js';
+import type { RedisUrl } from './redis-url.js';
+
+export interface TargetFlags extends RowPlace {
+  readonly options: string | undefined;
+  readonly 'among-files': boolean;
+}
+
+export interface SourceFlags {
+  readonly 'source-password': string | undefined;
+  readonly 'source-tls-ca': string | undefined;
+  readonly 'source-tls-cert': string | undefined;
+  readonly 'source-tls-key': string | undefined;
+}
+
+/** @throws what `open` and `connect` throw */
+export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
+  const env = createNodeEnv();
+  if (flags.cluster === undefined) {
+    const options = {
+      ...(await optionsOf(flags.options)),
+      ...(flags['among-files'] ? { amongFiles: true } : {}),
+    };
+    return openDatabaseStore(env, workdirOf(flags), options);
+  }
+  if (flags.options === undefined && !flags['among-files']) return openClusterStore(env, flags);
+  throw new NokvError('NOKV_INVALID', 'Cannot import into a cluster with options of a workdir', {
+    hint: 'Leave out --options and --among-files',
+  });
+}
+
+/** As `download`. A password in the URL wins over the flag. */
+export function downloadFrom<T>(
+  url: RedisUrl,
+  flags: SourceFlags,
+  options: DownloadOptions,
+  use: (download: Download) => Promise<T>,
+): Promise<T> {
+  const env = createNodeEnv();
+  const files = [flags['source-tls-ca'], flags['source-tls-cert'], flags['source-tls-key']];
+  const [ca, cert, key] = files.map((file) =>
+    file === undefined ? undefined : readInputFile(env.fs, file),
+  );
+  if ((cert === undefined) !== (key === undefined) || (!url.hasTls && (ca ?? cert) !== undefined)) {
+    throw new NokvError('NOKV_INVALID', 'Cannot connect to the source with these TLS flags', {
+      hint: 'Use a rediss:// URL, and give --source-tls-cert and --source-tls-key together',
+    });
+  }
+  const password = url.password ?? flags['source-password'];
+  return download(
+    env,
+    { ...url, password, tls: url.hasTls ? { ca: ca ?? 'public', cert, key } : undefined },
+    options,
+    use,
+  );
+}

@@ -1,0 +1,177 @@
+/**
+ * Which prefixes and which keys take the most room. One pass over the rows in the order of their keys, in which rows of one prefix
+ * follow each other: memory is that of the answer. Values are not read; their lengths stand beside the keys.
+ *
+ * Keys without a separator are grouped by the letters before their first digit ("row" of "row00042"), as long as there are few
+ * such groups.
+ */
+import type { Db } from '../../engine/db.js';
+import type { RowRange } from '../../api/row-store.js';
+
+export interface LargeKey {
+  readonly key: Uint8Array;
+  /** Of the value. */
+  readonly value_bytes: number;
+}
+
+export interface LargePrefix {
+  /** undefined: the keys without one. */
+  readonly prefix: Uint8Array | undefined;
+  rows: number;
+  /** Keys and values. */
+  bytes: number;
+  largest_value_bytes: number;
+}
+
+export interface Largest {
+  readonly rows: number;
+  readonly bytes: number;
+  /** Largest first. */
+  readonly prefixes: readonly LargePrefix[];
+  readonly keys: readonly LargeKey[];
+}
+
+export interface LargestOptions {
+  /** Prefixes, and keys, in the answer. */
+  readonly count: number;
+  /** Parts of a key that make its prefix. */
+  readonly depth: number;
+  /** Awaited now and then; what it throws ends the pass. */
+  readonly onProgress: (rows: number) => Promise<void>;
+}
+
+/** Groups of keys without a separator. */
+const WORDS_MAX = 1000;
+const WORD_BYTES_MAX = 100;
+/** Rows between two calls of onProgress. */
+const STEP_ROWS = 4096;
+
+/** @throws CorruptionError, IoError */
+export async function findLargest(
+  db: Db,
+  { columnFamily, prefix, gte, lt }: RowRange,
+  { count, depth, onProgress }: LargestOptions,
+): Promise<Largest> {
+  const bounds = { columnFamily, prefix, gte, lt };
+  const given = Object.entries(bounds).filter(([, value]) => value !== undefined);
+  const iterator = db.iterator(Object.fromEntries(given));
+  const prefixes = new Top<LargePrefix>(count, ({ bytes }) => bytes);
+  const keys = new Top<LargeKey>(count, ({ value_bytes }) => value_bytes);
+  const words = new WordGroups();
+  const total = newPrefix(undefined);
+  let current: LargePrefix | undefined;
+  try {
+    for (let isOn = iterator.first(); isOn; isOn = iterator.next()) {
+      const { key, valueBytes } = iterator;
+      const length = prefixLength(key, depth);
+      if (length === 0) add(words.of(key), key, valueBytes);
+      else {
+        if (current === undefined || !beginsWith(key, length, current.prefix)) {
+          if (current !== undefined) prefixes.offer(current);
+          current = newPrefix(key.slice(0, length));
+        }
+        add(current, key, valueBytes);
+      }
+      add(total, key, valueBytes);
+      keys.offer({ key, value_bytes: valueBytes });
+      if (total.rows % STEP_ROWS === 0) await onProgress(total.rows);
+    }
+  } finally {
+    iterator.close();
+  }
+  if (current !== undefined) prefixes.offer(current);
+  for (const group of words.all()) prefixes.offer(group);
+  const { rows, bytes } = total;
+  return { rows, bytes, prefixes: prefixes.largestFirst(), keys: keys.largestFirst() };
+}
+
+/**
+ * Length of the first `depth` parts of a key with the separator behind them, or 0 when it has not so many. A part is letters and
+ * digits; separators before the first are part of it.
+ */
+function prefixLength(key: Uint8Array, depth: number): number {
+  let parts = 0;
+  for (let at = 1; at < key.length; at++) {
+    if (isWordByte(key[at] as number) || !isWordByte(key[at - 1] as number)) continue;
+    parts++;
+    if (parts === depth) return at + 1;
+  }
+  return 0;
+}
+
+/** Bytes of letters beyond ASCII, too. */
+function isWordByte(byte: number): boolean {
+  const letter = byte | 0x20;
+  return (letter >= 0x61 && letter <= 0x7a) || isDigit(byte) || byte >= 0x80;
+}
+
+function isDigit(byte: number): boolean {
+  return byte >= 0x30 && byte <= 0x39;
+}
+
+class WordGroups {
+  readonly #groups = new Map<string, LargePrefix>();
+  readonly #others = newPrefix(undefined);
+
+  of(key: Uint8Array): LargePrefix {
+    const length = key.findIndex(isDigit);
+    if (length <= 0 || length > WORD_BYTES_MAX) return this.#others;
+    const word = key.slice(0, length);
+    const name = String.fromCharCode(...word);
+    const known = this.#groups.get(name);
+    if (known !== undefined) return known;
+    if (this.#groups.size === WORDS_MAX) return this.#others;
+    const group = newPrefix(word);
+    this.#groups.set(name, group);
+    return group;
+  }
+
+  all(): LargePrefix[] {
+    return [...this.#groups.values(), this.#others].filter(({ rows }) => rows > 0);
+  }
+}
+
+function beginsWith(key: Uint8Array, length: number, prefix: Uint8Array | undefined): boolean {
+  if (prefix?.length !== length) return false;
+  for (let at = length - 1; at >= 0; at--) if (key[at] !== prefix[at]) return false;
+  return true;
+}
+
+function newPrefix(prefix: Uint8Array | undefined): LargePrefix {
+  return { prefix, rows: 0, bytes: 0, largest_value_bytes: 0 };
+}
+
+function add(sum: LargePrefix, key: Uint8Array, valueBytes: number): void {
+  sum.rows++;
+  sum.bytes += key.length + valueBytes;
+  sum.largest_value_bytes = Math.max(sum.largest_value_bytes, valueBytes);
+}
+
+/** The largest of many; the earlier one of two that are equal. */
+class Top<T> {
+  readonly #count: number;
+  readonly #sizeOf: (item: T) => number;
+  /** Sorted, largest first; few. */
+  readonly #items: T[] = [];
+
+  constructor(count: number, sizeOf: (item: T) => number) {
+    this.#count = count;
+    this.#sizeOf = sizeOf;
+  }
+
+  offer(item: T): void {
+    const items = this.#items;
+    const size = this.#sizeOf(item);
+    const last = items.at(-1);
+    const isFull = items.length === this.#count;
+    if (isFull && (last === undefined || this.#sizeOf(last) >= size)) return;
+    if (isFull) items.pop();
+    let at = items.length;
+    while (at > 0 && this.#sizeOf(items[at - 1] as T) < size) at--;
+    items.splice(at, 0, item);
+  }
+
+  largestFirst(): readonly T[] {
+    return this.#items;
+  }
+}

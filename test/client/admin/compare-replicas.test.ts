@@ -1,0 +1,151 @@
+import { describe, expect, it } from 'vitest';
+import { NokvError } from '../../../src/base/errors.js';
+import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import {
+  type AskPage,
+  compareReplicas,
+  type KeySpan,
+  type ReplicaDigest,
+} from '../../../src/client/admin/compare-replicas.js';
+import { digestText } from '../../../src/engine/digest/row-digest.js';
+import { sumOfFamilies } from '../../../src/api/digest-database.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import type { ReadMoment } from '../../../src/rpc/messages/calls.js';
+import { IDS, StoreGroup } from '../../raftstore/store-group.js';
+
+const KEYS = Array.from({ length: 300 }, (_, i) => `k${1000 + i}`);
+const utf8 = new TextEncoder();
+
+async function started(seed: number, options = {}): Promise<StoreGroup> {
+  const group = new StoreGroup(seed, options);
+  await group.startAll();
+  await Promise.all([group.put('k', 'first'), group.until(() => group.leader() !== undefined)]);
+  return group;
+}
+
+async function fill(group: StoreGroup, value: string): Promise<void> {
+  for (let i = 0; i < KEYS.length; i += 50) {
+    const operations = KEYS.slice(i, i + 50).map((key) => {
+      const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+      return { type: 'put' as const, ...row, ttlMs: 0, expiresAt: 0 };
+    });
+    await group.do({ kind: 'write', conditions: [], operations }, group.name());
+  }
+}
+
+async function momentOf(group: StoreGroup): Promise<ReadMoment> {
+  const all = { family: FAMILY_DEFAULT, keys: [], bytesMax: 1, at: undefined };
+  const { result } = await group.do({ kind: 'get', ...all });
+  if (result?.kind !== 'get') throw new Error('no moment');
+  return result.at;
+}
+
+const appliedOf = (group: StoreGroup, id: number): number =>
+  [...(group.stores.get(id)?.store.peers ?? [])][0]?.row.applied ?? 0;
+
+/** All have applied the same. */
+async function level(group: StoreGroup): Promise<void> {
+  await group.until(() => new Set(IDS.map((id) => appliedOf(group, id))).size === 1);
+}
+
+async function pagesOf(group: StoreGroup, ids: readonly number[]): Promise<AskPage[]> {
+  const at = await momentOf(group);
+  await level(group);
+  return ids.map((id): AskPage => {
+    return async (family, { start, end }, rowsMax) => {
+      const call = { kind: 'digest', family, start, end, rowsMax, applied: 0, at } as const;
+      const { result } = await group.ask(group.stores.get(id) as OpenedStore, call);
+      if (result?.kind !== 'digest') throw new Error('no digest');
+      return result;
+    };
+  });
+}
+
+async function compare(group: StoreGroup, ids: readonly number[] = IDS) {
+  return compareReplicas(await pagesOf(group, ids), () => Promise.resolve());
+}
+
+const digestsOf = (found: readonly ReplicaDigest[]): string[] =>
+  found.map(({ families }) => digestText(sumOfFamilies(families)));
+
+const shown = (span: KeySpan | undefined): string =>
+  span === undefined
+    ? 'same'
+    : [span.family, span.start, span.end].map((one) => String(one && Buffer.from(one))).join(' ');
+
+/** Behind the back of the others. */
+async function change(
+  group: StoreGroup,
+  id: number,
+  key: string,
+  value: string | undefined,
+  version: number,
+): Promise<void> {
+  const kind = value === undefined ? KIND_DELETE : KIND_PUT;
+  const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value ?? '') };
+  await group.stores.get(id)?.db.db.commit([{ kind, ...row, expiresAt: 0, version }], 'os');
+}
+
+describe('replicas that are compared', () => {
+  it('are equal after one has got a whole copy', async () => {
+    const group = await started(1, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
+    const leader = group.leader()?.store.options.storeId;
+    const behind = IDS.find((id) => id !== leader) as number;
+    await fill(group, 'first');
+    group.cutOff.add(behind);
+    for (const value of ['second', 'third']) await fill(group, value.repeat(10));
+    await group.pass(2000);
+    group.cutOff.clear();
+    await level(group);
+    const events = group.logs.get(behind)?.lines.map(({ event }) => event);
+    expect(events).toContain('copy of a region installed');
+    const found = await compare(group);
+    expect(found.map(({ difference }) => difference)).toEqual([undefined, undefined, undefined]);
+    expect(new Set(digestsOf(found)).size).toBe(1);
+    expect(found[0]?.families.default.rows).toBe(301);
+    await group.closeAll();
+  });
+
+  it.each([
+    ['another value', 'k1123', 'x', 'default k1123 k1124'],
+    ['a row less', 'k1299', undefined, 'default k1299 undefined'],
+    ['a row more', 'k1123+', 'x', 'default k1123 k1124'],
+    ['a row more before all others', 'a', 'x', 'default undefined k1000'],
+  ])('show %s: where, and who has it', async (_what, key, value, where) => {
+    const group = await started(2);
+    await fill(group, 'value');
+    const { version } = await momentOf(group);
+    await level(group);
+    await change(group, 2, key, value, version);
+    for (const ids of [IDS, [2, 1, 3], [1, 2]]) {
+      const found = await compare(group, ids);
+      const expected = ids.map((id) => (id === 2 ? where : 'same'));
+      expect(found.map(({ difference }) => shown(difference))).toEqual(expected);
+      const digests = digestsOf(found);
+      expect(new Set(digests).size).toBe(2);
+      expect(digests.filter((one) => one === digests[ids.indexOf(1)])).toHaveLength(ids.length - 1);
+    }
+    await group.closeAll();
+  });
+
+  it('go on without one that is lost on the way, also the first', async () => {
+    const group = await started(3);
+    await fill(group, 'x'.repeat(30_000));
+    const whole = await compare(group);
+    const pages = await pagesOf(group, IDS);
+    const [first] = pages as [AskPage];
+    let left = 3;
+    pages[0] = (...call) => (left-- > 0 ? first(...call) : Promise.reject(failure('NOKV_IO')));
+    const found = await compareReplicas(pages, () => Promise.resolve());
+    expect(found.map(({ problem }) => problem)).toEqual(['lost', '', '']);
+    expect(digestsOf(found).slice(1)).toEqual(digestsOf(whole).slice(1));
+    expect(found.map(({ difference }) => difference)).toEqual([undefined, undefined, undefined]);
+    // For all of them.
+    pages[0] = () => Promise.reject(failure('NOKV_CHANGED'));
+    await expect(compareReplicas(pages, () => Promise.resolve())).rejects.toThrow('lost');
+    await group.closeAll();
+  });
+});
+
+const failure = (code: 'NOKV_IO' | 'NOKV_CHANGED'): NokvError => new NokvError(code, 'lost');

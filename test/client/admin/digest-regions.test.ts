@@ -1,0 +1,99 @@
+import { describe, expect, it } from 'vitest';
+import { digestText } from '../../../src/engine/digest/row-digest.js';
+import type { Db } from '../../../src/engine/db.js';
+import {
+  digestDatabase,
+  type FamilyTotals,
+  sumOfFamilies,
+} from '../../../src/api/digest-database.js';
+import { type ClusterNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
+import type { Answer, Call } from '../../../src/rpc/messages/calls.js';
+import { addressOf, IDS, StoreGroup } from '../../raftstore/store-group.js';
+
+const LONG = 'x'.repeat(30_000);
+
+/** `onDigest` comes before each call for a page. */
+function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): ClusterNodes {
+  const ask = async (node: string, call: Call): Promise<Answer | undefined> => {
+    if (call.kind === 'digest') await onDigest();
+    const opened = group.stores.get(IDS.find((id) => addressOf(id) === node) ?? 0);
+    if (opened === undefined) return undefined;
+    let answer: Answer | undefined;
+    void group.ask(opened, call).then((given) => (answer = given));
+    await group.until(() => answer !== undefined);
+    return answer;
+  };
+  return { reachable: IDS.map(addressOf), ask, askPatiently: ask };
+}
+
+async function started(seed: number): Promise<StoreGroup> {
+  const group = new StoreGroup(seed);
+  await group.startAll();
+  for (let i = 0; i < 80; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 4 === 0 ? 300_000 : 0);
+  return group;
+}
+
+const textOf = (families: FamilyTotals | undefined): string =>
+  families === undefined ? '-' : digestText(sumOfFamilies(families));
+
+const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.resolve()) =>
+  digestRegions(group.clock, nodesOf(group, onDigest), [1], asOf, () => undefined);
+
+describe('digests of a cluster', () => {
+  it('are those of the databases beneath, as of a moment before later writes', async () => {
+    const group = await started(1);
+    const asOf = group.clock.nowMs() + 1e6;
+    const expected = await Promise.all(
+      [...group.stores.values()].map(async ({ db }) =>
+        textOf(await digestDatabase(db.db, asOf, () => Promise.resolve())),
+      ),
+    );
+    let writes = 0;
+    const found = await compare(group, asOf, async () => {
+      await group.put(`k${writes++}`, 'later');
+    });
+    expect(found).toMatchObject({ asOf, isOneMoment: true });
+    expect(found.replicas.map((one) => one.storeId).sort()).toEqual([1, 2, 3]);
+    expect([textOf(found.families), ...found.replicas.map((one) => textOf(one.families))]).toEqual(
+      Array.from({ length: 4 }, () => expected[0]),
+    );
+    expect(found.families?.default.rows).toBe(60);
+    expect(writes).toBeGreaterThan(3);
+    await group.closeAll();
+  });
+
+  it('go on at a later moment when old versions are gone, and still find what differs', async () => {
+    const group = await started(2);
+    const leader = group.leader()?.store.options.storeId ?? 0;
+    const follower = IDS.find((id) => id !== leader) as number;
+    const { db } = group.stores.get(follower) as { db: { db: Db } };
+    const [row] = [...db.db.versions('k79')];
+    await db.db.put('k79', 'changed', { version: row?.version ?? 0 });
+    let [calls, writes] = [0, 0];
+    const found = await compare(group, undefined, async () => {
+      // Two pages of all three.
+      if (++calls % 3 !== 0 || calls > 6) return;
+      await group.pass(500_000);
+      await group.put(`k${writes++}`, `${writes}${LONG}`);
+    });
+    expect(found.isOneMoment).toBe(false);
+    const differences = found.replicas.map(({ storeId, difference }) => {
+      return [storeId, difference?.start && Buffer.from(difference.start).toString()];
+    });
+    expect(Object.fromEntries(differences)).toEqual({
+      ...Object.fromEntries(IDS.map((id) => [id, undefined])),
+      [follower]: 'k79',
+    });
+    await group.closeAll();
+  });
+
+  it('are refused for a time that is too long ago', async () => {
+    const group = await started(3);
+    const asOf = group.clock.nowMs();
+    await group.pass(1000);
+    await group.put('k', 'later');
+    await group.pass(700_000);
+    await expect(compare(group, asOf)).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
+    await group.closeAll();
+  });
+});

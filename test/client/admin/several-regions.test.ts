@@ -1,0 +1,124 @@
+/** Operators and a cluster with several regions: three nodes of this process, over loopback. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { SILENT_LOG } from '../../../src/base/env.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
+import type { RegionStatus } from '../../../src/rpc/messages/calls.js';
+import { type ClusterNode, startNode } from '../../../src/node/store/node.js';
+import { askCluster, askNode } from '../../../src/client/admin/ask-node.js';
+import { changeMembersOf, findLeader } from '../../../src/client/admin/change-members.js';
+import { digestClusterOf } from '../../../src/client/admin/digest-replicas.js';
+import { dropHistory } from '../../../src/client/admin/drop-history.js';
+import { moveLeader } from '../../../src/client/admin/move-leader.js';
+import { freePort, freePorts } from '../../ports.js';
+
+const base = mkdtempSync(join(tmpdir(), 'nokv-several-'));
+const middle = new TextEncoder().encode('m');
+const regions = [
+  { regionId: 1, start: undefined, end: middle, members: [1, 2, 3] },
+  { regionId: 7, start: middle, end: undefined, members: [1, 2] },
+];
+const nodes: ClusterNode[] = [];
+let addresses: string[] = [];
+
+beforeAll(async () => {
+  const ports = await freePorts(3);
+  addresses = ports.map((port) => `127.0.0.1:${port}`);
+  const stores = addresses.map((address, i) => ({ storeId: i + 1, address }));
+  for (const [i, port] of ports.entries()) {
+    const options = {
+      workdir: join(base, String(i)),
+      clusterId: 'c',
+      storeId: i + 1,
+      listen: { host: '127.0.0.1', port },
+      stores,
+      regions,
+      isFirstStart: true,
+    };
+    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
+  }
+});
+
+afterAll(async () => {
+  await Promise.all(nodes.map((node) => node.close()));
+  rmSync(base, { recursive: true, force: true });
+});
+
+/** As its leader sees it. */
+async function leaderOf(regionId: number): Promise<RegionStatus> {
+  for (;;) {
+    const found = await findLeader(await askCluster(addresses), regionId, {});
+    if (found !== undefined) return found[1];
+  }
+}
+
+const storesOf = ({ members }: RegionStatus): number[] =>
+  members.map(({ storeId }) => storeId).sort((a, b) => a - b);
+
+describe('a cluster with several regions', () => {
+  it('moves the lead of the region that is meant', async () => {
+    for (const [first, second] of [
+      [1, 2],
+      [2, 1],
+      [3, 1],
+    ] as const) {
+      await leaderOf(1);
+      await moveLeader(addresses, {}, 1, first);
+      await leaderOf(7);
+      await moveLeader(addresses, {}, 7, second);
+      expect((await leaderOf(1)).leaderStore).toBe(first);
+      expect((await leaderOf(7)).leaderStore).toBe(second);
+    }
+  });
+
+  it('changes the members of the region that is meant', async () => {
+    const change = { region: 7, store: 3, wait: 30_000 };
+    const { voters } = await changeMembersOf(addresses, {}, change, true);
+    expect(voters).toEqual([1, 2, 3]);
+    await moveLeader(addresses, {}, 7, 1);
+    await changeMembersOf(addresses, {}, { ...change, store: 2 }, false);
+    expect(storesOf(await leaderOf(7))).toEqual([1, 3]);
+    expect(storesOf(await leaderOf(1))).toEqual([1, 2, 3]);
+    const exchange = { ...change, store: 2, replaces: 3 };
+    await changeMembersOf(addresses, {}, exchange, true);
+    expect(storesOf(await leaderOf(7))).toEqual([1, 2]);
+  });
+
+  it('finds stores that only some of the others know', async () => {
+    const port = await freePort();
+    const address = `127.0.0.1:${port}`;
+    const options = {
+      workdir: join(base, 'fourth'),
+      clusterId: '',
+      storeId: 4,
+      listen: { host: '127.0.0.1', port },
+      stores: [{ storeId: 4, address }],
+      isFirstStart: false,
+      isJoining: true,
+    };
+    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
+    const change = { region: 7, store: 4, addr: address, wait: 30_000 };
+    await changeMembersOf(addresses, {}, change, true);
+    // The third one has no replica of that region.
+    const statuses = await askCluster(addresses.slice(2));
+    expect(statuses.get(address)?.storeId).toBe(4);
+    expect([...statuses.values()].map((status) => status?.storeId)).toEqual([1, 2, 3, 4]);
+  });
+
+  it('compares its replicas, whatever a store waits for', async () => {
+    // Drawn for a split that was never taken.
+    const call = { kind: 'join', clusterId: 'c' } as const;
+    await askNode(addresses[0] ?? '', {}, { call, regionId: 99 });
+    const { signal } = new AbortController();
+    const { replicas } = await digestClusterOf(addresses, {}, undefined, signal, () => undefined);
+    expect(new Set(replicas.map(({ region }) => region))).toEqual(new Set([1, 7]));
+    expect(replicas.map(({ problem }) => problem).join('')).toBe('');
+  });
+
+  it('says which region has no history to drop', async () => {
+    await leaderOf(7);
+    expect(await dropHistory(addresses, {}, 7)).toBe(false);
+  });
+});

@@ -1,0 +1,168 @@
+/**
+ * Paths that are kept, on the real disk: the working directory changes and links are switched while a database, a table
+ * writer, an ingest or a socket has them.
+ */
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { SILENT_LOG, type Env } from '../../../src/base/env.js';
+import { openDb } from '../../../src/engine/db.js';
+import { TableWriter } from '../../../src/engine/external/table-writer.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import { settledFile } from '../../../src/engine/files/settled-path.js';
+import { InlineExecutor } from '../../../src/sim/env/inline-executor.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
+import { NodeNet } from '../../../src/env/net/node-net.js';
+import { loadOptions } from '../../../src/api/open-workdir.js';
+import { temporaryDirectory } from '../../env/temp-directory.js';
+import { rowsOf } from '../db-fixture.js';
+
+function realDisk(): Env {
+  const env = createNodeEnv({ log: SILENT_LOG });
+  return { ...env, executor: new InlineExecutor(startJob, env) };
+}
+
+/** A directory with the directories `one` and `two`; the working directory of before comes back after the test. */
+function twoPlaces(): { base: string; go: (name: string) => void } {
+  const base = temporaryDirectory();
+  for (const name of ['one', 'two']) mkdirSync(join(base, name));
+  const before = process.cwd();
+  onTestFinished(() => {
+    process.chdir(before);
+  });
+  return {
+    base,
+    go: (name) => {
+      process.chdir(join(base, name));
+    },
+  };
+}
+
+describe('a database opened by a relative path', () => {
+  it('stays where it was when the working directory changes', async () => {
+    const { base, go } = twoPlaces();
+    go('one');
+    const one = await openDb(realDisk(), 'data');
+    await one.put('owner', 'one');
+    const reader = await openDb(realDisk(), './data', { readOnly: true });
+    go('two');
+    const two = await openDb(realDisk(), 'data');
+    await two.put('owner', 'two');
+    for (const db of [one, two]) await db.flush();
+    await one.put('later', 'x');
+    expect(reader.refresh()).toBe(true);
+    expect(rowsOf(reader.scan())).toEqual(['later=x', 'owner=one']);
+    for (const db of [reader, one, two]) await db.close();
+    expect(one.workdir).toBe(join(base, 'one', 'data'));
+
+    const rows = { one: ['later=x', 'owner=one'], two: ['owner=two'] };
+    for (const [name, expected] of Object.entries(rows)) {
+      const db = await openDb(realDisk(), join(base, name, 'data'));
+      expect(rowsOf(db.scan())).toEqual(expected);
+      await db.close();
+    }
+  });
+});
+
+describe('a database opened through a link', () => {
+  it('stays where it was when the link is switched, and while a new one is made', async () => {
+    const { base } = twoPlaces();
+    const link = join(base, 'current');
+    symlinkSync('one', link);
+    // The directory `data` is made by the open.
+    const one = await openDb(realDisk(), join(link, 'data'));
+    const reader = await openDb(realDisk(), join(link, 'data'), { readOnly: true });
+    unlinkSync(link);
+    symlinkSync('two', link);
+    const two = await openDb(realDisk(), join(link, 'data'));
+    await two.put('owner', 'two');
+    await one.put('owner', 'one');
+    for (const db of [one, two]) await db.flush();
+    reader.refresh();
+    expect(rowsOf(reader.scan())).toEqual(['owner=one']);
+    for (const db of [reader, one, two]) await db.close();
+    const again = await openDb(realDisk(), join(base, 'one', 'data'));
+    expect(rowsOf(again.scan())).toEqual(['owner=one']);
+    await again.close();
+  });
+});
+
+describe('other paths that are kept', () => {
+  it('lets a table writer, an export and an ingest work where they were asked to', async () => {
+    const { base, go } = twoPlaces();
+    go('one');
+    const env = realDisk();
+    const writer = new TableWriter(env, 'tables');
+    go('two');
+    writer.put('a', '1');
+    const [built] = await writer.finish();
+    expect(built?.file).toBe(join(base, 'one', 'tables', 'table-000001.sst'));
+
+    go('one');
+    const db = await openDb(env, 'data');
+    const ingesting = db.ingest(['tables/table-000001.sst'], { move: true });
+    go('two');
+    const { tables, leftBehind } = await ingesting;
+    expect([tables[0]?.file, leftBehind]).toEqual(['tables/table-000001.sst', []]);
+    expect(readdirSync(join(base, 'one', 'tables'))).toEqual([]);
+
+    go('one');
+    const exporting = db.exportTables({}, 'out');
+    go('two');
+    await exporting;
+    expect(existsSync(join(base, 'one', 'out', 'default-000001.sst'))).toBe(true);
+    expect(readdirSync(join(base, 'two'))).toEqual([]);
+    await db.close();
+  });
+
+  it('reads the file of options that was meant, though its parser is loaded first', async () => {
+    const { base, go } = twoPlaces();
+    writeFileSync(join(base, 'one', 'nokv.toml'), 'cacheBytes = "1MiB"\n');
+    go('one');
+    const options = loadOptions('nokv.toml');
+    go('two');
+    expect(await options).toEqual({ cacheBytes: 2 ** 20 });
+  });
+
+  it('removes the file of a socket that it made, and no other of that name', async () => {
+    if (process.platform === 'win32') return;
+    const { base, go } = twoPlaces();
+    const listen = () =>
+      new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
+        throw new Error('nobody connects');
+      });
+    go('one');
+    const one = await listen();
+    go('two');
+    const two = await listen();
+    expect([one.address, two.address]).toEqual(['redis.sock', 'redis.sock']);
+    await one.close();
+    expect([existsSync(join(base, 'one', 'redis.sock')), existsSync('redis.sock')]).toEqual([
+      false,
+      true,
+    ]);
+    await two.close();
+  });
+});
+
+describe('settledFile', () => {
+  it('keeps the last name, also that of a link, and follows the directories before it', () => {
+    const { base, go } = twoPlaces();
+    symlinkSync('one', join(base, 'link'));
+    symlinkSync('nowhere', join(base, 'one', 'file'));
+    const { fs } = realDisk();
+    go('two');
+    expect(settledFile(fs, '../link/file')).toBe(join(base, 'one', 'file'));
+    expect(settledFile(fs, 'new')).toBe(join(base, 'two', 'new'));
+    expect(settledFile(fs, '..')).toBe(base);
+    expect(settledFile(fs, '/absent/file')).toBe('/absent/file');
+    expect(settledFile(fs, '/file')).toBe('/file');
+  });
+});

@@ -1,0 +1,51 @@
+/** What lies where is known before it is in tables, and hardly changes when it goes there. */
+import { expect, it } from 'vitest';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import { KIND_PUT } from '../../../src/engine/entry.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { WORKDIR } from '../db-fixture.js';
+
+const MIB = 1024 * 1024;
+const utf8 = new TextEncoder();
+
+it.each(['art', 'skiplist'] as const)(
+  'sizes of ranges include a memtable, %s',
+  async (memtable) => {
+    const env = createSimEnv(1, undefined, { startJob });
+    env.fs.makeDirectory(WORKDIR);
+    writeMode(env.fs, WORKDIR, { mode: 'cluster' });
+    const db = await openClusterDb(env, WORKDIR, { memtable, memtableBytes: 16 * MIB });
+    const value = new Uint8Array(1000);
+    const count = 4000;
+    for (let i = 0; i < count; i += 100) {
+      const rows = Array.from({ length: 100 }, (_, j) => {
+        const key = utf8.encode(
+          `${(i + j) % 4 === 0 ? 'a' : 'k'}${String(i + j).padStart(5, '0')}`,
+        );
+        const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, key, value, expiresAt: 0 } as const;
+        return { ...row, version: i + j + 1 };
+      });
+      await db.db.commit(rows, 'os');
+    }
+    const sizes = (): readonly number[] => {
+      const found = db.sizes();
+      const cut = utf8.encode('b');
+      return [found.bytesIn(undefined, cut), found.bytesIn(cut, undefined)].map(
+        (bytes) => bytes / MIB,
+      );
+    };
+    const before = sizes();
+    await db.db.flush();
+    const after = sizes();
+    for (const [low, high] of [before, after]) {
+      expect(low).toBeGreaterThan(0.4);
+      expect(low).toBeLessThan(1.6);
+      expect(high).toBeGreaterThan(2);
+      expect(high).toBeLessThan(4);
+    }
+    await db.db.close();
+  },
+);

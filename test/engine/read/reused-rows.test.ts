@@ -1,0 +1,79 @@
+import { describe, expect, it } from 'vitest';
+import { Prng } from '../../../src/base/prng.js';
+import type { Db } from '../../../src/engine/db.js';
+import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
+
+/** Short, long, in the value log, and more of them than fit into one batch. */
+async function openRows(): Promise<Db> {
+  const { db } = await openSim({ ...TINY, autoCompaction: false });
+  for (let i = 100; i < 500; i++) {
+    const length = i % 50 === 0 ? 5000 : (i * 7) % 900;
+    await db.put(`key${i}`, `${i}`.padEnd(length, '.'));
+  }
+  await db.flush();
+  // Neighbours come from two tables, some of them one by one.
+  for (let i = 102; i < 500; i += i < 300 ? 3 : 1 + (i % 9))
+    await db.put(`key${i}`, `new ${i}`.padEnd(i, '-'));
+  await db.flush();
+  await db.put('key300', 'newer');
+  return db;
+}
+
+describe('rows whose memory is used again', () => {
+  it.each([{}, { reverse: true }, { limit: 77 }, { prefix: 'key3' }, { keysOnly: true }])(
+    'are the same until the next one is read (%j)',
+    async (options) => {
+      const db = await openRows();
+      expect(rowsOf(db.scan({ ...options, reuse: true }))).toEqual(rowsOf(db.scan(options)));
+      await db.close();
+    },
+  );
+
+  it('stay for the whole of what was taken at once', async () => {
+    const db = await openRows();
+    const [scan, plain] = [db.scan({ reuse: true }), db.scan()];
+    for (const count of [1, 3, 250, 7, 500]) {
+      expect(rowsOf(scan.take(count))).toEqual(rowsOf(plain.take(count)));
+    }
+    await db.close();
+  });
+
+  it('come to who awaits them, too', async () => {
+    const db = await openRows();
+    const rows: (string | undefined)[] = [];
+    for await (const { value } of db.scan({ reuse: true })) rows.push(text(value));
+    expect(rows).toEqual(Array.from(db.scan(), ({ value }) => text(value)));
+    await db.close();
+  });
+
+  it('are not taken by another scan, also when theirs has come to its limit', async () => {
+    const db = await openRows();
+    const last = db.scan({ limit: 5, reuse: true }).take(5);
+    const outer = db.scan({ gte: 'key110', reuse: true });
+    const row = outer.next();
+    expect(rowsOf(db.scan({ gte: 'key400', reuse: true }))).toHaveLength(100);
+    expect(text(row?.value)).toBe('110'.padEnd(770, '.'));
+    expect(rowsOf(last)).toEqual(rowsOf(db.scan({ limit: 5 })));
+    await db.close();
+  });
+
+  it('are their own where the rows between them are gone, and blocks lie where others were', async () => {
+    const prng = new Prng(6);
+    const { db } = await openSim({ blockBytes: 4096, cacheBytes: 0, autoCompaction: false });
+    // All of one length, so that values lie at the same places of their blocks.
+    for (let i = 10_000; i < 12_000; i++) await db.put(`key${i}`, `${i}`.repeat(100));
+    await db.flush();
+    for (let i = 10_000; i < 12_000; i++) {
+      i += 1 + prng.below(3);
+      const gap = prng.below(40);
+      if (gap > 0) await db.deleteRange(`key${i}`, `key${i + gap}`);
+      i += gap - 1;
+    }
+    for (const reverse of [false, true]) {
+      const plain = rowsOf(db.scan({ reverse }));
+      expect(rowsOf(db.scan({ reverse, reuse: true }))).toEqual(plain);
+      expect(rowsOf(db.scan({ reverse, reuse: true }).take(2000))).toEqual(plain);
+    }
+    await db.close();
+  });
+});

@@ -1,0 +1,186 @@
+/** Rows of a database that joined a cluster go to another replica: readers find there what they find here. */
+import { describe, expect, it } from 'vitest';
+import { ClosedError } from '../../../src/base/errors.js';
+import { Prng } from '../../../src/base/prng.js';
+import { SEQ_MAX } from '../../../src/base/limits.js';
+import type { BatchOperation } from '../../../src/engine/batch.js';
+import { type ClusterDb, openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import { openDb } from '../../../src/engine/db.js';
+import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import {
+  FAMILY_DEFAULT,
+  FAMILY_SYSTEM,
+  FAMILY_WRITE,
+  REGION_FAMILIES,
+} from '../../../src/engine/key.js';
+import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
+import { text, TINY, WORKDIR } from '../db-fixture.js';
+
+const OPTIONS = { ...TINY, valueThreshold: 200 };
+const KEYS = Array.from({ length: 60 }, (_, i) => `k${String(i).padStart(2, '0')}`);
+/** Above all sequence numbers, as timestamps are. */
+const FIRST_VERSION = 2 ** 40;
+/** Whatever expires has expired. */
+const EVER = 2 ** 50;
+const utf8 = new TextEncoder();
+
+/** What an application left: ordinary rows, some deleted, some that expire. */
+async function embedded(seed: number, random: Prng): Promise<SimEnv> {
+  const env = createSimEnv(seed, undefined, { startJob });
+  const db = await openDb(env, WORKDIR, OPTIONS);
+  for (let i = 0; i < 200; i++) {
+    const key = KEYS[random.below(KEYS.length)] as string;
+    if (random.chance(1, 5)) await db.del(key);
+    else await db.put(key, valueOf(random), random.chance(1, 8) ? { ttlMs: 1000 } : {});
+    if (random.chance(1, 60)) await db.deleteRange('k1', 'k3');
+    if (random.chance(1, 60)) await db.flush();
+  }
+  await db.put('other', 'family', { columnFamily: 'write' });
+  await db.close();
+  writeMode(env.fs, WORKDIR, { mode: 'cluster' });
+  return createSimEnv(seed, env.fs, { startJob });
+}
+
+const valueOf = (random: Prng): string => String(random.u32()).repeat(random.chance(1, 4) ? 40 : 1);
+
+async function writeVersions(db: ClusterDb, random: Prng, count: number): Promise<void> {
+  for (let i = 0; i < count; i++) {
+    const operations: BatchOperation[] = [];
+    for (const key of new Set([random.below(KEYS.length), random.below(KEYS.length)])) {
+      const kind = random.chance(1, 5) ? KIND_DELETE : KIND_PUT;
+      const value = kind === KIND_DELETE ? new Uint8Array(0) : utf8.encode(valueOf(random));
+      const bytes = utf8.encode(KEYS[key]);
+      const version = FIRST_VERSION + i;
+      operations.push({ kind, family: FAMILY_DEFAULT, key: bytes, value, expiresAt: 0, version });
+    }
+    await db.db.commit(operations, 'os');
+    if (random.chance(1, 60)) await db.db.flush();
+  }
+}
+
+/** In as many parts as there are; each has a directory of its own. */
+async function exportAll(
+  db: ClusterDb,
+  start: Uint8Array | undefined,
+  end: Uint8Array | undefined,
+  safePoint: number,
+): Promise<string[]> {
+  const rows = await db.beginExport(start, end, safePoint);
+  const paths: string[] = [];
+  for (let part = 0; rows.isMore; part++) paths.push(...(await rows.write(`/out${part}`)));
+  rows.close();
+  return paths;
+}
+
+function readAll(db: ClusterDb, versions: readonly number[], atMs: number): string[] {
+  return versions.flatMap((version) =>
+    KEYS.map((key) => {
+      const value = db.reader.get(FAMILY_DEFAULT, utf8.encode(key), atMs, version);
+      return `${key} at ${version}: ${text(value)}`;
+    }),
+  );
+}
+
+function carry(here: SimEnv, there: SimEnv, paths: readonly string[]): void {
+  for (const path of paths) {
+    there.fs.makeDirectory(path.slice(0, path.lastIndexOf('/')));
+    const copy = there.fs.open(path, 'create');
+    const bytes = here.fs.readFile(path);
+    copy.write(bytes, 0, bytes.length, 0);
+    copy.close();
+  }
+}
+
+describe('rows of a replica', () => {
+  it('are those of every family of a region, locks and outcomes of transactions included', async () => {
+    const simEnv = (seed: number): SimEnv => createSimEnv(seed, undefined, { startJob });
+    const [here, there] = [simEnv(1), simEnv(2)];
+    const replicaWith = async (env: SimEnv, value: string): Promise<ClusterDb> => {
+      env.fs.makeDirectory(WORKDIR);
+      writeMode(env.fs, WORKDIR, { mode: 'cluster' });
+      const db = await openClusterDb(env, WORKDIR, OPTIONS);
+      const rows = [...REGION_FAMILIES, FAMILY_SYSTEM].flatMap((family) =>
+        ['a', 'm', 'z'].map((key) => ({ family, key: utf8.encode(key) })),
+      );
+      const [kind, bytes] = [KIND_PUT, utf8.encode(value)];
+      const row = { kind, value: bytes, expiresAt: 0, version: FIRST_VERSION } as const;
+      await db.db.commit(
+        rows.map((place) => ({ ...row, ...place })),
+        'os',
+      );
+      return db;
+    };
+    const [from, to] = [await replicaWith(here, 'new'), await replicaWith(there, 'older')];
+    const [start, end] = [utf8.encode('b'), utf8.encode('n')];
+    const paths = await exportAll(from, start, end, 0);
+    carry(here, there, paths);
+    await to.installRows(start, end, paths, []);
+    for (const family of [...REGION_FAMILIES, FAMILY_SYSTEM]) {
+      const found = ['a', 'm', 'z'].map((key) => text(to.reader.get(family, utf8.encode(key), 0)));
+      const middle = family === FAMILY_SYSTEM ? 'older' : 'new';
+      expect(found, `family ${family}`).toEqual(['older', middle, 'older']);
+    }
+    await from.db.close();
+    await to.db.close();
+  });
+
+  it('are not exported to the end when the database closes', async () => {
+    const env = await embedded(1, new Prng(1));
+    const db = await openClusterDb(env, WORKDIR, OPTIONS);
+    const rows = await db.beginExport(undefined, undefined, 0);
+    const exporting = rows.write('/out');
+    db.endExports();
+    await expect(exporting).rejects.toThrow(ClosedError);
+    expect(env.fs.list('/out')).toEqual([]);
+    rows.close();
+    await db.db.close();
+  });
+
+  it('take the place of what another one has between two keys', async () => {
+    for (let seed = 1; seed <= 15; seed++) {
+      const random = new Prng(seed);
+      const here = await embedded(seed, random);
+      const there = await embedded(100 + seed, random);
+      const from = await openClusterDb(here, WORKDIR, OPTIONS);
+      const to = await openClusterDb(there, WORKDIR, OPTIONS);
+      await writeVersions(from, random, 150);
+      await writeVersions(to, random, 150);
+      const safePoint = random.chance(1, 2) ? 0 : FIRST_VERSION + random.below(150);
+      from.keepHistoryFrom({ version: safePoint, wallMs: 0 });
+      await from.db.compact();
+      const end = random.chance(1, 2) ? undefined : utf8.encode(KEYS[40]);
+      const start = Math.max(safePoint, FIRST_VERSION - 1);
+      const versions = [start, start + 20, FIRST_VERSION + 100, SEQ_MAX].filter((v) => v >= start);
+      const wanted = new Map([0, EVER].map((atMs) => [atMs, readAll(from, versions, atMs)]));
+      const exporting = exportAll(from, undefined, end, safePoint);
+      // What comes later is not in it.
+      await writeVersions(from, random, 30);
+      await from.db.compact();
+      const paths = await exporting;
+      carry(here, there, paths);
+      const before = readAll(to, [SEQ_MAX], 0);
+      const row = utf8.encode('region');
+      await to.installRows(undefined, end, paths, [
+        { kind: KIND_PUT, family: FAMILY_SYSTEM, key: row, value: row, expiresAt: 0, version: 0 },
+      ]);
+      expect(text(to.reader.get(FAMILY_SYSTEM, row, 0))).toBe('region');
+      const inRange = (line: string): boolean => end === undefined || line < `${KEYS[40]}`;
+      for (let round = 0; round < 2; round++) {
+        for (const atMs of [0, EVER]) {
+          const what = `seed ${seed}, round ${round}`;
+          const found = readAll(to, versions, atMs).filter(inRange);
+          expect(found, what).toEqual(wanted.get(atMs)?.filter(inRange));
+        }
+        await to.db.compact();
+      }
+      const outside = (lines: string[]): string[] => lines.filter((line) => !inRange(line));
+      expect(outside(readAll(to, [SEQ_MAX], 0))).toEqual(outside(before));
+      const other = to.reader.get(FAMILY_WRITE, utf8.encode('other'), 0);
+      expect(text(other)).toBe('family');
+      await from.db.close();
+      await to.db.close();
+    }
+  });
+});

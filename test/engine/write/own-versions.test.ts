@@ -1,0 +1,29 @@
+/** hasOwnVersions: versions that an application chose, however low, are told from numbers of writes. */
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../../src/engine/db.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import { hasOwnVersions } from '../../../src/engine/write/own-versions.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+
+const CLUSTER = 2 ** 48;
+
+describe('hasOwnVersions', () => {
+  it.each([
+    ['none', undefined, false],
+    ['one below the number of writes', 7, true],
+    ['one of a cluster', CLUSTER + 1, false],
+  ])('finds %s, in memory and in tables', async (_what, version, expected) => {
+    const db = await openDb(createSimEnv(1, undefined, { startJob }), '/db');
+    for (let i = 0; i < 100; i++) await db.put(`a${i}`, 'v');
+    await db.put('b', 'v', version === undefined ? {} : { version });
+    expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
+    await db.flush();
+    expect(hasOwnVersions(db.entryReader().state, CLUSTER)).toBe(expected);
+    // Of a large database the first entries of each table.
+    expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(false);
+    await db.put('c', 'v', version === undefined ? {} : { version });
+    await db.flush();
+    expect(hasOwnVersions(db.entryReader().state, CLUSTER, 10)).toBe(expected);
+    await db.close();
+  });
+});

@@ -1,0 +1,68 @@
+/** A write that waits for room and is refused was never written, whatever became of the job that it waited for. */
+import { describe, expect, it } from 'vitest';
+import type { Executor } from '../../../src/base/env.js';
+import { NokvError } from '../../../src/base/errors.js';
+import { type Db, openDb } from '../../../src/engine/db.js';
+import { openSim, TINY } from '../db-fixture.js';
+
+const ROW = Buffer.alloc(40_000, 'x');
+
+/** As node-executor.ts says it of a worker that stopped. */
+function stopped(lane: string): NokvError {
+  return new NokvError('NOKV_IO', 'Cannot finish a background job: its worker thread stopped', {
+    hint: 'See the cause',
+    outcome: 'unknown',
+    retryable: true,
+    details: { op: 'job', lane, exitCode: 1 },
+  });
+}
+
+/** Every error of as many writes as never fit. */
+async function refusals(db: Db): Promise<unknown[]> {
+  const ends = Array.from({ length: 12 }, (_, i) =>
+    db.put(`k${i}`, ROW).then(
+      () => undefined,
+      (error: unknown) => error,
+    ),
+  );
+  return (await Promise.all(ends)).filter((end) => end !== undefined);
+}
+
+describe('a write that waits', () => {
+  it('for a flush whose worker dies has the outcome none', async () => {
+    const { db: other, env } = await openSim();
+    const executor: Executor = {
+      run: (lane) => Promise.reject(stopped(lane)),
+      close: () => env.executor.close(),
+    };
+    const db = await openDb({ ...env, executor }, '/full', TINY);
+    const errors = await refusals(db);
+    expect(errors.length).toBeGreaterThan(3);
+    for (const error of errors) {
+      expect(error).toMatchObject({
+        code: 'NOKV_IO',
+        outcome: 'none',
+        retryable: true,
+        details: { op: 'job', exitCode: 1 },
+      });
+    }
+    await db.close().catch(() => undefined);
+    await other.close();
+  });
+
+  it('when a sync fails has the outcome none, and one that was written has not', async () => {
+    const { db, env } = await openSim({ ...TINY, durability: 'disk' });
+    env.fs.syncMode = 'manual';
+    const writes = Array.from({ length: 12 }, (_, i) => db.put(`k${i}`, ROW));
+    const outcomes = writes.map((write) =>
+      write.catch((error: unknown) => (error as NokvError).outcome),
+    );
+    await env.clock.nextTurn();
+    for (const sync of env.fs.pendingSyncs.slice()) sync.fail('EIO');
+    const ends = await Promise.all(outcomes);
+    expect(ends[0]).toBe('unknown');
+    expect(ends.at(-1)).toBe('none');
+    env.fs.syncMode = 'microtask';
+    await db.close().catch(() => undefined);
+  });
+});

@@ -1,0 +1,145 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type {
+  ClientTls,
+  Connection,
+  ConnectionHandler,
+  ListenAddress,
+  Listener,
+  TlsMaterial,
+} from '../../../src/base/env.js';
+import { NodeNet } from '../../../src/env/net/node-net.js';
+import { join } from 'node:path';
+import { temporaryDirectory } from '../temp-directory.js';
+
+const LOOPBACK: ListenAddress = { host: '127.0.0.1', port: 0 };
+const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+
+/** What one side hears; everything is kept in order. */
+class End implements ConnectionHandler {
+  readonly connection: Connection;
+  text = '';
+  readonly events: string[] = [];
+  #wake: () => void = () => undefined;
+
+  constructor(connection: Connection) {
+    this.connection = connection;
+  }
+
+  onData(bytes: Buffer): void {
+    this.text += bytes.toString('latin1');
+    this.#wake();
+  }
+
+  onDrain(): void {
+    return;
+  }
+
+  onEnd(): void {
+    this.events.push('end');
+    this.#wake();
+  }
+
+  onClose(reason: Error | undefined): void {
+    this.events.push(reason === undefined ? 'close' : 'broken');
+    this.#wake();
+  }
+
+  until(isSo: () => boolean): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = () => {
+        if (isSo()) resolve();
+      };
+      this.#wake();
+    });
+  }
+}
+
+/** A server that answers in capitals. */
+async function serve(tls?: TlsMaterial, address = LOOPBACK): Promise<Listener> {
+  const listener = await new NodeNet().listen(address, tls, (connection) => {
+    const end = new End(connection);
+    end.onData = (bytes) =>
+      void connection.write(Buffer.from(bytes.toString('latin1').toUpperCase()));
+    end.onEnd = () => connection.end();
+    return end;
+  });
+  onTestFinished(() => listener.close());
+  return listener;
+}
+
+async function dial(address: ListenAddress, tls?: ClientTls, timeoutMs = 5_000): Promise<End> {
+  const ends: End[] = [];
+  await new NodeNet().dial(address, tls, timeoutMs, (connection) => {
+    const end = new End(connection);
+    ends.push(end);
+    return end;
+  });
+  return ends[0] as End;
+}
+
+async function talk(end: End): Promise<void> {
+  end.connection.write(Buffer.from('hello'));
+  await end.until(() => end.text === 'HELLO');
+  const long = 'abcdefghij'.repeat(100_000);
+  end.connection.write(Buffer.from(long));
+  await end.until(() => end.text.length === 5 + long.length);
+  expect(end.text === `HELLO${long.toUpperCase()}`).toBe(true);
+  end.connection.end();
+  await end.until(() => end.events.includes('close'));
+  expect(end.events).toEqual(['end', 'close']);
+}
+
+describe('NodeNet.dial', () => {
+  it('connects by host and port, and by path', async () => {
+    const { port } = await serve();
+    const end = await dial({ host: '127.0.0.1', port });
+    expect(end.connection.remoteAddress).toBe(`127.0.0.1:${port}`);
+    await talk(end);
+    const path = join(temporaryDirectory(), 'socket');
+    await serve(undefined, { path });
+    await talk(await dial({ path }));
+  });
+
+  it('connects with TLS, and with a certificate of its own where that is asked for', async () => {
+    const [cert, key] = [pem('cert'), pem('key')];
+    const { port } = await serve({ cert, key });
+    await talk(await dial({ host: 'localhost', port }, { ca: cert }));
+    const mutual = await serve({ cert, key, ca: cert });
+    await talk(await dial({ host: 'localhost', port: mutual.port }, { ca: cert, cert, key }));
+    // TLS 1.3 tells who has no certificate only afterwards.
+    const without = await dial({ host: 'localhost', port: mutual.port }, { ca: cert });
+    without.connection.write(Buffer.from('hello'));
+    await without.until(() => without.events.length > 0);
+    expect(without.text).toBe('');
+  });
+
+  it('says why it did not connect', async () => {
+    const listener = await serve();
+    await listener.close();
+    const gone = dial({ host: '127.0.0.1', port: listener.port });
+    await expect(gone).rejects.toMatchObject({ name: 'IoError', errno: 'ECONNREFUSED' });
+    const cert = pem('cert');
+    await expect(dial(LOOPBACK, { ca: pem('key') })).rejects.toMatchObject({
+      code: 'NOKV_INVALID',
+    });
+    // The certificate is of another name.
+    const { port } = await serve({ cert, key: pem('key') }, { host: '127.0.0.2', port: 0 });
+    const wrongName = dial({ host: '127.0.0.2', port }, { ca: cert });
+    await expect(wrongName).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+    const plain = await serve();
+    const noTls = dial({ host: 'localhost', port: plain.port }, { ca: cert });
+    await expect(noTls).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+  });
+
+  it('gives up in time when TLS is never answered', async () => {
+    const silent = createServer().listen(0, '127.0.0.1');
+    await once(silent, 'listening');
+    onTestFinished(() => void silent.close());
+    const { port } = silent.address() as { port: number };
+    const late = dial({ host: '127.0.0.1', port }, { ca: pem('cert') }, 50);
+    await expect(late).rejects.toMatchObject({ errno: 'ETIMEDOUT' });
+  });
+});

@@ -1,0 +1,168 @@
+/** Versions that an application numbered itself stay readable when its database becomes a cluster, until an operator agrees. */
+import { describe, expect, it } from 'vitest';
+import { Prng } from '../../src/base/prng.js';
+import { type Db, openDb } from '../../src/engine/db.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import type { Answer, Call, Pd, SafePoints } from '../../src/rpc/messages/calls.js';
+import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import { timestampOf } from '../../src/raftstore/region/timestamp.js';
+import {
+  during,
+  ENGINE,
+  envOn,
+  FAMILIES,
+  fill,
+  KEYS,
+  MEMBER,
+  put,
+  serve,
+  WORKDIR,
+} from './standalone-db.js';
+
+const WRITES = 400;
+const MINUTE_MS = 60_000;
+
+/** What an application finds that reads at its own versions. */
+function historyOf(db: Db): string[] {
+  const found: string[] = [];
+  for (const columnFamily of FAMILIES) {
+    for (const key of KEYS) {
+      for (let version = 1000; version < 1000 + WRITES; version += 7) {
+        const value = db.get(`m${key}`, { columnFamily, version });
+        found.push(`${columnFamily} ${key} ${version} ${value && Buffer.from(value).toString()}`);
+      }
+    }
+  }
+  return found;
+}
+
+async function historyIn(env: SimEnv): Promise<string[]> {
+  const db = await openDb(env, WORKDIR, { ...ENGINE, readOnly: true });
+  const found = historyOf(db);
+  await db.close();
+  return found;
+}
+
+const again = (env: SimEnv): SimEnv => envOn(7, env.fs, env.clock);
+
+/** Serves it for half an hour, while every row is written over and over, and its files are compacted. */
+async function serveLong(
+  env: SimEnv,
+  work?: (opened: OpenedStore) => Promise<void>,
+  pd?: Pd,
+): Promise<void> {
+  const opened = await serve(env, pd);
+  for (let round = 0; round < 3; round++) {
+    for (const key of KEYS) await put(env, opened, `m${key}`, `overwritten ${round}`);
+    await env.clock.run(10 * MINUTE_MS);
+    await work?.(opened);
+    await during(env, opened.db.db.compact());
+  }
+  await during(env, opened.close());
+}
+
+/** A control plane that has just started, and does not know yet that somebody keeps all history. */
+function forgetfulPd(env: SimEnv): Pd {
+  let last = 0;
+  const give = async (count: number, above = 0): Promise<number> => {
+    await env.clock.nextTurn();
+    const first = Math.max(last + 1, above + 1, timestampOf(env.clock.nowMs()));
+    last = first + count - 1;
+    return first;
+  };
+  const report = async (): Promise<SafePoints> => {
+    const safePoint = await give(1);
+    return { safePoint, released: safePoint };
+  };
+  const stores = (): Promise<StoresReport> => Promise.resolve({ stores: [], operators: [] });
+  return { timestamps: give, ids: give, report, stores, view: () => Promise.resolve('{}') };
+}
+
+/** From then on the control plane says which versions may go. */
+async function splitOnce(env: SimEnv, { store }: OpenedStore): Promise<void> {
+  if ([...store.peers].length > 1) return;
+  const ask = async (regionId: number, call: Call): Promise<Answer> => {
+    const request = { leftMs: 1000, regionId, rangeVersion: 0, term: 0, command: undefined };
+    const answer = await during(
+      env,
+      store.handle({ ...request, call }, () => false),
+    );
+    expect(answer.failure?.message).toBeUndefined();
+    return answer;
+  };
+  const { result } = await ask(2, { kind: 'join', clusterId: 'test' });
+  const regions = result?.kind === 'status' ? result.status.regions : [];
+  const peerId = regions.find((one) => one.regionId === 2)?.peerId ?? 0;
+  const key = new TextEncoder().encode('z');
+  await ask(1, { kind: 'split', key, regionId: 2, peers: [{ storeId: 3, peerId }] });
+}
+
+async function dropHistory(env: SimEnv, { store }: OpenedStore): Promise<void> {
+  const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, command: undefined };
+  const asked = store.handle({ ...request, call: { kind: 'drop-history' } }, () => false);
+  expect((await during(env, asked)).outcome).toBe('done');
+}
+
+describe('the history of an application', () => {
+  const migrate = (env: SimEnv): Promise<boolean> =>
+    during(
+      env,
+      initWorkdir(() => again(env), WORKDIR, MEMBER, ENGINE),
+    );
+  const rollBack = (env: SimEnv): Promise<boolean> =>
+    during(
+      env,
+      rollBackWorkdir(() => again(env), WORKDIR),
+    );
+
+  it('is whole after a time as a cluster, and back, and once more; and goes when it may', async () => {
+    const env = envOn(1);
+    const db = await openDb(env, WORKDIR, ENGINE);
+    await fill(db, new Prng(1), WRITES);
+    const history = historyOf(db);
+    expect(new Set(history.map((line) => line.split(' ')[3])).size).toBeGreaterThan(20);
+    await db.compact();
+    expect(historyOf(db)).toEqual(history);
+    await db.close();
+    for (let time = 0; time < 2; time++) {
+      await migrate(env);
+      await serveLong(again(env));
+      expect(await historyIn(again(env))).toEqual(history);
+      await rollBack(env);
+      const back = await openDb(again(env), WORKDIR, ENGINE);
+      await back.compact();
+      expect(historyOf(back)).toEqual(history);
+      await back.close();
+    }
+    await migrate(env);
+    const node = again(env);
+    await serveLong(node, (opened) => dropHistory(node, opened));
+    const left = await historyIn(again(env));
+    // What was overwritten: clients write to that family here.
+    const gone = left.filter((line) => line.startsWith('default') && !line.endsWith('undefined'));
+    expect(gone).toEqual([]);
+    const newest = (lines: readonly string[]): readonly string[] =>
+      lines.filter((line) => /^(lock|write) k.. 1399 /.test(line));
+    expect(newest(left)).toEqual(newest(history));
+    // A database of its own would keep what the cluster has overwritten.
+    await serveLong(again(env));
+    await rollBack(env);
+    const back = await openDb(again(env), WORKDIR, ENGINE);
+    expect(KEYS.map((key) => [...back.versions(`m${key}`)].length)).toEqual(KEYS.map(() => 1));
+    await back.close();
+  });
+
+  it('stays when the region is split, and the control plane does not know yet that it is kept', async () => {
+    const env = envOn(1);
+    const db = await openDb(env, WORKDIR, ENGINE);
+    await fill(db, new Prng(1), WRITES);
+    const history = historyOf(db);
+    await db.close();
+    await migrate(env);
+    const node = again(env);
+    await serveLong(node, (opened) => splitOnce(node, opened), forgetfulPd(node));
+    expect(await historyIn(again(env))).toEqual(history);
+  });
+});

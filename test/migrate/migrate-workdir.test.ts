@@ -1,0 +1,170 @@
+/** A standalone workdir becomes a replica in place, and a database of its own again. */
+import { describe, expect, it } from 'vitest';
+import { Prng } from '../../src/base/prng.js';
+import { openDb } from '../../src/engine/db.js';
+import { readMode } from '../../src/engine/files/mode-file.js';
+import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { encodeTimeOffset, TIME_OFFSET_KEY } from '../../src/raftstore/region/store-rows.js';
+import { systemPut } from '../../src/raftstore/applier.js';
+import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
+import {
+  contentIn,
+  contentOf,
+  during,
+  ENGINE,
+  envOn,
+  fill,
+  MEMBER,
+  put,
+  serve,
+  WORKDIR,
+} from './standalone-db.js';
+
+async function standalone(seed: number): Promise<SimEnv> {
+  const env = envOn(seed);
+  const db = await openDb(env, WORKDIR, ENGINE);
+  await fill(db, new Prng(seed), 400);
+  await db.close();
+  return envOn(seed, env.fs, env.clock);
+}
+
+/** As the command line does it: each open has an environment of its own. */
+const migrate = (env: SimEnv, member = MEMBER): Promise<boolean> =>
+  during(
+    env,
+    initWorkdir(() => again(env), WORKDIR, member, ENGINE),
+  );
+const rollBack = (env: SimEnv): Promise<boolean> =>
+  during(
+    env,
+    rollBackWorkdir(() => again(env), WORKDIR),
+  );
+
+const again = (env: SimEnv, fs: MemFs = env.fs): SimEnv => envOn(7, fs, env.clock);
+
+describe('a migrated workdir', () => {
+  it('has the same rows, is refused by open, and names the next command', async () => {
+    const before = await standalone(1);
+    const content = await contentIn(before);
+    const env = again(before);
+    expect(await migrate(env)).toBe(true);
+    expect(readMode(env.fs, WORKDIR)).toEqual({ mode: 'seeded', ...MEMBER });
+    expect(await contentIn(again(env))).toEqual(content);
+    await expect(openDb(again(env), WORKDIR)).rejects.toThrow(
+      'it is in mode "seeded"; go on with "nokv serve --workdir /db --store-id 3"',
+    );
+    expect(await migrate(env)).toBe(false);
+  });
+
+  it('goes back with what it has by then, and later writes count', async () => {
+    const before = await standalone(2);
+    const env = again(before);
+    await migrate(env);
+    const node = again(env);
+    const opened = await serve(node);
+    expect(readMode(env.fs, WORKDIR).mode).toBe('cluster');
+    await put(node, opened, 'k01', 'by the cluster');
+    await put(node, opened, 'new', 'row');
+    // The process dies: what it acknowledged is in the raft log.
+    const disk = node.fs.killClone();
+    opened.store.close();
+    const back = again(env, disk);
+    expect(await rollBack(back)).toBe(true);
+    const db = await openDb(again(back), WORKDIR, ENGINE);
+    expect(Buffer.from(db.get('k01') ?? []).toString()).toBe('by the cluster');
+    expect(Buffer.from(db.get('new') ?? []).toString()).toBe('row');
+    await db.put('k01', 'embedded again');
+    await db.del('new');
+    await db.compact();
+    expect(Buffer.from(db.get('k01') ?? []).toString()).toBe('embedded again');
+    expect(db.get('new')).toBeUndefined();
+    const content = contentOf(db);
+    await db.close();
+    const third = again(back);
+    await migrate(third, { ...MEMBER, peerId: 5 });
+    expect(await contentIn(again(third))).toEqual(content);
+  });
+});
+
+describe('a migration that is killed', () => {
+  /** Disks as they are found when the process dies, or the machine loses power, at any of its changes. */
+  async function disksOf(start: SimEnv, work: (env: SimEnv) => Promise<unknown>): Promise<MemFs[]> {
+    const disks: MemFs[] = [];
+    const env = again(start, start.fs.killClone());
+    env.fs.onOperation = ({ index, path }, when): void => {
+      if (when === 'before') return;
+      disks.push(index % 2 === 0 ? env.fs.killClone() : env.fs.crashClone({ seed: index }));
+      // A new mode, and maybe nothing of what was written since the last sync.
+      if (path.includes('MODE.json')) {
+        for (let seed = 0; seed < 8; seed++) disks.push(env.fs.crashClone({ seed }));
+      }
+    };
+    await work(env);
+    return disks;
+  }
+
+  it('goes on, or goes back, from wherever it was', async () => {
+    const before = await standalone(3);
+    const content = await contentIn(again(before));
+    const disks = await disksOf(before, migrate);
+    expect(disks.length).toBeGreaterThan(50);
+    for (const [i, disk] of disks.entries()) {
+      const env = again(before, disk);
+      await (i % 3 === 0 ? rollBack(env) : migrate(env));
+      const found = readMode(env.fs, WORKDIR).mode;
+      expect(found, `disk ${i}`).toBe(i % 3 === 0 ? 'standalone' : 'seeded');
+      expect(await contentIn(again(env)), `disk ${i}`).toEqual(content);
+    }
+  });
+
+  it('is rolled back whole, however often that is killed', async () => {
+    const before = await standalone(4);
+    await migrate(before);
+    const node = again(before);
+    const opened = await serve(node);
+    await put(node, opened, 'new', 'acknowledged');
+    // It is in the raft log, and not yet on the disk as a row.
+    const start = again(before, node.fs.crashClone(LOSE_UNSYNCED));
+    opened.store.close();
+    expect((await contentIn(again(start))).join()).not.toContain('acknowledged');
+    const whole = again(before, start.fs.killClone());
+    await rollBack(whole);
+    const content = await contentIn(again(whole));
+    expect(content.join()).toContain('acknowledged');
+    const disks = await disksOf(start, rollBack);
+    for (const [i, disk] of disks.entries()) {
+      const env = again(before, disk);
+      await rollBack(env);
+      const db = await openDb(again(env), WORKDIR, ENGINE);
+      expect(contentOf(db), `disk ${i}`).toEqual(content);
+      await db.close();
+    }
+  });
+});
+
+it('the rollback of a realigned cluster warns, and brings no expired row back', async () => {
+  const offsetMs = 2 * 86_400_000;
+  const env = envOn(1);
+  await (await openDb(env, WORKDIR, ENGINE)).close();
+  await migrate(env);
+  const before = await during(env, serve(again(env)));
+  const offsetRow = systemPut(TIME_OFFSET_KEY, encodeTimeOffset(offsetMs));
+  await during(env, before.db.db.commit([offsetRow], 'disk'));
+  await during(env, before.close());
+
+  const opened = await during(env, serve(again(env)));
+  await put(env, opened, 'long', '1', 60_000);
+  await put(env, opened, 'short', '1', 100);
+  await env.clock.run(500);
+  await during(env, opened.close());
+  const warnings: number[] = [];
+  const warn = (ms: number): void => void warnings.push(ms);
+  await during(
+    env,
+    rollBackWorkdir(() => again(env), WORKDIR, warn),
+  );
+  expect(warnings).toEqual([offsetMs]);
+  expect(await contentIn(again(env))).toEqual([expect.stringContaining('default long=1@')]);
+});

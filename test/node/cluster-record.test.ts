@@ -1,0 +1,447 @@
+/** The identity, the version and the default isolation of whole clusters on simulated machines. */
+import { beforeEach, describe, expect, it, vi } from 'vitest';
+import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
+import { encodeHead } from '../../src/redis/keyspace/head.js';
+import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
+import type { FirstRegion } from '../../src/raftstore/region/first-region.js';
+import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
+import type * as Records from '../../src/rpc/messages/cluster-record.js';
+import type * as Greeting from '../../src/rpc/net/handshake.js';
+import { askFor } from '../../src/client/admin/ask-node.js';
+import { changeMembersOf } from '../../src/client/admin/change-members.js';
+import {
+  raiseVersion,
+  readSettings,
+  setIsolation,
+} from '../../src/client/admin/cluster-settings.js';
+import { realignTime } from '../../src/client/admin/realign-time.js';
+import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
+import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
+import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+
+const past = vi.hoisted(() => ({
+  /** First starts leave the record that a workdir of an earlier release implies. */
+  createsLegacy: false,
+  /** Connections with these stores use protocol version 3. 0 stands for all clients. */
+  oldStores: new Set<number>(),
+}));
+
+vi.mock('../../src/rpc/messages/cluster-record.js', async (original) => {
+  const records = await original<typeof Records>();
+  const newClusterRecord: typeof records.newClusterRecord = (identity) =>
+    past.createsLegacy ? records.LEGACY_RECORD : records.newClusterRecord(identity);
+  return { ...records, newClusterRecord };
+});
+
+vi.mock('../../src/rpc/net/handshake.js', async (original) => {
+  const greeting = await original<typeof Greeting>();
+  const readHello: typeof greeting.readHello = (fields) => {
+    const hello = greeting.readHello(fields);
+    const isOld =
+      past.oldStores.has(hello.storeId) ||
+      (hello.wantedStoreId !== 0 && past.oldStores.has(hello.wantedStoreId));
+    return isOld ? { ...hello, versionMax: 3 } : hello;
+  };
+  return { ...greeting, readHello };
+});
+
+beforeEach(() => {
+  past.createsLegacy = false;
+  past.oldStores.clear();
+});
+
+const PORT = 20_170;
+const COMMON = {
+  clusterId: 'nokv',
+  allowEverybody: true,
+  engine: ENGINE,
+  times: { tickMs: 50, electionTicks: 6, heartbeatTicks: 2 },
+};
+const range = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1);
+
+/** One of several clusters in a world. All have the same name and the same store ids. */
+class Cluster {
+  readonly stores = new Map<number, ClusterNode>();
+  readonly members = new Map<number, PdMember>();
+  regions: readonly FirstRegion[] | undefined;
+  readonly #world: SimulatedWorld;
+  readonly #net: number;
+  readonly #storeIds: number[];
+  readonly #memberIds: number[];
+
+  constructor(world: SimulatedWorld, net: number, storeCount: number, pdCount: number) {
+    this.#world = world;
+    this.#net = net;
+    this.#storeIds = range(storeCount);
+    this.#memberIds = range(pdCount);
+  }
+
+  host = (storeId: number): string => `10.${this.#net}.0.${storeId}`;
+  address = (storeId: number): string => `${this.host(storeId)}:${PORT}`;
+  #pdHost = (member: number): string => `10.${this.#net}.1.${member}`;
+
+  get pd(): string[] {
+    return this.#memberIds.map((member) => `${this.#pdHost(member)}:${PORT}`);
+  }
+
+  get records(): Records.ClusterRecord[] {
+    return [...this.stores.values(), ...this.members.values()].map(({ cluster }) => cluster.record);
+  }
+
+  /** Starts all nodes in an order that depends on the seed, and waits for their first starts. */
+  async start(seed = 0): Promise<this> {
+    const starts = [
+      ...this.#storeIds.map((id) => () => this.startStore(id, { isFirstStart: true })),
+      ...this.#memberIds.map((member) => () => this.startPd(member)),
+    ];
+    const later = (i: number) => this.#world.nap((seed * 137 * (i + 1) ** 2) % 900);
+    await this.#world.settled(Promise.all(starts.map((start, i) => later(i).then(start))));
+    await this.#world.until(() => [...this.stores.values()].every((s) => s.regions.peers.size > 0));
+    return this;
+  }
+
+  async startStore(storeId: number, options: Partial<NodeOptions> = {}): Promise<void> {
+    const node = await startNode(this.#world.machineAt(this.host(storeId)).start().env, {
+      ...COMMON,
+      workdir: '/store',
+      storeId,
+      listen: { host: this.host(storeId), port: PORT },
+      stores: this.#storeIds.map((id) => ({ storeId: id, address: this.address(id) })),
+      regions: this.regions,
+      pd: this.pd,
+      isFirstStart: false,
+      ...options,
+    });
+    this.stores.set(storeId, node);
+  }
+
+  async startPd(member: number, workdir = '/pd'): Promise<void> {
+    const started = await startPdMember(this.#world.machineAt(this.#pdHost(member)).start().env, {
+      ...COMMON,
+      workdir,
+      member,
+      listen: { host: this.#pdHost(member), port: PORT },
+      addresses: new Map(this.pd.map((address, i) => [i + 1, address])),
+      isFirstStart: true,
+    });
+    this.members.set(member, started);
+  }
+
+  kill(storeId: number): void {
+    this.stores.delete(storeId);
+    this.#world.machineAt(this.host(storeId)).die({ kind: 'power', policy: { seed: 1 } });
+  }
+
+  killPd(): void {
+    for (const member of this.#memberIds) {
+      this.#world.machineAt(this.#pdHost(member)).die({ kind: 'kill' });
+    }
+    this.members.clear();
+  }
+
+  restart(storeId: number, options: Partial<NodeOptions> = {}): Promise<void> {
+    this.kill(storeId);
+    return this.#world.settled(this.startStore(storeId, options));
+  }
+
+  /** Waits until all running nodes have the same record with an identity, and returns it. */
+  async agreed(): Promise<Records.ClusterRecord> {
+    const isAgreed = (): boolean =>
+      this.records.every(({ identity }) => identity !== 0) &&
+      new Set(this.records.map((record) => JSON.stringify(record))).size === 1;
+    await this.#world.until(isAgreed, 15_000);
+    return this.records[0]!;
+  }
+
+  connect(address = this.address(1)): Promise<ClusterClient> {
+    return this.#world.settled(
+      connectWithEnv(this.#world.clientEnv(), address, { clusterId: 'nokv', timeoutMs: 3000 }),
+    );
+  }
+
+  /** Runs the function of a command against store 1. */
+  command<T>(run: (addresses: string[], asking: { env: ClientEnv }) => Promise<T>): Promise<T> {
+    return this.#world.settled(run([this.address(1)], { env: this.#world.clientEnv() }));
+  }
+
+  /** The stores as the PD leader knows them. */
+  get registered(): string[] {
+    const leader = [...this.members.values()].find(({ service }) => service.leadership);
+    return leader?.service.status().stores.map(({ address }) => address) ?? [];
+  }
+}
+
+type ClientEnv = ReturnType<SimulatedWorld['clientEnv']>;
+
+/** Two transactions read the same two keys and write one each. Returns how many commit. */
+async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
+  const both = [db.begin(options), db.begin(options)];
+  for (const txn of both) await txn.getMany(['k0', 'k1']);
+  both.forEach((txn, i) => txn.put(`k${i}`, 'taken'));
+  let commits = 0;
+  for (const txn of both) {
+    const [outcome] = await Promise.allSettled([txn.commit()]);
+    if (outcome.status === 'fulfilled') commits++;
+    else expect(outcome.reason).toMatchObject({ code: 'NOKV_CONFLICT' });
+  }
+  return commits;
+}
+
+describe.each([
+  ['a new cluster', false, { version: 2, isolation: 'serializable' }],
+  ['an existing cluster', true, { version: 1, isolation: 'snapshot' }],
+])('%s', (_name, isLegacy, settings) => {
+  beforeEach(() => {
+    past.createsLegacy = isLegacy;
+  });
+
+  it('gets one identity in every order of starts, also on stores that share no region', async () => {
+    const identities = new Set<number>();
+    for (const seed of range(3)) {
+      const cluster = new Cluster(new SimulatedWorld(seed), 1, 4, seed === 1 ? 3 : 1);
+      const cut = Buffer.from('m');
+      cluster.regions = [
+        { regionId: 5, start: undefined, end: cut, members: [2, 3, 4] },
+        { regionId: 1, start: cut, end: undefined, members: [1] },
+      ];
+      const record = await (await cluster.start(seed)).agreed();
+      expect(record).toMatchObject(settings);
+      identities.add(record.identity);
+    }
+    expect(identities.size).toBe(3);
+  });
+
+  it('refuses a store that is started with its PD by mistake', async () => {
+    const world = new SimulatedWorld(1);
+    const ours = await new Cluster(world, 1, 1, 1).start();
+    const record = await ours.agreed();
+    await world.until(() => ours.registered.length === 1);
+    // The stray store of an existing cluster has no identity yet, and cannot get one: its second member is down.
+    const other = await new Cluster(world, 2, 2, 0).start();
+    other.kill(2);
+    await other.restart(1, { pd: ours.pd });
+    // This one waits for its first start.
+    const fresh = new Cluster(world, 3, 2, 0);
+    await world.settled(fresh.startStore(1, { pd: ours.pd, isFirstStart: true }));
+    const seen = new Set<string>();
+    await world.world.run(4000, () => ours.registered.map((one) => seen.add(one)).length === 0);
+    expect([...seen]).toEqual([ours.address(1)]);
+    expect(ours.records).toEqual([record, record]);
+    for (const { identity } of [...other.records, ...fresh.records]) {
+      expect(identity).not.toBe(record.identity);
+    }
+  });
+
+  it('keeps a store with wrong peers from taking its identity or changing its addresses', async () => {
+    const world = new SimulatedWorld(2);
+    const ours = await new Cluster(world, 1, 2, 0).start();
+    const { identity } = await ours.agreed();
+    const other = await new Cluster(world, 2, 2, 0).start();
+    other.kill(2);
+    const stores = [other.address(1), ours.address(2)].map((address, i) => ({
+      storeId: i + 1,
+      address,
+    }));
+    await other.restart(1, { stores });
+    await world.world.run(3000);
+    expect(other.records[0]?.identity).not.toBe(identity);
+    expect(ours.stores.get(2)?.store.book.addressOf(1)).toBe(ours.address(1));
+    await world.settled((await ours.connect(ours.address(2))).put('a', '1'));
+  });
+});
+
+it('a store that is upgraded and moved at once learns the identity from its peers', async () => {
+  past.createsLegacy = true;
+  const world = new SimulatedWorld(12);
+  const cluster = await new Cluster(world, 1, 2, 0).start();
+  cluster.kill(2);
+  // The others have agreed on an identity while store 2 was away.
+  const first = cluster.stores.get(1)!;
+  await world.settled(first.cluster.merge({ ...first.cluster.record, identity: 77 }));
+  const listen = { host: cluster.host(2), port: PORT + 1 };
+  const moved = `${listen.host}:${listen.port}`;
+  const stores = [cluster.address(1), moved].map((address, i) => ({ storeId: i + 1, address }));
+  await world.settled(cluster.startStore(2, { listen, stores }));
+  expect((await cluster.agreed()).identity).toBe(77);
+  expect(first.store.book.addressOf(2)).toBe(moved);
+});
+
+it('a PD that is rebuilt from empty disks learns the record from the stores', async () => {
+  const world = new SimulatedWorld(3);
+  const cluster = await new Cluster(world, 1, 1, 3).start();
+  await cluster.agreed();
+  await cluster.command((...at) => setIsolation(...at, 'snapshot'));
+  const record = await cluster.agreed();
+  cluster.killPd();
+  await world.settled(Promise.all(range(3).map((member) => cluster.startPd(member, '/new'))));
+  expect(await cluster.agreed()).toEqual({ ...record, version: 2, isolation: 'snapshot' });
+});
+
+it('the members of an empty PD choose the same one of two clusters that call it', async () => {
+  const world = new SimulatedWorld(4);
+  const [pd, a, b] = [
+    new Cluster(world, 1, 0, 3),
+    new Cluster(world, 2, 1, 0),
+    new Cluster(world, 3, 1, 0),
+  ];
+  const options = { pd: pd.pd, isFirstStart: true };
+  await world.settled(Promise.all([a.startStore(1, options), b.startStore(1, options)]));
+  const { identity } = await (await pd.start()).agreed();
+  await world.world.run(3000);
+  const chosen = [a, b].filter(({ records }) => records[0]?.identity === identity);
+  expect(chosen).toHaveLength(1);
+  expect(pd.registered).toEqual([chosen[0]?.address(1)]);
+});
+
+it('add-peer takes an empty store, and refuses one of another cluster', async () => {
+  const world = new SimulatedWorld(5);
+  const ours = await new Cluster(world, 1, 1, 0).start();
+  const other = await new Cluster(world, 2, 2, 0).start();
+  const add = (addr: string) =>
+    ours.command((...at) =>
+      changeMembersOf(...at, { region: 1, store: 2, addr, wait: 9000 }, true),
+    );
+  await expect(add(other.address(2))).rejects.toThrow('belongs to another cluster');
+  const stores = [{ storeId: 2, address: ours.address(2) }];
+  await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
+  expect((await add(ours.address(2))).voters).toEqual([1, 2]);
+  expect((await ours.agreed()).version).toBe(2);
+});
+
+describe('a client', () => {
+  it('does not move to another cluster that takes over the address', async () => {
+    const world = new SimulatedWorld(6);
+    const cluster = await new Cluster(world, 1, 1, 0).start();
+    const db = await cluster.connect();
+    await world.settled(db.put('zone', 'production'));
+    await cluster.restart(1, { workdir: '/staging', isFirstStart: true });
+    await world.settled((await cluster.connect()).put('zone', 'staging'));
+    await expect(world.settled(db.get('zone'))).rejects.toThrow('belongs to another cluster');
+    await cluster.restart(1);
+    expect(Buffer.from((await world.settled(db.get('zone')))!).toString()).toBe('production');
+  });
+
+  it('refuses the watch token of another cluster, and accepts one without an identity', async () => {
+    const world = new SimulatedWorld(7);
+    const db = await (await new Cluster(world, 1, 1, 0).start()).connect();
+    const other = await (await new Cluster(world, 2, 1, 0).start()).connect();
+    await world.settled(db.put('before', '0'));
+    const first = db.watch().next();
+    await world.settled(world.nap(200).then(() => db.put('a', '1').then(() => db.put('b', '2'))));
+    const { token } = (await world.settled(first)).value!;
+    expect(() => other.watch({ after: token })).toThrow('the token belongs to another cluster');
+    for (const after of [token, token.split('~')[0]!]) {
+      const { value } = await world.settled(db.watch({ after }).next());
+      expect(value?.type === 'put' && Buffer.from(value.key).toString()).toBe('b');
+    }
+  });
+
+  it('follows the default isolation of the cluster, unless a transaction names its own', async () => {
+    const world = new SimulatedWorld(8);
+    const cluster = await new Cluster(world, 1, 3, 0).start();
+    const db = await cluster.connect();
+    expect(await world.settled(writeSkew(db))).toBe(1);
+    expect(await world.settled(writeSkew(db, { isolation: 'snapshot' }))).toBe(2);
+    cluster.kill(3);
+    await cluster.command((...at) => setIsolation(...at, 'snapshot'));
+    await world.world.run(2000);
+    expect(await world.settled(writeSkew(db))).toBe(2);
+    expect(await world.settled(writeSkew(db, { isolation: 'serializable' }))).toBe(1);
+    cluster.kill(2);
+    await expect(cluster.command((...at) => setIsolation(...at, 'serializable'))).rejects.toThrow(
+      /store 2 .* cannot be asked.*store 3 .* cannot be asked/,
+    );
+    await world.settled(cluster.startStore(3));
+    expect((await cluster.agreed()).isolation).toBe('snapshot');
+  });
+});
+
+describe('the cluster version', () => {
+  const storeRowFormat = ({ db }: ClusterNode) => db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1)?.[0];
+
+  it('is raised only when all nodes are upgraded, and then keeps older ones out', async () => {
+    past.createsLegacy = true;
+    past.oldStores.add(3);
+    const world = new SimulatedWorld(9);
+    const cluster = await new Cluster(world, 1, 3, 1).start();
+    await world.until(() => cluster.registered.length === 3);
+    const raise = () => cluster.command(raiseVersion);
+    await expect(raise()).rejects.toThrow(/store 3 at \S+ runs an older version$/);
+    past.oldStores.clear();
+    cluster.kill(3);
+    await expect(raise()).rejects.toThrow(/store 3 at \S+ cannot be asked/);
+    await world.settled(cluster.startStore(3));
+    cluster.killPd();
+    await expect(raise()).rejects.toThrow('the control plane cannot be asked');
+    await world.settled(cluster.startPd(1));
+    expect(await cluster.agreed()).toMatchObject({ version: 1, isolation: 'snapshot' });
+    const nodes = () => [...cluster.stores.values(), ...cluster.members.values()];
+    expect(nodes().map(storeRowFormat)).toEqual([1, 1, 1, 1]);
+    expect(nodes().some((node) => node.cluster.allows(2))).toBe(false);
+
+    await raise();
+    expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);
+    expect(nodes().every((node) => node.cluster.allows(2))).toBe(true);
+    expect((await cluster.command(readSettings)).record.isolation).toBe('snapshot');
+    past.oldStores.add(3);
+    await cluster.restart(3);
+    await world.world.run(3000);
+    const first = cluster.stores.get(1)!;
+    expect([2, 3].map((id) => first.store.book.isConnected(id))).toEqual([true, false]);
+    expect(first.server.connections.stores).toBe(1);
+  });
+
+  it('names an upgrade as the fix when a node is too old for a call', async () => {
+    past.createsLegacy = true;
+    const world = new SimulatedWorld(12);
+    const cluster = await new Cluster(world, 1, 1, 0).start();
+    await cluster.agreed();
+    past.oldStores.add(0);
+    await expect(cluster.command(realignTime)).rejects.toMatchObject({
+      message: expect.stringContaining('its version is too old') as string,
+      hint: expect.stringContaining('Upgrade that node') as string,
+    });
+  });
+
+  it('is not raised beyond this build, or by a request for another cluster', async () => {
+    const world = new SimulatedWorld(10);
+    const cluster = await new Cluster(world, 1, 1, 0).start();
+    const record = await cluster.agreed();
+    for (const change of [
+      { version: 3 },
+      { identity: 7, revision: 9 },
+      { identity: 0, revision: 9 },
+    ]) {
+      const call = { kind: 'record', merge: { ...record, ...change } } as const;
+      const asked = cluster.command(([at], asking) => askFor('record', at!, asking, { call }));
+      await expect(asked).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
+    }
+    expect(cluster.records).toEqual([record]);
+  });
+
+  it('once raised, keeps older gateways from changing collections, and serves older clients', async () => {
+    past.createsLegacy = true;
+    const world = new SimulatedWorld(11);
+    const cluster = await new Cluster(world, 1, 1, 0).start();
+    const current = await cluster.connect();
+    past.oldStores.add(0);
+    const old = await cluster.connect();
+    past.oldStores.clear();
+    const head = encodeHead('hash', undefined, new Uint8Array(0), 0);
+    await world.settled(old.put('h', head));
+    await cluster.command(raiseVersion);
+
+    const refusal = { code: 'NOKV_REFUSED', message: expect.stringContaining('gateway') as string };
+    await expect(world.settled(old.put('h', head))).rejects.toMatchObject(refusal);
+    await expect(world.settled(old.put(ELEMENT_ROWS.start, 'x'))).rejects.toMatchObject(refusal);
+    past.oldStores.add(0);
+    const clears = [{ family: FAMILY_DEFAULT, ...ELEMENT_ROWS }];
+    const call = { kind: 'write', conditions: [], clears, operations: [] } as const;
+    const reaping = cluster.command(([at], asking) => askFor('write', at!, asking, { call }));
+    await expect(reaping).rejects.toMatchObject(refusal);
+    await world.settled(current.put('h', head));
+    await world.settled(old.put('plain', 'value').then(() => old.clear()));
+    expect(await world.settled(old.count())).toBe(0);
+  });
+});

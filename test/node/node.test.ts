@@ -1,0 +1,81 @@
+import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { SILENT_LOG } from '../../src/base/env.js';
+import type { Answer, Call } from '../../src/rpc/messages/calls.js';
+import { type ClusterNode, startNode } from '../../src/node/store/node.js';
+import { freePort, freePorts } from '../ports.js';
+
+const envOf = () => createNodeEnv({ log: SILENT_LOG });
+const env = envOf();
+const base = mkdtempSync(join(tmpdir(), 'nokv-node-'));
+const nodes: ClusterNode[] = [];
+
+afterEach(async () => {
+  await Promise.all(nodes.splice(0).map((node) => node.close()));
+  rmSync(base, { recursive: true, force: true });
+});
+
+const bytes = (text: string) => new TextEncoder().encode(text);
+
+describe('startNode', () => {
+  const options = {
+    workdir: join(base, 'alone'),
+    clusterId: 'c',
+    storeId: 1,
+    listen: { host: '127.0.0.1', port: 1 },
+    isFirstStart: true,
+  };
+  const stores = [1, 2, 3].map((storeId) => ({ storeId, address: `127.0.0.1:${storeId}` }));
+
+  it('does not take a store that was begun alone for one of three', async () => {
+    const port = await freePort();
+    const alone = { ...options, listen: { host: '127.0.0.1', port }, stores: stores.slice(0, 1) };
+    const node = await startNode(envOf(), alone);
+    while ([...node.store.peers].length === 0) await env.clock.sleep(1);
+    await node.close();
+    await expect(startNode(envOf(), { ...alone, stores })).rejects.toMatchObject({
+      code: 'NOKV_REFUSED',
+      message: 'Cannot start: the cluster was begun with store 1, not with stores 1, 2, 3',
+    });
+    nodes.push(await startNode(envOf(), alone));
+  });
+
+  it('leaves a workdir alone when it must not listen', async () => {
+    const listen = { host: '0.0.0.0', port: 1 };
+    const started = startNode(envOf(), { ...options, listen, stores });
+    await expect(started).rejects.toMatchObject({ code: 'NOKV_INVALID' });
+    expect(existsSync(options.workdir)).toBe(false);
+  });
+
+  it('serves a region with two others over loopback', async () => {
+    const ports = await freePorts(3);
+    const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
+    for (const { storeId } of stores) {
+      const listen = { host: '127.0.0.1', port: ports[storeId - 1] as number };
+      const workdir = join(base, `store-${storeId}`);
+      const options = { workdir, clusterId: 'c', storeId, listen, stores, isFirstStart: true };
+      nodes.push(await startNode(envOf(), options));
+    }
+    const ask = async (call: Call, number: number): Promise<Answer> => {
+      const command = { client: 1, number, sentMs: 1e15, isRepeated: false };
+      const request = { leftMs: 3000, regionId: 1, rangeVersion: 0, term: 0, command, call };
+      for (;;) {
+        for (const { store } of nodes) {
+          const answer = await store.handle(request, () => false);
+          if (answer.outcome === 'done') return answer;
+        }
+        await env.clock.sleep(20);
+      }
+    };
+    const row = { family: FAMILY_DEFAULT, key: bytes('a'), value: bytes('1') };
+    const put = { type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const;
+    await ask({ kind: 'write', conditions: [], operations: [put] }, 1);
+    const get = { kind: 'get', family: FAMILY_DEFAULT, keys: [bytes('a')], bytesMax: 1e6 } as const;
+    const { result } = await ask({ ...get, at: undefined }, 2);
+    expect(result?.kind === 'get' && result.values[0]?.value).toEqual(bytes('1'));
+  });
+});

@@ -1,0 +1,46 @@
+import { expect, it } from 'vitest';
+import { PD_REGION } from '../../../src/rpc/pd-region.js';
+import { PdWorld } from '../../pd/pd-world.js';
+
+/** How many members have rows and vote, as each of them has it. */
+const votersOf = (pd: PdWorld): number[] =>
+  [...pd.members.values()].map(({ store }) => {
+    const [peer] = [...store.peers].filter(({ regionId }) => regionId === PD_REGION);
+    return peer?.row.members.voters.length ?? 0;
+  });
+
+it('a member that lost its disk takes part again, once it is told to', async () => {
+  const pd = new PdWorld(1);
+  await pd.startAll();
+  const client = pd.client(undefined, 3000);
+  await pd.settled(pd.ask(client));
+  const lost = pd.leader() ?? 1;
+  pd.machine(lost).die({ kind: 'kill' });
+  pd.members.delete(lost);
+  pd.machine(lost).replaceDisk();
+  await expect(pd.settled(pd.start(lost))).rejects.toMatchObject({
+    message: expect.stringContaining('workdir is empty') as string,
+    hint: expect.stringMatching(/member lost its disk, start it with --join/) as string,
+  });
+  pd.machine(lost).die({ kind: 'kill' });
+  await pd.settled(pd.start(lost, false, undefined, true));
+  await pd.until(() => votersOf(pd).join() === '3,3,3');
+  // Now one of the others may go.
+  pd.crash((lost % 3) + 1, 60_000);
+  await pd.settled(pd.ask(client));
+  expect(pd.judge).toMatchObject({ count: 2, problem: '' });
+});
+
+it('one member becomes three', async () => {
+  const pd = new PdWorld(2);
+  await pd.settled(pd.start(1, true, [1]));
+  const client = pd.client(undefined, 3000);
+  await pd.settled(pd.ask(client));
+  await pd.settled(pd.start(2, false, [1, 2, 3], true));
+  await pd.settled(pd.start(3, false, [1, 2, 3], true));
+  await pd.until(() => votersOf(pd).join() === '3,3,3');
+  pd.crash(1, 100);
+  await pd.settled(pd.ask(client));
+  await pd.until(() => votersOf(pd).join() === '3,3,3');
+  expect(pd.judge).toMatchObject({ count: 2, problem: '' });
+});

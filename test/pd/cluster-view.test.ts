@@ -1,0 +1,81 @@
+import { expect, it } from 'vitest';
+import { PastRegions, pictureOf } from '../../src/pd/cluster-view.js';
+import { Registry } from '../../src/pd/registry.js';
+import type { Picture } from '../../src/pd/schedule/snapshot.js';
+import { StoreOrders } from '../../src/pd/store-commands.js';
+import { regionOf, statusOf } from './reports.js';
+
+it('takes no burst for work that lasts, and no new leader for an idle one', () => {
+  const registry = new Registry([], 0);
+  const past = new PastRegions();
+  const loadAfter = (fromMs: number, ms: number, reads: number): number => {
+    const traffic = { reads, writes: 0, readBytes: 0, writtenBytes: 0 };
+    for (let nowMs = fromMs; nowMs <= fromMs + ms; nowMs += 1000) {
+      registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
+      past.look(registry.routes, nowMs);
+    }
+    return past.of(1, fromMs + ms).load;
+  };
+  expect(loadAfter(0, 2_000, 3_000)).toBeLessThan(300);
+  expect(loadAfter(3_000, 120_000, 3_000)).toBeGreaterThan(2_800);
+  expect(loadAfter(124_000, 3_000, 0)).toBeGreaterThan(2_500);
+  expect(loadAfter(128_000, 200_000, 0)).toBeLessThan(10);
+});
+
+it('takes no replica for lost before the leader of its region has spoken once more', () => {
+  const registry = new Registry([], 0);
+  const members = [
+    { peerId: 11, storeId: 1, role: 'voter' },
+    { peerId: 12, storeId: 2, role: 'voter' },
+  ] as const;
+  const region = { ...regionOf(1, '', ''), members };
+  const lostAt = (nowMs: number): readonly number[] | undefined =>
+    pictureOf(registry, new Set(), new PastRegions(), nowMs).regions[0]?.lost;
+  registry.hear(statusOf(1, [region]), 1000);
+  // It was merged away there, or the disk is empty: who leads knows.
+  registry.hear(statusOf(2, []), 1500);
+  expect(lostAt(1600)).toEqual([]);
+  registry.hear(statusOf(1, [region]), 2000);
+  expect(lostAt(2100)).toEqual([2]);
+});
+
+const THREE = [1, 2, 3].map((storeId) => ({
+  peerId: 10 + storeId,
+  storeId,
+  role: 'voter' as const,
+}));
+const pictureAt = (registry: Registry, nowMs: number): Picture =>
+  pictureOf(registry, new Set(), new PastRegions(), nowMs);
+
+it('takes no replica for lost because of an old report, even after a pardon', () => {
+  const registry = new Registry([], 0);
+  // Store 2 reports for the last time, and then a split creates the region.
+  registry.hear(statusOf(2, []), 1_000);
+  registry.pardon(29_000);
+  registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
+  const { regions, stores } = pictureAt(registry, 30_000);
+  expect(regions[0]?.lost).toEqual([]);
+  expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
+});
+
+it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
+  const registry = new Registry([], 0);
+  registry.hear(statusOf(1, [regionOf(1, '', '')]), 1_000);
+  const isStaleAt = (nowMs: number): boolean | undefined =>
+    pictureAt(registry, nowMs).regions[0]?.isStale;
+  expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
+  registry.hear(statusOf(1, []), 2_000);
+  expect(isStaleAt(2_000)).toBe(true);
+});
+
+it('forgets no store while regions that may be on it have not reported', async () => {
+  const registry = new Registry([], 0);
+  const orders = new StoreOrders(registry, [], 60_000, () => Promise.resolve());
+  const removal = { kind: 'stores', step: 'remove', storeId: 2 } as const;
+  registry.hear(statusOf(2, []), 0);
+  registry.hear(statusOf(1, [regionOf(1, '', 'm')]), 20_000);
+  await expect(orders.take(removal, 20_000)).rejects.toThrow('regions that have not reported');
+  registry.hear(statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
+  await orders.take(removal, 21_000);
+  expect([...registry.known.keys()]).toEqual([1]);
+});

@@ -1,0 +1,60 @@
+/** What a leader answers to an order that would come to nothing. */
+import { describe, expect, it } from 'vitest';
+import { ConfState } from '../../../src/raft/core/index.js';
+import { NONE_REFUSED, type RegionRow } from '../../../src/raftstore/region/metadata.js';
+import { memberChangeOf } from '../../../src/raftstore/admin/conf-change.js';
+
+const rowOf = (stores: ReadonlyMap<number, number>): RegionRow => ({
+  regionId: 1,
+  state: 'live',
+  peerId: 101,
+  start: undefined,
+  end: undefined,
+  rangeVersion: 1,
+  memberVersion: 2,
+  stores,
+  addresses: new Map(),
+  members: new ConfState([...stores.keys()]),
+  leaving: new Map(),
+  applied: 1,
+  appliedTerm: 1,
+  origin: 1,
+  maxVersion: 0,
+  nowMs: 0,
+  safePoint: 0,
+  refused: NONE_REFUSED,
+  parents: [],
+  tie: undefined,
+  merged: [],
+  keepsHistory: false,
+  keepFrom: 0,
+});
+const knownAt = (...addresses: string[]) => ({
+  addressOf: (storeId: number) => addresses[storeId - 1] ?? '',
+});
+const added = { kind: 'members', isAdded: true, storeId: 2, peerId: 202, address: '' } as const;
+const removed = { kind: 'members', isAdded: false, storeId: 1, peerId: 0, address: '' } as const;
+
+describe('a leader', () => {
+  it('adds nobody who could not come to it, or whom nobody could reach', () => {
+    const alone = rowOf(new Map([[101, 1]]));
+    const refused = (...addresses: string[]) => memberChangeOf(alone, added, knownAt(...addresses));
+    expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(
+      /^others cannot go to 0.0.0.0:1; .* store 1 /,
+    );
+    expect(refused('10.0.0.1:1', '[::]:1')).toMatch(/^others cannot go to \[::\]:1; .* store 2 /);
+    expect(refused('10.0.0.1:1', '10.0.0.2:1')).toBeTypeOf('object');
+  });
+
+  it('says who could lead in its place', () => {
+    const both = rowOf(
+      new Map([
+        [101, 1],
+        [202, 2],
+      ]),
+    );
+    expect(memberChangeOf(both, removed, knownAt())).toContain('transfer-leader --region 1 --to 2');
+    const alone = rowOf(new Map([[101, 1]]));
+    expect(memberChangeOf(alone, removed, knownAt())).toBe('store 1 is the only member');
+  });
+});

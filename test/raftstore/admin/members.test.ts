@@ -1,0 +1,365 @@
+/** Members that leave a region and join it, while it goes on. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import type { Answer, Call, MembersCall, NodeStatus } from '../../../src/rpc/messages/calls.js';
+import type { RegionRow } from '../../../src/raftstore/region/metadata.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { addressOf, IDS, putCall, StoreGroup } from '../store-group.js';
+
+const utf8 = new TextEncoder();
+
+const votersOf = (group: StoreGroup): number => {
+  const [peer] = [...(group.leader()?.store.peers ?? [])];
+  return peer?.row.members.voters.length ?? 0;
+};
+
+type Change = Pick<MembersCall, 'isAdded' | 'storeId' | 'peerId' | 'replaces'>;
+
+const callOf = (change: Change, address = ''): Call => ({ kind: 'members', ...change, address });
+
+async function change(group: StoreGroup, change: Change, address = ''): Promise<void> {
+  const answer = await group.do(callOf(change, address));
+  expect(answer.failure?.message).toBeUndefined();
+}
+
+/** As the command does: a change that comes while another one is under way is passed over. */
+async function untilChanged(group: StoreGroup, voters: number, call: Change): Promise<void> {
+  for (let i = 0; i < 20 && votersOf(group) !== voters; i++) {
+    await group.do(callOf(call));
+    await group.pass(1000);
+  }
+  expect(votersOf(group)).toBe(voters);
+}
+
+async function askOne(group: StoreGroup, storeId: number, call: Call): Promise<NodeStatus> {
+  const opened = group.stores.get(storeId);
+  if (opened === undefined) throw new Error('it does not run');
+  const { result, failure } = await group.ask(opened, call);
+  if (result?.kind !== 'status') throw new Error(failure?.message);
+  return result.status;
+}
+
+const statusOf = (group: StoreGroup, storeId: number): Promise<NodeStatus> =>
+  askOne(group, storeId, { kind: 'status' });
+
+const peerIdOf = async (group: StoreGroup, storeId: number): Promise<number> =>
+  (await statusOf(group, storeId)).regions[0]?.peerId ?? 0;
+
+function valueAt(group: StoreGroup, storeId: number, key: string): string | undefined {
+  const value = group.stores.get(storeId)?.db.reader.get(FAMILY_DEFAULT, utf8.encode(key), 0);
+  return value === undefined ? undefined : new TextDecoder().decode(value);
+}
+
+describe('members of a region', () => {
+  it('give a store whose disk was lost another replica, which votes when it has caught up', async () => {
+    for (const seed of [1, 2, 3, 4]) {
+      const group = new StoreGroup(seed, { limits: { keptBytes: 2000, keptBytesMax: 4000 } });
+      await group.startAll();
+      for (let i = 0; i < 50; i++) await group.put(`k${i}`, 'first'.padEnd(200, '.'));
+      const leader = group.leader()?.store.options.storeId;
+      const [lost, other] = IDS.filter((id) => id !== leader) as [number, number];
+      group.kill(lost);
+      group.disks.delete(lost);
+      await group.start(lost, true);
+      await group.pass(3000);
+      await change(group, { isAdded: false, storeId: lost, peerId: 0 });
+      await group.until(() => votersOf(group) === 2);
+      await group.pass(3000);
+      const peerId = await peerIdOf(group, lost);
+      await change(group, { isAdded: true, storeId: lost, peerId });
+      for (let i = 0; i < 10; i++) await group.put(`n${i}`, 'meanwhile');
+      await group.until(() => votersOf(group) === 3);
+      expect(valueAt(group, lost, 'k7')).toMatch(/^first/);
+      // Without its vote nothing would go on.
+      group.kill(other, seed);
+      expect((await group.put('last', 'word')).outcome).toBe('done');
+      await group.until(() => valueAt(group, lost, 'last') === 'word');
+      await group.closeAll();
+      await group.startAll(false);
+      expect(await group.get('last')).toBe('word');
+      expect(votersOf(group)).toBe(3);
+      await group.closeAll();
+    }
+  });
+
+  it('do not count one that has no copy yet, however short the log is', async () => {
+    const group = new StoreGroup(5);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader()?.store.options.storeId;
+    const lost = IDS.find((id) => id !== leader) as number;
+    await change(group, { isAdded: false, storeId: lost, peerId: 0 });
+    await group.until(() => votersOf(group) === 2);
+    group.kill(lost);
+    group.disks.delete(lost);
+    await group.start(lost, true);
+    await group.pass(3000);
+    group.isLost = (note) => note.kind === 'piece';
+    const peerId = await peerIdOf(group, lost);
+    await change(group, { isAdded: true, storeId: lost, peerId });
+    await group.pass(10_000);
+    expect(votersOf(group)).toBe(2);
+    group.isLost = () => false;
+    await group.until(() => votersOf(group) === 3);
+    expect(valueAt(group, lost, 'a')).toBe('1');
+    await group.closeAll();
+  });
+
+  it('follow a leader that joined while they were away', async () => {
+    const group = new StoreGroup(12);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader()?.store.options.storeId;
+    const away = IDS.find((id) => id !== leader) as number;
+    group.cutOff.add(away);
+    await group.join(4);
+    const call = { kind: 'join', clusterId: 'test' } as const;
+    const peerId = (await askOne(group, 4, call)).regions[0]?.peerId ?? 0;
+    await change(group, { isAdded: true, storeId: 4, peerId }, addressOf(4));
+    await group.until(() => votersOf(group) === 4);
+    await group.do({ kind: 'lead', storeId: 4 });
+    await group.until(() => group.leader()?.store.options.storeId === 4);
+    await group.put('a', '2');
+    group.cutOff.clear();
+    await group.until(() => valueAt(group, away, 'a') === '2');
+    expect(group.leader()?.store.options.storeId).toBe(4);
+    await group.closeAll();
+  });
+
+  it('let a store go that lives, and take it back', async () => {
+    const group = new StoreGroup(11);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader()?.store.options.storeId;
+    const gone = IDS.find((id) => id !== leader) as number;
+    await change(group, { isAdded: false, storeId: gone, peerId: 0 });
+    await group.until(() => votersOf(group) === 2);
+    await group.put('a', '2');
+    await group.pass(3000);
+    group.kill(gone);
+    await group.start(gone);
+    await group.pass(3000);
+    const peerId = await peerIdOf(group, gone);
+    await change(group, { isAdded: true, storeId: gone, peerId });
+    await group.until(() => votersOf(group) === 3);
+    await group.until(() => valueAt(group, gone, 'a') === '2');
+    await group.closeAll();
+  });
+
+  it('leave nothing of the log on a store that has gone, which would keep that of others, too', async () => {
+    const group = new StoreGroup(12);
+    await group.startAll();
+    for (let i = 0; i < 10; i++) await group.put(`k${i}`, '1');
+    const leader = group.leader()?.store.options.storeId;
+    const gone = IDS.find((id) => id !== leader) as number;
+    const entries = (): number => group.stores.get(gone)?.log.region(1).lastIndex() ?? -1;
+    expect(entries()).toBeGreaterThan(10);
+    await change(group, { isAdded: false, storeId: gone, peerId: 0 });
+    await group.until(() => entries() === 0);
+    await group.pass(1000);
+    group.kill(gone);
+    await group.start(gone);
+    expect(entries()).toBe(0);
+    const peerId = await peerIdOf(group, gone);
+    await change(group, { isAdded: true, storeId: gone, peerId });
+    await group.until(() => valueAt(group, gone, 'k9') === '1');
+    await group.closeAll();
+  });
+
+  it('take a store back under another id each time, without a restart and under load', async () => {
+    for (const seed of [21, 22, 23]) {
+      const group = new StoreGroup(seed);
+      await group.startAll();
+      await group.put('a', '1');
+      const leader = group.leader()?.store.options.storeId;
+      const gone = IDS.find((id) => id !== leader) as number;
+      const ids = new Set([await peerIdOf(group, gone)]);
+      for (let round = 0; round < 3; round++) {
+        const leader = group.leader() as OpenedStore;
+        const puts = Array.from({ length: 40 }, (_, i) =>
+          group.ask(leader, putCall(`k${i}`, `${round}`), group.name(), 60_000),
+        );
+        await untilChanged(group, 2, { isAdded: false, storeId: gone, peerId: 0 });
+        for (const { outcome } of await Promise.all(puts)) expect(outcome).toBe('done');
+        await group.pass(2000);
+        const peerId = await peerIdOf(group, gone);
+        expect(ids).not.toContain(peerId);
+        ids.add(peerId);
+        await untilChanged(group, 3, { isAdded: true, storeId: gone, peerId });
+        await group.until(() => valueAt(group, gone, 'k39') === `${round}`);
+      }
+      group.kill(gone);
+      await group.start(gone);
+      await group.put('a', '2');
+      await group.until(() => valueAt(group, gone, 'a') === '2');
+      expect(await peerIdOf(group, gone)).toBe([...ids].at(-1));
+      await group.closeAll();
+    }
+  });
+
+  it('take in a store that nobody has heard of, whose cluster is known to it from then on', async () => {
+    for (const seed of [31, 32, 33]) {
+      const group = new StoreGroup(seed);
+      await group.startAll();
+      await group.put('a', '1');
+      await group.join(4);
+      await group.pass(3000);
+      group.kill(4, seed);
+      await group.join(4, false);
+      expect(await statusOf(group, 4)).toMatchObject({
+        clusterId: '',
+        stores: [{ storeId: 4 }],
+        regions: [{ problem: expect.stringMatching(/^Waits to be added/) as string }],
+      });
+      const peerId = await peerIdOf(group, 4);
+      await askOne(group, 4, { kind: 'join', clusterId: 'test' });
+      await expect(askOne(group, 4, { kind: 'join', clusterId: 'other' })).rejects.toThrow(
+        /belongs to cluster "test"/,
+      );
+      group.kill(4, seed);
+      await group.join(4);
+      await change(group, { isAdded: true, storeId: 4, peerId }, addressOf(4));
+      await group.until(() => votersOf(group) === 4);
+      await group.until(() => valueAt(group, 4, 'a') === '1');
+      for (const id of [...IDS, 4]) {
+        const { stores } = await statusOf(group, id);
+        expect(stores.map(({ address }) => address).sort()).toEqual([...IDS, 4].map(addressOf));
+      }
+      // Its row has all addresses, and those of the others have its own.
+      await group.closeAll();
+      await group.startAll(false);
+      await group.join(4);
+      await group.put('a', '2');
+      await group.until(() => valueAt(group, 4, 'a') === '2');
+      await group.closeAll();
+    }
+  });
+
+  it('tell a replica that was down, or cut off, while it was removed; it keeps that in mind', async () => {
+    for (const seed of [41, 42, 43]) {
+      const group = new StoreGroup(seed);
+      await group.startAll();
+      await group.put('a', '1');
+      const leader = group.leader()?.store.options.storeId as number;
+      const gone = IDS.find((id) => id !== leader) as number;
+      const before = await peerIdOf(group, gone);
+      if (seed === 41) group.cutOff.add(gone);
+      else group.kill(gone, seed);
+      await change(group, { isAdded: false, storeId: gone, peerId: 0 });
+      await group.until(() => votersOf(group) === 2);
+      await group.pass(5000);
+      if (seed === 41) group.cutOff.delete(gone);
+      else await group.start(gone);
+      const roleOf = async (): Promise<string | undefined> =>
+        (await statusOf(group, gone)).regions[0]?.role;
+      for (let i = 0; i < 50 && (await roleOf()) !== 'removed'; i++) await group.pass();
+      group.kill(gone, seed);
+      group.cutOff.add(gone);
+      await group.start(gone);
+      expect(await roleOf()).toBe('removed');
+      expect(group.stores.get(gone)?.store.idleness).toMatch(/^removed/);
+      const peerId = await peerIdOf(group, gone);
+      expect(peerId).not.toBe(before);
+      group.cutOff.delete(gone);
+      await change(group, { isAdded: true, storeId: gone, peerId });
+      await group.until(() => votersOf(group) === 3);
+      await group.closeAll();
+    }
+  });
+
+  it('change places at one moment, whoever dies on the way, also with the leader', async () => {
+    for (const seed of [51, 52, 53, 54, 55, 56]) {
+      const group = new StoreGroup(seed);
+      await group.startAll();
+      await group.put('a', '1');
+      await group.join(4);
+      await group.pass(3000);
+      const leader = group.leader()?.store.options.storeId as number;
+      const leaves = seed % 2 === 0 ? leader : (IDS.find((id) => id !== leader) as number);
+      const peerId = await peerIdOf(group, 4);
+      await askOne(group, 4, { kind: 'join', clusterId: 'test' });
+      const wanted = { isAdded: true, storeId: 4, peerId, replaces: leaves };
+      await change(group, wanted, addressOf(4));
+      const rowOf = (): RegionRow | undefined =>
+        [...(group.leader()?.store.peers ?? [])].find((peer) => peer.regionId === 1)?.row;
+      const isJoint = (): boolean => (rowOf()?.members.votersOutgoing.length ?? 0) > 0;
+      // Nobody else hears that it may end.
+      group.isLost = isJoint;
+      await group.until(isJoint);
+      expect(votersOf(group)).toBe(3);
+      const now = group.leader()?.store.options.storeId as number;
+      group.kill(now, seed);
+      group.isLost = () => false;
+      await (now === 4 ? group.join(4) : group.start(now));
+      await group.until(() => rowOf()?.stores.size === 3 && rowOf()?.members.learners.length === 0);
+      const members = [...(rowOf()?.stores.values() ?? [])].sort();
+      expect(members).toEqual([...IDS, 4].filter((id) => id !== leaves));
+      expect(rowOf()?.leaving.size).toBe(0);
+      await group.until(() => valueAt(group, 4, 'a') === '1');
+      await group.closeAll();
+    }
+  });
+
+  it('stay when who should take their place is taken out again', async () => {
+    const group = new StoreGroup(61);
+    await group.startAll();
+    await group.put('a', '1');
+    await group.join(4);
+    await group.pass(3000);
+    const leader = group.leader()?.store.options.storeId;
+    const replaces = IDS.find((id) => id !== leader) as number;
+    const peerId = await peerIdOf(group, 4);
+    await askOne(group, 4, { kind: 'join', clusterId: 'test' });
+    group.isLost = (note) => note.kind === 'piece';
+    await change(group, { isAdded: true, storeId: 4, peerId, replaces }, addressOf(4));
+    const stores = (): number =>
+      [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.row.stores.size ??
+      0;
+    await group.until(() => stores() === 4);
+    await change(group, { isAdded: false, storeId: 4, peerId: 0 });
+    await group.until(() => stores() === 3);
+    group.isLost = () => false;
+    await group.pass(5000);
+    expect(votersOf(group)).toBe(3);
+    await group.closeAll();
+  });
+
+  it('are told for sure by who leads, and by nobody who was overruled', async () => {
+    const group = new StoreGroup(13);
+    await group.startAll();
+    await group.put('a', '1');
+    const old = group.leader() as OpenedStore;
+    const term = [...old.store.peers][0]?.term ?? 0;
+    const ask = (opened: OpenedStore, term: number): Promise<Answer> =>
+      group.ask(opened, { kind: 'status' }, undefined, 2000, term);
+    const said = ask(old, term);
+    await group.pass();
+    expect(await said).toMatchObject({ outcome: 'done', result: { kind: 'status' } });
+    group.cutOff.add(old.store.options.storeId);
+    const unsure = ask(old, term);
+    expect((await ask(old, 0)).outcome).toBe('done');
+    await group.pass(3000);
+    expect(await unsure).toMatchObject({ outcome: 'none' });
+    await group.closeAll();
+  });
+
+  it('refuse what would end the region, or makes no sense', async () => {
+    const group = new StoreGroup(12);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader()?.store.options.storeId as number;
+    const [one, other] = IDS.filter((id) => id !== leader) as [number, number];
+    const messageOf = async (call: Change, address = ''): Promise<string | undefined> =>
+      (await group.do(callOf(call, address))).failure?.message;
+    const stranger = { isAdded: true, storeId: 9, peerId: 2 ** 41 };
+    expect(await messageOf(stranger)).toMatch(/nobody knows the address of store 9/);
+    expect(await messageOf(stranger, 'nowhere')).toMatch(/"nowhere" is no address/);
+    expect(await messageOf({ isAdded: false, storeId: 9, peerId: 0 })).toMatch(/is no member/);
+    expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(/is a member/);
+    expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(/leads/);
+    group.kill(one);
+    await group.pass(3000);
+    expect(await messageOf({ isAdded: false, storeId: other, peerId: 0 })).toMatch(/too few/);
+    await group.closeAll();
+  });
+});

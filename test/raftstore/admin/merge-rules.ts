@@ -1,0 +1,276 @@
+/**
+ * The rules that a merge of two regions rests on: for each a short story in which it matters, and a way to switch it off from outside, so that
+ * the story ends differently. Each has cost somebody data: cockroach#36611, tikv#6460, #8301, #8468, #8589.
+ */
+import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
+import type { Tie } from '../../../src/raftstore/region/metadata.js';
+import { Merges } from '../../../src/raftstore/admin/merge.js';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import { Regions } from '../../../src/raftstore/regions.js';
+import type { PeerNote } from '../../../src/rpc/messages/peer.js';
+import { patch, type Undo } from '../../patch.js';
+import { IDS } from '../store-group.js';
+import { askNobody, type Rule } from '../txn/transaction-rules.js';
+import { bytes, type TwoRegions } from '../two-regions.js';
+
+/** The target does not wait for the others. */
+export const countAllAsReady = (): Undo =>
+  patch(
+    Merges.prototype,
+    'hear',
+    (original) =>
+      function (this: Merges, fromStore, note) {
+        const from = note.state === 'ready' ? [1, 2, 3, 4, 5, 6, 7] : [fromStore];
+        for (const storeId of from) original.call(this, storeId, note);
+      },
+  );
+
+/** Who has waited for long gives up, whatever the target does. */
+export const giveUpAlone = (): Undo => {
+  const looks = new WeakMap<Peer, number>();
+  return patch(
+    Merges.prototype,
+    'report',
+    (original) =>
+      function (this: Merges, peer) {
+        original.call(this, peer);
+        const count = (looks.get(peer) ?? 0) + 1;
+        looks.set(peer, count);
+        if (count > 5) peer.merge({ kind: 'raise' });
+      },
+  );
+};
+
+/** A replica says that it is ready, by whichever merge it is tied. */
+const takeAnyTie = (): Undo => {
+  let latest: Tie | undefined;
+  return patch(
+    Merges.prototype,
+    'report',
+    (original) =>
+      function (this: Merges, peer) {
+        const { regionId, row, isLeader } = peer;
+        if (row.tie !== undefined && row.tie.index > (latest?.index ?? 0)) latest = row.tie;
+        const spoken = { regionId, isLeader, row: { ...row, tie: latest }, merge: () => false };
+        if (isLeader) original.call(this, peer);
+        else original.call(this, spoken as unknown as Peer);
+      },
+  );
+};
+
+/** Replicas of regions that were taken in stay beside the copy that has their rows. */
+const coverNothing = (): Undo => patch(Regions.prototype, 'takenBy', () => () => []);
+
+/** They go before the copy is there. */
+const clearFirst = (): Undo =>
+  patch(
+    Regions.prototype,
+    'takenBy',
+    (original) =>
+      function (this: Regions, row) {
+        for (const peer of original.call(this, row)) this.dissolve(peer, false);
+        return [];
+      },
+  );
+
+/** A copy is installed, whoever has its rows. */
+export const waitForNobody = (): Undo => patch(Regions.prototype, 'ownerOf', () => () => undefined);
+
+/** The id of a region that is split off. */
+const UPPER = 9;
+
+const isRaftOf = (note: PeerNote, regionId: number): boolean =>
+  note.kind === 'raft' && note.envelope.regionId === regionId;
+
+/** Raft messages of a region do not reach this store. */
+function lose(two: TwoRegions, regionId: number, storeId: number): void {
+  const id = two.peerOn(storeId, regionId)?.row.peerId;
+  two.group.isLost = (note) =>
+    isRaftOf(note, regionId) && note.kind === 'raft' && note.envelope.message.to === id;
+}
+
+/** Why stores do not run any more; and whether two regions have a key in common on one of them. */
+function problemsOf(two: TwoRegions): string[] {
+  return IDS.flatMap((id) => {
+    const isDouble = two.peerOn(id, 2) !== undefined && two.peerOn(id, 1)?.row.end === undefined;
+    const { failure = '' } = two.group.stores.get(id)?.store ?? {};
+    return [...(failure === '' ? [] : [failure]), ...(isDouble ? [`store ${id} has both`] : [])];
+  });
+}
+
+/** Both regions are led by one store, and a third one is meant. */
+async function begin(two: TwoRegions): Promise<{ leader: number; other: number; late: number }> {
+  const leader = await two.leaderOf(1);
+  await two.lead(2, leader);
+  const [other, late] = IDS.filter((id) => id !== leader) as [number, number];
+  await two.write('z', 'z1');
+  return { leader, other, late };
+}
+
+/** The target has taken the source in, but for one store, which needs a copy of it. */
+async function leaveBehind(two: TwoRegions, late: number): Promise<void> {
+  const { group } = two;
+  const isReady = (): boolean => two.peerOn(late, 2)?.row.tie !== undefined;
+  const id = two.peerOn(late, 1)?.row.peerId;
+  // It says that it is ready, and hears nothing more of the target.
+  group.isLost = (note) =>
+    isReady() && isRaftOf(note, 1) && note.kind === 'raft' && note.envelope.message.to === id;
+  await two.merge();
+  await group.until(() => IDS.every((one) => one === late || two.peerOn(one, 2) === undefined));
+  two.regionOf = () => 1;
+  for (let i = 0; i < 30; i++) await two.write(`y${i}`, 'later'.padEnd(300, '.'));
+}
+
+export const MERGE_RULES: readonly Rule[] = [
+  {
+    story: 'the target waits until every store has all rows of the source',
+    run: async (two) => {
+      const { late } = await begin(two);
+      lose(two, 2, late);
+      await two.write('z', 'z2');
+      await two.merge();
+      await two.group.pass(1_000);
+      two.group.isLost = () => false;
+      await two.group.pass(3_000);
+      return [String(two.isOne), ...problemsOf(two)];
+    },
+    expected: ['true'],
+    switchOff: countAllAsReady,
+  },
+  {
+    story: 'the source is free again only when the target cannot take it in any more',
+    run: async (two) => {
+      const { leader } = await begin(two);
+      const { group } = two;
+      const id = two.peerOn(leader, 1)?.row.peerId ?? 0;
+      // The target's leader has the step in its log, and nobody else.
+      let isTied = false;
+      group.isLost = (note) => {
+        isTied ||= two.peerOn(leader, 2)?.row.tie !== undefined;
+        return isTied && isRaftOf(note, 1);
+      };
+      await two.merge();
+      await group.pass(4_000);
+      const written = await two.write('z', 'z2');
+      // Only with that log somebody may lead.
+      group.isLost = (note) => {
+        if (note.kind !== 'raft' || note.envelope.regionId !== 1) return false;
+        return note.envelope.message.from !== id && note.envelope.message.to !== id;
+      };
+      await group.pass(5_000);
+      group.isLost = () => false;
+      await group.pass(3_000);
+      return [written, String(two.isOne), ...problemsOf(two)];
+    },
+    expected: ['NOKV_BUSY', 'true'],
+    switchOff: giveUpAlone,
+  },
+  {
+    story: 'a replica that is tied by an earlier merge is not taken for one that is ready',
+    run: async (two) => {
+      const { late, other } = await begin(two);
+      const { group } = two;
+      const isOld = (): boolean => two.peerOn(late, 2)?.row.tie !== undefined;
+      const ids = [late, other].map((id) => two.peerOn(id, 2)?.row.peerId);
+      // The other one does not get the tie, and this one hears nothing of the region behind it.
+      group.isLost = (note) => {
+        if (note.kind === 'merge') return true;
+        if (note.kind !== 'raft' || note.envelope.regionId !== 2) return false;
+        return isOld() && note.envelope.message.to === ids[0];
+      };
+      await two.merge();
+      await group.until(isOld);
+      group.isLost = (note) =>
+        isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
+      // Somebody gives it up.
+      const target = two.peerOn(await two.leaderOf(1), 1);
+      target?.merge({ kind: 'raise' });
+      await group.until(() => {
+        const leader = group.leader(2)?.store.options.storeId ?? 0;
+        return two.peerOn(leader, 2)?.row.tie === undefined;
+      });
+      await two.write('z', 'z2');
+      await two.merge();
+      await group.pass(1_000);
+      group.isLost = () => false;
+      await group.pass(3_000);
+      return [String(two.isOne), ...problemsOf(two)];
+    },
+    expected: ['true'],
+    switchOff: takeAnyTie,
+  },
+  {
+    story: 'a copy of the target takes the place of the source that a store still has',
+    run: async (two) => {
+      const { late } = await begin(two);
+      await leaveBehind(two, late);
+      two.group.isLost = () => false;
+      await two.group.pass(8_000);
+      return [String(two.isOne), ...problemsOf(two)];
+    },
+    expected: ['true'],
+    switchOff: coverNothing,
+  },
+  {
+    story: 'a store that dies while it installs such a copy still has what it had',
+    run: async (two) => {
+      const { late, other } = await begin(two);
+      await leaveBehind(two, late);
+      two.group.isLost = () => false;
+      let isInstalling = false;
+      const undo = patch(ClusterDb.prototype, 'installRows', () => () => {
+        isInstalling = true;
+        return new Promise(() => undefined);
+      });
+      await two.group.until(() => isInstalling);
+      await two.group.pass(1_000);
+      undo();
+      two.group.kill(late);
+      await two.group.start(late);
+      const regions = IDS.filter((id) => id === late).map((id) => two.peerOn(id, 2)?.row.tie);
+      await two.lead(1, other);
+      await two.group.pass(8_000);
+      return [String(regions[0] !== undefined), String(two.isOne), ...problemsOf(two)];
+    },
+    expected: ['true', 'true'],
+    switchOff: clearFirst,
+  },
+  {
+    story: 'a copy of a region that was split off behind the merge waits for the source to go',
+    run: async (two) => {
+      const { late } = await begin(two);
+      await leaveBehind(two, late);
+      const peers = [];
+      for (const storeId of IDS) peers.push({ storeId, peerId: await two.join(storeId, UPPER) });
+      const call = { kind: 'split', key: bytes('p'), regionId: UPPER, peers } as const;
+      await two.group.do(call, undefined, 1);
+      let isDouble = false;
+      for (let i = 0; i < 50; i++) {
+        await two.group.pass(100);
+        const [source, upper] = [two.peerOn(late, 2), two.peerOn(late, UPPER)];
+        isDouble ||= source !== undefined && upper !== undefined;
+      }
+      two.group.isLost = () => false;
+      await two.group.until(() => two.peerOn(late, UPPER) !== undefined);
+      two.regionOf = () => UPPER;
+      return [String(isDouble), await two.read('z'), ...problemsOf(two)];
+    },
+    expected: ['false', 'z1'],
+    switchOff: waitForNobody,
+  },
+  {
+    story: 'what was written at the target is later than what was read at the source',
+    run: async (two) => {
+      await begin(two);
+      const moment = await two.timestamp();
+      const before = await two.read('z', moment);
+      await two.merge();
+      await two.group.until(() => two.isOne);
+      two.regionOf = () => 1;
+      await two.write('z', 'z2');
+      return [before, await two.read('z', moment), await two.read('z')];
+    },
+    expected: ['z1', 'z1', 'z2'],
+    switchOff: askNobody,
+  },
+];

@@ -1,0 +1,244 @@
+/** A region becomes part of its neighbour, step by step, as whoever orders it does. What must not go wrong on the way: merge-rules.ts. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
+import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/region/store-rows.js';
+import { problemOf } from '../../../src/raftstore/status/store-status.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import type { Answer, Call, CommandId } from '../../../src/rpc/messages/calls.js';
+import { IDS, putCall } from '../store-group.js';
+import { bytes, TwoRegions } from '../two-regions.js';
+
+async function mergeAll(two: TwoRegions): Promise<void> {
+  expect(await two.merge()).toBe('');
+  await two.group.until(() => two.isOne);
+  two.regionOf = () => 1;
+}
+
+/** Without waiting for a leader of the region. */
+async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<Answer> {
+  const opened = two.group.leader(1) as OpenedStore;
+  let answer: Answer | undefined;
+  void two.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
+    answer = given;
+  });
+  await two.group.until(() => answer !== undefined);
+  return answer as unknown as Answer;
+}
+
+describe('a region that becomes part of its neighbour', () => {
+  it('brings all rows with it, and those of earlier moments', async () => {
+    const two = await new TwoRegions(11).start();
+    for (const key of ['a', 'm', 'z']) await two.write(key, `${key}1`);
+    const before = await two.timestamp();
+    await two.write('z', 'z2');
+    await mergeAll(two);
+    expect([await two.read('a'), await two.read('m'), await two.read('z')]).toEqual([
+      ...['a1', 'm1', 'z2'],
+    ]);
+    expect(await two.read('z', before)).toBe('z1');
+    expect(await two.write('z', 'z3')).toBe('done');
+    expect(await two.read('z')).toBe('z3');
+    // Who still knows it finds out.
+    const { failure } = await askAny(two, 2, putCall('z', 'x'));
+    expect(failure?.code).toBe('NOKV_EPOCH');
+    await two.close();
+  });
+
+  it('leaves nothing of itself on the stores, also when they lose power', async () => {
+    const two = await new TwoRegions(12).start();
+    await two.write('z', 'z1');
+    await mergeAll(two);
+    for (const id of IDS) two.group.kill(id, id);
+    await two.group.startAll(false);
+    const isGone = ({ db, log }: OpenedStore): boolean => {
+      const store = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) as Uint8Array;
+      const isNamed = decodeStoreRow(store, '').regions.includes(2);
+      return !isNamed && !log.knows(2) && !db.reader.get(FAMILY_SYSTEM, regionKey(2), 1);
+    };
+    await two.group.until(() => [...two.group.stores.values()].every(isGone));
+    expect(await two.read('z')).toBe('z1');
+    for (const id of IDS) two.group.kill(id);
+    await two.group.startAll(false);
+    expect([await two.read('z'), two.isOne]).toEqual(['z1', true]);
+    await two.close();
+  });
+
+  it('knows the writes of both that are sent again', async () => {
+    const two = await new TwoRegions(13).start();
+    const { group } = two;
+    await two.write('a', '1');
+    const name: CommandId = { ...group.name(), sentMs: group.clock.monotonicMs() };
+    expect((await group.do(putCall('z', 'first'), name, 2)).outcome).toBe('done');
+    expect(await two.write('z', 'second')).toBe('done');
+    await mergeAll(two);
+    const again = { ...name, isRepeated: true };
+    expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('done');
+    expect(await two.read('z')).toBe('second');
+    // Another leader knows them, too.
+    await two.lead(1, IDS.find((id) => id !== group.leader(1)?.store.options.storeId) ?? 1);
+    expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('done');
+    expect(await two.read('z')).toBe('second');
+    // Who has begun anew cannot say it any more, and does nothing.
+    for (const id of IDS) group.kill(id);
+    await group.startAll(false);
+    expect((await group.do(putCall('z', 'first'), again, 1)).outcome).toBe('unknown');
+    expect(await two.read('z')).toBe('second');
+    await two.close();
+  });
+
+  it('brings locks and outcomes of transactions with it', async () => {
+    const two = await new TwoRegions(14).start();
+    const [first, second] = [
+      two.transaction(await two.timestamp(), 'a'),
+      two.transaction(await two.timestamp(), 'z'),
+    ];
+    await two.lock(first, 'a', 'new');
+    await two.lock(first, 'x', 'new');
+    await two.lock(second, 'z', 'never');
+    await two.lock(second, 'b', 'never');
+    expect(await two.settle(second, 'z', 'roll-back')).toBe('rolled-back');
+    await mergeAll(two);
+    expect([await two.read('x'), await two.read('b')]).toEqual([
+      ...['NOKV_KEY_LOCKED', 'NOKV_KEY_LOCKED'],
+    ]);
+    const version = await two.timestamp();
+    expect(await two.settle(first, 'a', 'commit', version)).toBe('committed');
+    // Its row is in the same region now.
+    expect([await two.read('a'), await two.read('x')]).toEqual(['new', 'new']);
+    expect(await two.settle(second, 'z', 'commit', version)).toBe('rolled-back');
+    expect([await two.read('z'), await two.read('b')]).toEqual(['-', '-']);
+    await two.close();
+  });
+
+  it('goes on with a scan of the moment that it has named', async () => {
+    const two = await new TwoRegions(15).start();
+    for (const key of ['m', 'n', 'o']) await two.write(key, '1');
+    const page = { kind: 'scan', family: FAMILY_DEFAULT, end: undefined, bytesMax: 1e6 } as const;
+    const how = { isReverse: false, isKeysOnly: false, rowsMax: 1 };
+    const first = await two.ask('m', { ...page, ...how, start: bytes('m'), at: undefined });
+    if (first.result?.kind !== 'scan') throw new Error('no page');
+    const { at } = first.result;
+    expect(at.regionId).toBe(2);
+    await mergeAll(two);
+    await two.write('n', '2');
+    const rest = await two.ask('m', { ...page, ...how, rowsMax: 9, start: bytes('n'), at });
+    const rows = rest.result?.kind === 'scan' ? rest.result.rows : [];
+    expect(rows.map(({ value }) => Buffer.from(value).toString())).toEqual(['1', '1']);
+    await two.close();
+  });
+
+  it('is free again when a store does not get so far in time', async () => {
+    const two = await new TwoRegions(16).start();
+    await two.write('z', '1');
+    const leader = await two.leaderOf(2);
+    const late = IDS.find((id) => id !== leader) ?? 1;
+    const id = two.peerOn(late, 2)?.row.peerId;
+    two.group.isLost = (note) =>
+      note.kind === 'raft' && note.envelope.regionId === 2 && note.envelope.message.to === id;
+    expect(await two.merge()).toBe('');
+    await two.group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    expect([await two.write('z', '2'), await two.read('z')]).toEqual(['NOKV_BUSY', 'NOKV_BUSY']);
+    await two.group.until(() => two.peerOn(leader, 2)?.row.tie === undefined);
+    expect([await two.write('z', '2'), await two.read('z')]).toEqual(['done', '2']);
+    two.group.isLost = () => false;
+    await mergeAll(two);
+    expect(await two.read('z')).toBe('2');
+    await two.close();
+  });
+
+  it('leaves nothing on a store that was a member before, whether that knows it or not', async () => {
+    for (const isTold of [true, false]) {
+      const two = await new TwoRegions(18).start();
+      const { group } = two;
+      const leader = await two.leaderOf(1);
+      await two.lead(2, leader);
+      const former = IDS.find((id) => id !== leader) ?? 1;
+      if (!isTold) group.cutOff.add(former);
+      const leave = { kind: 'members', isAdded: false, storeId: former, peerId: 0 } as const;
+      const isMember = (regionId: number): boolean =>
+        [...(two.peerOn(leader, regionId)?.row.stores.values() ?? [])].includes(former);
+      for (const regionId of [1, 2]) {
+        await group.do({ ...leave, address: '' }, undefined, regionId);
+        await group.until(() => !isMember(regionId));
+      }
+      await two.merge();
+      await group.until(() => two.peerOn(leader, 2) === undefined);
+      group.cutOff.clear();
+      const isGone = (): boolean => {
+        const reader = group.stores.get(former)?.db.reader;
+        return reader?.get(FAMILY_SYSTEM, regionKey(2), 1) === undefined;
+      };
+      await group.until(isGone, 400);
+      await two.close();
+    }
+  });
+
+  it('is soon free again when a store dies on the way, and says for what it waits when it cannot be', async () => {
+    const two = await new TwoRegions(19).start();
+    const { group } = two;
+    const leader = await two.leaderOf(1);
+    await two.lead(2, leader);
+    const [other, third] = IDS.filter((id) => id !== leader) as [number, number];
+    group.isLost = (note) => note.kind === 'merge';
+    await two.merge();
+    await group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    group.isLost = () => false;
+    group.kill(other);
+    await group.until(() => two.peerOn(leader, 2)?.row.tie === undefined, 15);
+    expect(await two.write('z', '2')).toBe('done');
+    await group.start(other);
+    await group.pass(1_000);
+    group.isLost = (note) => note.kind === 'merge' && note.note.state === 'ready';
+    await two.merge();
+    await group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    for (const id of [other, third]) group.cutOff.add(id);
+    const problem = (): string => {
+      const peer = two.peerOn(leader, 2);
+      return peer === undefined ? '' : problemOf(peer);
+    };
+    await group.until(() => problem() !== '');
+    expect(problem()).toBe('waits for region 1, which takes it in or sets it free');
+    group.cutOff.clear();
+    await group.until(() => two.peerOn(leader, 2)?.row.tie === undefined);
+    expect(problem()).toBe('');
+    await two.close();
+  });
+
+  it('is refused while a store is away, or for one that is no neighbour', async () => {
+    const two = await new TwoRegions(17).start();
+    const leader = await two.leaderOf(2);
+    const away = IDS.find((id) => id !== leader) ?? 1;
+    two.group.cutOff.add(away);
+    expect(await two.merge()).toBe(`Cannot merge: store ${away} does not answer`);
+    const other = await two.group.do({ kind: 'merge', into: 7 }, undefined, 2);
+    expect(other.failure?.message).toBe('Cannot merge: region 7 is not on the same stores');
+    expect(await two.write('z', '2')).toBe('done');
+    await two.close();
+  });
+
+  it.each([1, 2, 3, 4, 5, 6, 7, 8])(
+    'comes to one end, whoever dies on the way, seed %i',
+    async (seed) => {
+      const two = await new TwoRegions(100 + seed).start();
+      const { group } = two;
+      for (const key of ['a', 'z']) await two.write(key, '1');
+      await two.merge();
+      // One after the other, at other moments each time.
+      for (let i = 0; i < 6; i++) {
+        for (let turns = (seed * 7 + i * 5) % 23; turns > 0; turns--) await group.clock.nextTurn();
+        const id = IDS[(seed + i) % 3] as number;
+        group.kill(id, seed % 2 === 0 ? undefined : seed);
+        await group.start(id);
+      }
+      await group.pass(8_000);
+      const isTied = IDS.some((id) => two.peerOn(id, 2)?.row.tie !== undefined);
+      const count = IDS.filter((id) => two.peerOn(id, 2) !== undefined).length;
+      expect([isTied, count === 0 || count === 3]).toEqual([false, true]);
+      if (count === 0) two.regionOf = () => 1;
+      expect([await two.read('a'), await two.read('z')]).toEqual(['1', '1']);
+      expect(await two.write('z', '2')).toBe('done');
+      expect([...group.stores.values()].map(({ store }) => store.failure)).toEqual(['', '', '']);
+      await two.close();
+    },
+  );
+});

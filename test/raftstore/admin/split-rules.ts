@@ -1,0 +1,162 @@
+/**
+ * The rules that keep a region whole which was split, lost a member, or came as a copy: as merge-rules.ts has those of merges. Each has cost
+ * somebody data: cockroach#2944, #7600, #16749, tikv#866, #1262, #7475, #19870.
+ */
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { Regions } from '../../../src/raftstore/regions.js';
+import type { PeerNote } from '../../../src/rpc/messages/peer.js';
+import { patch, type Undo } from '../../patch.js';
+import { waitForNobody } from './merge-rules.js';
+import { IDS } from '../store-group.js';
+import type { Rule } from '../txn/transaction-rules.js';
+import { bytes, type TwoRegions } from '../two-regions.js';
+
+/** The id of a region that is split off. */
+const UPPER = 9;
+
+/** Whom the split names, it brings to life. */
+const bearAll = (): Undo =>
+  patch(
+    Regions.prototype,
+    'waitingPeer',
+    (original) =>
+      function (this: Regions, regionId) {
+        return named.get(`${this.store.storeId} ${regionId}`) ?? original.call(this, regionId);
+      },
+  );
+/** By store and region: the replica of a split on the store that a story is about. */
+const named = new Map<string, number>();
+
+/** A replica takes part again, whichever id a message has. */
+const welcomeAll = (): Undo =>
+  patch(
+    Regions.prototype,
+    'welcome',
+    (original) =>
+      function (this: Regions, regionId) {
+        return original.call(this, regionId, this.waitingPeer(regionId));
+      },
+  );
+
+/** Only the newest version of a row stays, whatever the region says. */
+const keepNothing = (): Undo =>
+  patch(Regions.prototype, 'historyOf', () => () => Number.MAX_SAFE_INTEGER);
+
+interface Late {
+  readonly storeId: number;
+  /** Of its replica of the new region. */
+  readonly peerId: number;
+}
+
+/** The first region is split at "d", and one of its stores does not hear of it. `before`: the stores have replicas, the order is not given. */
+async function splitWithout(
+  two: TwoRegions,
+  before: (late: Late) => Promise<void> = () => Promise.resolve(),
+): Promise<Late> {
+  const storeId = IDS.find((id) => id !== two.group.leader(1)?.store.options.storeId) ?? 1;
+  const peers = [];
+  for (const id of IDS) peers.push({ storeId: id, peerId: await two.join(id, UPPER) });
+  const late = { storeId, peerId: peers.find((one) => one.storeId === storeId)?.peerId ?? 0 };
+  await before(late);
+  const own = two.peerOn(storeId, 1)?.row.peerId;
+  two.group.isLost = (note) =>
+    note.kind === 'raft' && note.envelope.regionId === 1 && note.envelope.message.to === own;
+  await two.group.do({ kind: 'split', key: bytes('d'), regionId: UPPER, peers }, undefined, 1);
+  two.regionOf = (key) => (key < 'd' ? 1 : key < 'm' ? UPPER : 2);
+  return late;
+}
+
+/** Overwrites rows until who is behind needs a copy. */
+async function writeMuch(two: TwoRegions, key: string): Promise<void> {
+  for (let i = 0; i < 30; i++) await two.write(`${key}${i}`, 'later'.padEnd(300, '.'));
+}
+
+export const SPLIT_RULES: readonly Rule[] = [
+  {
+    story: 'a replica that was given up is not brought to life by a split that names it',
+    run: async (two) => {
+      const { group } = two;
+      await two.write('f', '1');
+      const late = await splitWithout(two, async ({ storeId, peerId }) => {
+        named.set(`${storeId} ${UPPER}`, peerId);
+        const opened = group.stores.get(storeId) as OpenedStore;
+        let isForgotten = false;
+        // With it goes what it may have voted.
+        void group
+          .ask(opened, { kind: 'forget', peerId }, undefined, 2000, 0, UPPER)
+          .then(() => (isForgotten = true));
+        await group.until(() => isForgotten);
+      });
+      group.isLost = () => false;
+      await group.until(() => two.peerOn(late.storeId, 1)?.row.rangeVersion === 2);
+      const hasIt = two.peerOn(late.storeId, UPPER) !== undefined;
+      return [String(hasIt), await two.read('f')];
+    },
+    expected: ['false', '1'],
+    switchOff: bearAll,
+  },
+  {
+    story: 'a copy of the new region waits until the old one has given up its rows',
+    run: async (two) => {
+      const { group } = two;
+      await two.write('f', '1');
+      const { storeId } = await splitWithout(two);
+      await writeMuch(two, 'e');
+      let isDouble = false;
+      for (let i = 0; i < 50; i++) {
+        await group.pass(100);
+        const isWhole = two.peerOn(storeId, 1)?.row.rangeVersion === 1;
+        isDouble ||= isWhole && two.peerOn(storeId, UPPER) !== undefined;
+      }
+      group.isLost = () => false;
+      await group.until(() => two.peerOn(storeId, UPPER) !== undefined);
+      return [String(isDouble), await two.read('f')];
+    },
+    expected: ['false', '1'],
+    switchOff: waitForNobody,
+  },
+  {
+    story: 'a late message does not bring a removed replica back',
+    run: async (two) => {
+      const { group } = two;
+      const leader = await two.leaderOf(1);
+      const storeId = IDS.find((id) => id !== leader) ?? 1;
+      const old = two.peerOn(storeId, 1)?.row.peerId;
+      const notes: PeerNote[] = [];
+      group.isLost = (note) => {
+        if (note.kind === 'raft' && note.envelope.message.to === old) notes.push(note);
+        return false;
+      };
+      await two.write('a', '1');
+      const change = { kind: 'members', isAdded: false, storeId, peerId: 0, address: '' } as const;
+      await group.do(change, undefined, 1);
+      await group.until(() => two.peerOn(storeId, 1) === undefined);
+      await group.pass(1_000);
+      group.stores.get(storeId)?.store.receive(leader, notes);
+      const there = [...(group.stores.get(storeId)?.store.peers ?? [])];
+      return [String(there.some(({ regionId }) => regionId === 1))];
+    },
+    expected: ['false'],
+    switchOff: welcomeAll,
+  },
+  {
+    story: 'versions that came with a copy stay as long as somebody may read them',
+    run: async (two) => {
+      const { group } = two;
+      const leader = await two.leaderOf(1);
+      const storeId = IDS.find((id) => id !== leader) ?? 1;
+      group.cutOff.add(storeId);
+      await two.write('a', '1');
+      const moment = await two.timestamp();
+      await two.write('a', '2');
+      await writeMuch(two, 'b');
+      group.cutOff.clear();
+      await group.until(() => (two.peerOn(storeId, 1)?.row.applied ?? 0) > 30);
+      await two.lead(1, storeId);
+      await two.compactAll();
+      return [await two.read('a', moment), await two.read('a')];
+    },
+    expected: ['1', '2'],
+    switchOff: keepNothing,
+  },
+];

@@ -1,0 +1,137 @@
+/** What a region tells of its changes, question by question. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import type { ChangePlace, ChangesCall, ChangesResult } from '../../../src/rpc/messages/changes.js';
+import type { StoreGroup } from '../store-group.js';
+import { bytes, TwoRegions } from '../two-regions.js';
+
+const text = (key: Uint8Array | undefined): string => new TextDecoder().decode(key);
+const NOWHERE: ChangePlace = { version: 0, key: undefined };
+
+function changesCall(after: ChangePlace, more: Partial<ChangesCall> = {}): ChangesCall {
+  const range = { family: FAMILY_DEFAULT, start: undefined, end: bytes('m') };
+  const limits = { sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 1e6 };
+  return { kind: 'changes', ...range, after, ...limits, ...more };
+}
+
+/** Of the first region; or the code of an error. */
+async function ask(
+  group: StoreGroup,
+  after: ChangePlace,
+  more: Partial<ChangesCall> = {},
+): Promise<ChangesResult | string> {
+  const { result, failure } = await group.do(changesCall(after, more));
+  return result?.kind === 'changes' ? result : (failure?.code ?? '');
+}
+
+const shown = (found: ChangesResult | string): string =>
+  typeof found === 'string'
+    ? found
+    : found.rows.map((row) => `${text(row.key)}${row.value ? `=${text(row.value)}` : '-'}`).join();
+
+async function told(world: TwoRegions, after = NOWHERE): Promise<ChangesResult> {
+  const found = await ask(world.group, after);
+  if (typeof found === 'string') throw new Error(found);
+  return found;
+}
+
+describe('changes of a region', () => {
+  it('come in pages, also in the middle of a version', async () => {
+    const world = await new TwoRegions(1).start();
+    const { group } = world;
+    await world.write('a', '1');
+    const { to } = await told(world);
+    const operations = ['d', 'b', 'c'].map((key) => {
+      const row = { family: FAMILY_DEFAULT, key: bytes(key), value: bytes('2') };
+      return { type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const;
+    });
+    await group.do({ kind: 'write', conditions: [], operations }, group.name());
+    await world.write('b', '3');
+    const pages: string[] = [];
+    for (let after = to; pages.length < 6;) {
+      const page = await ask(group, after, { bytesMax: 1 });
+      if (typeof page === 'string' || page.rows.length === 0) break;
+      pages.push(`${shown(page)} ${text(page.to.key)}`);
+      after = page.to;
+    }
+    expect(pages).toEqual(['b=2 b', 'c=2 c', 'd=2 ', 'b=3 ']);
+    // Nothing but that there is something.
+    expect(await ask(group, to, { bytesMax: 0 })).toMatchObject({ rows: [], to });
+    await world.close();
+  });
+
+  it('are found in the stored rows when the log has them no more, until history goes', async () => {
+    const world = await new TwoRegions(2, { limits: { keptBytes: 1, keptBytesMax: 1 } }).start();
+    const { group } = world;
+    await world.write('a', '1');
+    const { to } = await told(world);
+    for (const [key, value] of [
+      ['b', '1'],
+      ['a', '2'],
+      ['b', '2'],
+    ] as const) {
+      await world.write(key, value);
+    }
+    const del = { type: 'del', family: FAMILY_DEFAULT, key: bytes('a') } as const;
+    await group.do({ kind: 'write', conditions: [], operations: [del] }, group.name());
+    const all = 'b=1,a=2,b=2,a-';
+    expect(shown(await ask(group, to))).toBe(all);
+    await group.pass(3_000);
+    // Another leader, which has nothing in memory.
+    const leader = await world.leaderOf(1);
+    group.kill(leader);
+    await group.until(() => group.leader(1) !== undefined);
+    await world.compactAll();
+    expect(shown(await ask(group, to))).toBe(all);
+    const safePoint = await world.timestamp();
+    world.pd.points = { safePoint, released: safePoint };
+    await group.pass(5_000);
+    await world.compactAll();
+    expect(shown(await ask(group, to))).toBe('NOKV_HISTORY_GONE');
+    await world.close();
+  });
+
+  it('wait for a transaction that is being committed, and say when it takes long', async () => {
+    const world = await new TwoRegions(3).start();
+    const { group } = world;
+    await world.write('a', '1');
+    const { to } = await told(world);
+    const transaction = world.transaction(await world.timestamp(), 'b');
+    await world.lock(transaction, 'b', 'x');
+    await world.write('c', '2');
+    expect(shown(await ask(group, to, { waitMs: 1_000 }))).toBe('NOKV_KEY_LOCKED');
+    const version = await world.timestamp();
+    await world.settle(transaction, 'b', 'commit', version);
+    const found = await told(world, to);
+    expect(shown(found)).toBe('c=2,b=x');
+    expect(found.rows[1]?.version).toBe(version);
+    await world.close();
+  });
+
+  it('are over up to a version that another region has, whoever leads and however clocks go', async () => {
+    const world = await new TwoRegions(4).start();
+    const { group, pd } = world;
+    await world.write('a', '1');
+    await world.write('z', '1');
+    const goal = (await world.timestamp()) + 5;
+    expect(await ask(group, NOWHERE, { upTo: goal, waitMs: 2_000 })).toMatchObject({
+      to: { version: goal },
+    });
+    // The next leader hears of no timestamp, and goes on alone: behind that all the same.
+    pd.isAway = true;
+    group.kill(await world.leaderOf(1));
+    await group.until(() => group.leader(1) !== undefined);
+    await world.write('a', '2');
+    const found = await told(world, { version: goal, key: undefined });
+    expect(shown(found)).toBe('a=2');
+    expect(found.rows[0]?.version).toBeGreaterThan(goal);
+    // A place that nobody can have been told of.
+    const late = { version: goal + 2 ** 40, key: undefined };
+    // Only PD can prove that.
+    expect(await ask(group, late)).toBe('NOKV_BUSY');
+    pd.isAway = false;
+    await group.pass(2_000);
+    expect([await ask(group, late), await ask(group, late)]).toEqual(['NOKV_BUSY', 'NOKV_INVALID']);
+    await world.close();
+  });
+});

@@ -1,0 +1,77 @@
+/** Regions that nobody uses cost nothing, and are there at once when somebody comes, or when a store has died. */
+import { describe, expect, it } from 'vitest';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import { IDS, TICK_MS } from '../store-group.js';
+import { TwoRegions } from '../two-regions.js';
+
+const REST_TICKS = 20;
+
+function peersOf(two: TwoRegions, regionId: number): Peer[] {
+  return [...two.group.stores.values()].flatMap(({ store }) =>
+    [...store.peers].filter((peer) => peer.regionId === regionId),
+  );
+}
+
+const restingIn = (two: TwoRegions, regionId: number): number =>
+  peersOf(two, regionId).filter(({ restUntilMs }) => restUntilMs > 0).length;
+
+async function rested(seed: number): Promise<TwoRegions> {
+  const two = await new TwoRegions(seed, { restTicks: REST_TICKS }).start();
+  await two.write('a', '1');
+  await two.write('z', '1');
+  await two.group.until(() => restingIn(two, 1) === 3 && restingIn(two, 2) === 3);
+  return two;
+}
+
+describe('a region that nobody uses', () => {
+  it('says nothing for minutes, and keeps its leader', async () => {
+    const two = await rested(1);
+    const terms = peersOf(two, 1).map(({ term }) => term);
+    let said = 0;
+    two.group.isLost = (note) => {
+      if (note.kind === 'raft') said++;
+      return false;
+    };
+    await two.group.pass(180_000);
+    expect(said).toBe(0);
+    expect(restingIn(two, 1)).toBe(3);
+    expect(peersOf(two, 1).map(({ term }) => term)).toEqual(terms);
+    expect([await two.read('a'), await two.write('a', '2'), await two.read('a')]).toEqual([
+      ...['1', 'done', '2'],
+    ]);
+    expect(restingIn(two, 1)).toBe(0);
+    expect(restingIn(two, 2)).toBe(3);
+    await two.close();
+  });
+
+  it.each(['dies', 'is cut off'])(
+    'gets another leader when the store of its own %s',
+    async (how) => {
+      const two = await rested(2);
+      const leader = two.group.leader(1)?.store.options.storeId ?? 0;
+      if (how === 'dies') two.group.kill(leader);
+      else two.group.cutOff.add(leader);
+      const isLed = (): boolean =>
+        peersOf(two, 1).some((peer) => peer.isLeader && peer.storeOf(peer.row.peerId) !== leader);
+      await two.group.until(isLed, 30);
+      two.group.cutOff.clear();
+      if (how === 'dies') await two.group.start(leader);
+      expect(await two.write('a', '2')).toBe('done');
+      await two.group.until(() => restingIn(two, 1) === 3);
+      await two.close();
+    },
+  );
+
+  it('does not rest while a member is behind, and wakes one that comes back', async () => {
+    const two = await new TwoRegions(3, { restTicks: REST_TICKS }).start();
+    await two.write('a', '0');
+    const away = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
+    two.group.cutOff.add(away);
+    await two.write('a', '1');
+    await two.group.pass(10 * REST_TICKS * TICK_MS);
+    expect(restingIn(two, 1)).toBe(0);
+    two.group.cutOff.clear();
+    await two.group.until(() => restingIn(two, 1) === 3);
+    await two.close();
+  });
+});

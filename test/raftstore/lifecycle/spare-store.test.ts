@@ -1,0 +1,21 @@
+import { expect, it } from 'vitest';
+import { StoreGroup } from '../store-group.js';
+
+it('a store that has none of the first regions waits to be added, also behind a restart', async () => {
+  const region = { regionId: 1, start: undefined, end: undefined, members: [1, 2] };
+  const group = new StoreGroup(1, { regions: [region] });
+  await group.start(3, true);
+  // It hears of the members before these have agreed.
+  for (const storeId of region.members) {
+    const note = { regionId: 1, storeId, peerId: 10 + storeId, kept: undefined, isStarted: false };
+    group.stores.get(3)?.store.receive(storeId, [{ kind: 'first-start', note }]);
+  }
+  await group.pass(1000);
+  for (let life = 0; life < 2; life++) {
+    expect(group.stores.get(3)?.store.idleness).toContain('Waits to be added');
+    group.kill(3);
+    await group.start(3);
+    await group.pass(1000);
+  }
+  await group.closeAll();
+});

@@ -1,0 +1,146 @@
+/** Replicas tell a digest of their rows at one moment, each from its own. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
+import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
+import type { Answer, DigestCall, ReadMoment } from '../../../src/rpc/messages/calls.js';
+import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { IDS, StoreGroup } from '../store-group.js';
+import { TwoRegions } from '../two-regions.js';
+
+const LONG = 'x'.repeat(30_000);
+const ANY = 1e9;
+
+async function momentOf(group: StoreGroup): Promise<ReadMoment> {
+  const call = {
+    kind: 'get',
+    family: FAMILY_DEFAULT,
+    keys: [],
+    bytesMax: 1,
+    at: undefined,
+  } as const;
+  const { result } = await group.do(call);
+  if (result?.kind !== 'get') throw new Error('no moment');
+  return result.at;
+}
+
+const appliedOf = (group: StoreGroup, storeId: number): number =>
+  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.row.applied ?? 0;
+
+function page(group: StoreGroup, storeId: number, call: Partial<DigestCall>): Promise<Answer> {
+  const opened = group.stores.get(storeId);
+  if (opened === undefined) throw new Error('not there');
+  const all = { family: FAMILY_DEFAULT, start: undefined, end: undefined, rowsMax: ANY };
+  const at = { version: 1, timeMs: 1, regionId: 0 };
+  return group.ask(opened, { kind: 'digest', ...all, applied: 0, at, ...call });
+}
+
+/** Of all pages, and how many there were. */
+async function digestOf(
+  group: StoreGroup,
+  storeId: number,
+  call: Partial<DigestCall>,
+): Promise<RowTotals & { readonly pages: number }> {
+  let [sum, start, pages]: [RowTotals, Uint8Array | undefined, number] = [NO_ROWS, undefined, 0];
+  do {
+    const { result } = await page(group, storeId, { ...call, start });
+    if (result?.kind !== 'digest') throw new Error('no digest');
+    sum = sumOf(sum, result.totals);
+    start = result.next;
+    pages++;
+  } while (start !== undefined);
+  return { ...sum, pages };
+}
+
+describe('digests of replicas', () => {
+  it('are equal at one moment, in pages, whatever is written later', async () => {
+    const group = new StoreGroup(1);
+    await group.startAll();
+    for (let i = 0; i < 60; i++) await group.put(`k${i}`, `${i}${LONG}`, i % 3 === 0 ? 500_000 : 0);
+    const at = await momentOf(group);
+    const applied = appliedOf(group, group.leader()?.store.options.storeId ?? 0);
+    await group.put('k7', 'later');
+    await group.put('new', 'row');
+    await group.until(() => IDS.every((id) => appliedOf(group, id) >= applied));
+    const expected = await digestOf(group, 1, { at, applied });
+    expect(expected).toMatchObject({ rows: 60, maxVersion: at.version });
+    expect(expected.pages).toBeGreaterThan(1);
+    for (const id of IDS) {
+      expect(await digestOf(group, id, { at, applied })).toEqual(expected);
+      const small = await digestOf(group, id, { at, applied, rowsMax: 7 });
+      expect(small).toEqual({ ...expected, pages: 9 });
+      const later = { version: at.version, timeMs: at.timeMs + 1e6, regionId: 0 };
+      expect(await digestOf(group, id, { at: later, applied })).toMatchObject({ rows: 40 });
+      expect(await digestOf(group, id, { at, family: FAMILY_WRITE })).toMatchObject({ rows: 0 });
+    }
+    await group.closeAll();
+  });
+
+  it('wait for a replica that is behind, and are refused for moments whose rows may be gone', async () => {
+    const group = new StoreGroup(2);
+    await group.startAll();
+    await group.put('a', '1');
+    const at = await momentOf(group);
+    expect(await page(group, 1, { at, applied: 1e6 })).toMatchObject({
+      outcome: 'none',
+      failure: { code: 'NOKV_BUSY', isRetryable: true },
+    });
+    expect(await page(group, 1, { at, family: 0xf0 })).toMatchObject({
+      failure: { code: 'NOKV_INVALID' },
+    });
+    await group.pass(1000);
+    await group.put('a', '2');
+    await group.pass(700_000);
+    expect(await page(group, 1, { at })).toMatchObject({
+      failure: { code: 'NOKV_CHANGED', isRetryable: false },
+    });
+    const now = await momentOf(group);
+    expect(await page(group, 1, { at: now })).toMatchObject({ outcome: 'done' });
+    expect(await page(group, 1, { at: { ...now, timeMs: at.timeMs } })).toMatchObject({
+      failure: { code: 'NOKV_CHANGED' },
+    });
+    await group.closeAll();
+  });
+
+  it('wait for the locks of transactions that may write before the moment', async () => {
+    const two = await new TwoRegions(4).start();
+    const { group } = two;
+    const id = two.transaction(await two.timestamp(), 'a');
+    await two.lock(id, 'a', 'new');
+    const version = await two.timestamp();
+    const at = { version: await two.timestamp(), timeMs: group.clock.nowMs(), regionId: 0 };
+    const storeId = await two.leaderOf(1);
+    expect(await page(group, storeId, { at })).toMatchObject({
+      failure: { code: 'NOKV_BUSY', isRetryable: true },
+    });
+    expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
+    const { result } = await page(group, storeId, { at });
+    expect(result).toMatchObject({ kind: 'digest', totals: { rows: 1, maxVersion: version } });
+    await two.close();
+  });
+
+  it('are not told of a range that the region does not have any more', async () => {
+    const two = await new TwoRegions(3).start();
+    await two.write('a', '1');
+    const at = await momentOf(two.group);
+    expect(await two.merge()).toBe('');
+    await two.group.until(() => two.isOne);
+    const all = { family: FAMILY_DEFAULT, start: undefined, end: undefined, rowsMax: ANY };
+    const call: DigestCall = { kind: 'digest', ...all, applied: 0, at };
+    const codes = [];
+    for (const rangeVersion of [0, 1]) {
+      const request = {
+        leftMs: 1000,
+        regionId: 1,
+        rangeVersion,
+        term: 0,
+        command: undefined,
+        call,
+      };
+      const { store } = two.group.stores.get(1) as OpenedStore;
+      const { outcome, failure } = await store.handle(request, () => false);
+      codes.push(failure?.code ?? outcome);
+    }
+    expect(codes).toEqual(['done', 'NOKV_EPOCH']);
+    await two.close();
+  });
+});

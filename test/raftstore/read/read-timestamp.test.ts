@@ -1,0 +1,43 @@
+/** A read names the moment that it shows, also when the engine is ahead of what the region knows to be applied. */
+import { expect, it } from 'vitest';
+import { openClusterDb } from '../../../src/engine/region/cluster-db.js';
+import { openDb } from '../../../src/engine/db.js';
+import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
+import { startJob } from '../../../src/engine/jobs.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { writeMode } from '../../../src/engine/files/mode-file.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-reader.js';
+
+const utf8 = new TextEncoder();
+
+it('shows nothing that came later than the moment it names', async () => {
+  const first = createSimEnv(1, undefined, { startJob });
+  await (await openDb(first, '/db')).close();
+  writeMode(first.fs, '/db', { mode: 'cluster' });
+  const db = await openClusterDb(createSimEnv(2, first.fs, { startJob }), '/db', {});
+  const write = (key: string, value: string, version: number): Promise<void> => {
+    const kind = value === '' ? KIND_DELETE : KIND_PUT;
+    const row = { kind, family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+    return db.db.commit([{ ...row, expiresAt: 0, version }], 'os');
+  };
+  await write('a', 'old', 100);
+  await write('b', 'old', 100);
+  const keys = ['a', 'b', 'c'].map((key) => utf8.encode(key));
+  const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax: 1e6, at: undefined } as const;
+  const times = { regionMs: 1000, leaderMs: 1000 };
+  const read = (newest: number, isAhead: boolean): (string | undefined)[] => {
+    const result = new RegionReader(db, 1).get(call, times, newest, isAhead);
+    if (result === TIME_UNKNOWN || result.kind !== 'get') throw new Error('no answer');
+    expect(result.at.version).toBe(newest);
+    return result.values.map((found) => found && new TextDecoder().decode(found.value));
+  };
+  expect(read(100, false)).toEqual(['old', 'old', undefined]);
+  // The next entry is in the engine, and its region has not heard of it.
+  await write('a', 'new', 200);
+  await write('b', '', 200);
+  await write('c', 'new', 200);
+  expect(read(100, true)).toEqual(['old', 'old', undefined]);
+  expect(read(200, false)).toEqual(['new', undefined, 'new']);
+  await db.db.close();
+});

@@ -1,0 +1,157 @@
+import { describe, expect, it } from 'vitest';
+import { ConfState } from '../../../src/raft/core/index.js';
+import {
+  fateIn,
+  MERGED_MAX,
+  mergeRefusal,
+  steppedRow,
+} from '../../../src/raftstore/region/merge.js';
+import { decodeRegionEntry, encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
+import {
+  decodeRegionRow,
+  encodeRegionRow,
+  isOrderedAlone,
+  NONE_REFUSED,
+  type RegionRow,
+} from '../../../src/raftstore/region/metadata.js';
+
+const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
+
+/** On stores 1 to 3, with peer ids of its own. */
+function rowOf(regionId: number, start: string, end: string, more: Partial<RegionRow> = {}) {
+  const ids = [1, 2, 3].map((store) => 10 * regionId + store);
+  const row: RegionRow = {
+    regionId,
+    state: 'live',
+    peerId: ids[0] as number,
+    start: start === '' ? undefined : bytes(start),
+    end: end === '' ? undefined : bytes(end),
+    rangeVersion: 4,
+    memberVersion: 1,
+    stores: new Map(ids.map((id, i) => [id, i + 1])),
+    addresses: new Map(),
+    members: new ConfState(ids),
+    leaving: new Map(),
+    applied: 20,
+    appliedTerm: 2,
+    origin: 1,
+    maxVersion: 100,
+    nowMs: 1000,
+    safePoint: 50,
+    keepsHistory: false,
+    keepFrom: 7,
+    refused: NONE_REFUSED,
+    parents: [],
+    tie: undefined,
+    merged: [],
+  };
+  return { ...row, ...more };
+}
+
+const take = (target: RegionRow, source: RegionRow, memberVersion = 1): RegionRow =>
+  steppedRow(target, { kind: 'take', memberVersion, source }, 30);
+
+const tied = (row: RegionRow): RegionRow =>
+  steppedRow(row, { kind: 'tie', regionId: 1, version: 4, memberVersion: 1 }, 21);
+
+describe('a merge of two rows', () => {
+  it('has what holds for both of them', () => {
+    const source = tied(
+      rowOf(2, 'm', '', {
+        maxVersion: 300,
+        safePoint: 60,
+        refused: { from: 250, to: 260 },
+        parents: [{ regionId: 8, version: 9 }],
+        merged: [{ regionId: 5, version: 3 }],
+      }),
+    );
+    const one = take(rowOf(1, '', 'm', { nowMs: 2000, refused: { from: 70, to: 80 } }), source);
+    expect([one.start, one.end, one.rangeVersion]).toEqual([undefined, undefined, 6]);
+    expect([one.maxVersion, one.nowMs, one.safePoint, one.keepFrom]).toEqual([300, 2000, 60, 7]);
+    expect(one.refused).toEqual({ from: 70, to: 260 });
+    expect(one.parents).toEqual([
+      { regionId: 8, version: 9 },
+      { regionId: 2, version: 300 },
+    ]);
+    expect(one.merged.map(({ regionId }) => regionId)).toEqual([5, 2]);
+    // Its writes go on in the order of all.
+    expect(isOrderedAlone(one)).toBe(false);
+  });
+
+  it('takes the lower one into the upper one, too', () => {
+    const one = take(rowOf(2, 'm', 'x'), tied(rowOf(3, 'c', 'm')));
+    expect([one.start, one.end]).toEqual([bytes('c'), bytes('x')]);
+  });
+
+  it('comes to nothing when something has changed, and can then never come about', () => {
+    const [target, source] = [rowOf(1, '', 'm'), tied(rowOf(2, 'm', ''))];
+    const others = [
+      take(target, source, 2),
+      take(rowOf(1, '', 'c'), source),
+      take({ ...target, keepsHistory: true }, source),
+      take({ ...target, leaving: new Map([[11, 11]]) }, source),
+    ];
+    for (const row of others) expect([row.rangeVersion, row.merged]).toEqual([5, []]);
+    // Only its own fate sets one free that is tied itself.
+    const both = tied(target);
+    expect(take(both, source)).toBe(both);
+    expect(tied(both)).toBe(both);
+    expect(steppedRow(both, { kind: 'raise' }, 9).tie).toBeUndefined();
+  });
+
+  it('says why two regions cannot be one', () => {
+    const stores = new Map([
+      [21, 1],
+      [22, 2],
+      [23, 4],
+    ]);
+    expect(mergeRefusal(rowOf(2, 'm', '', { stores }), rowOf(1, '', 'm'))).toBe(
+      'region 2 is on stores 1, 2, 4, region 1 on 1, 2, 3',
+    );
+    expect(mergeRefusal(rowOf(3, 'n', ''), rowOf(1, '', 'm'))).toBe(
+      'region 1 is no neighbour of region 3',
+    );
+    expect(mergeRefusal(rowOf(1, '', 'm'), rowOf(2, 'm', ''))).toBe(
+      'region 1 stays: commands that name no region mean it. Merge region 2 into it',
+    );
+  });
+
+  it('shows what became of a region, as long as the row remembers it', () => {
+    const source = { regionId: 2, into: 3, version: 4 };
+    const target = rowOf(3, '', 'm');
+    expect(fateIn(target, source)).toBeUndefined();
+    expect(fateIn(steppedRow(target, { kind: 'raise' }, 9), source)).toBe('free');
+    const one = take(target, tied(rowOf(2, 'm', '')));
+    expect(fateIn(one, source)).toBe('taken');
+    // Who has taken the target in knows both.
+    const upper = take(rowOf(7, 'x', ''), tied({ ...one, end: bytes('x') }));
+    expect(fateIn(upper, source)).toBe('taken');
+    expect(fateIn(upper, { regionId: 6, into: 3, version: 4 })).toBe('free');
+    expect(fateIn(upper, { regionId: 6, into: 9, version: 4 })).toBeUndefined();
+    const merged = Array.from({ length: MERGED_MAX }, (_, i) => ({
+      regionId: 100 + i,
+      version: 50,
+    }));
+    expect(fateIn({ ...target, rangeVersion: 60, merged }, source)).toBeUndefined();
+    expect(fateIn({ ...target, rangeVersion: 60, merged }, { ...source, version: 50 })).toBe(
+      'free',
+    );
+  });
+
+  it('reads back rows and entries, and rows without merges as they were', () => {
+    const source = tied(rowOf(2, 'm', '', { merged: [{ regionId: 5, version: 3 }] }));
+    expect(decodeRegionRow(encodeRegionRow(source), 'row')).toEqual(source);
+    const plain = rowOf(1, '', 'm');
+    expect(decodeRegionRow(encodeRegionRow(plain), 'row')).toEqual(plain);
+    const head = { rangeVersion: 4, version: 9, timeMs: 8, safePoint: 0, keepFrom: 0 };
+    const steps = [
+      { kind: 'tie', regionId: 1, version: 4, memberVersion: 1 },
+      { kind: 'take', memberVersion: 3, source },
+      { kind: 'raise' },
+    ] as const;
+    for (const merge of steps) {
+      const entry = { ...head, commands: [], operations: [], merge };
+      expect(decodeRegionEntry(encodeRegionEntry(entry), 'entry')).toEqual(entry);
+    }
+  });
+});

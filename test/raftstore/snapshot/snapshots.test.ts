@@ -1,0 +1,152 @@
+/** A member that needs what the log has no more gets a whole copy, while the others go on. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { problemOf } from '../../../src/raftstore/status/store-status.js';
+import { IDS, StoreGroup } from '../store-group.js';
+
+const LIMITS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
+const utf8 = new TextEncoder();
+const KEYS = Array.from({ length: 60 }, (_, i) => `k${i}`);
+
+async function fill(group: StoreGroup, round: string): Promise<void> {
+  for (const key of KEYS)
+    expect((await group.put(key, round.padEnd(200, '.'))).outcome).toBe('done');
+}
+
+/** What a store has on its own. */
+function rowsOf(group: StoreGroup, storeId: number): (string | undefined)[] {
+  const reader = group.stores.get(storeId)?.db.reader;
+  return KEYS.map((key) => {
+    const value = reader?.get(FAMILY_DEFAULT, utf8.encode(key), 0);
+    return value === undefined ? undefined : new TextDecoder().decode(value).replace(/\.+$/, '');
+  });
+}
+
+const appliedOf = (group: StoreGroup, storeId: number): number =>
+  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.row.applied ?? 0;
+
+const eventsOf = (group: StoreGroup, storeId: number): string[] =>
+  (group.logs.get(storeId)?.lines ?? []).map(({ event }) => event);
+
+async function followerBehind(seed: number): Promise<{ group: StoreGroup; behind: number }> {
+  const group = new StoreGroup(seed, LIMITS);
+  await group.startAll();
+  await fill(group, 'first');
+  const leader = group.leader()?.store.options.storeId;
+  const behind = IDS.find((id) => id !== leader) as number;
+  group.cutOff.add(behind);
+  await fill(group, 'second');
+  await fill(group, 'third');
+  return { group, behind };
+}
+
+describe('a member that is further behind than the logs reach', () => {
+  it('catches up by a copy, and goes on', async () => {
+    const { group, behind } = await followerBehind(1);
+    group.cutOff.clear();
+    await group.put('k0', 'later');
+    const [other] = IDS.filter((id) => id !== behind) as [number];
+    await group.until(() => appliedOf(group, behind) >= appliedOf(group, other));
+    expect(eventsOf(group, behind)).toContain('copy of a region installed');
+    expect(rowsOf(group, behind)).toEqual(['later', ...KEYS.slice(1).map(() => 'third')]);
+    await group.put('k1', 'after');
+    await group.until(() => rowsOf(group, behind)[1] === 'after');
+    await group.closeAll();
+    await group.startAll(false);
+    await group.put('k2', 'reopened');
+    await group.until(() => rowsOf(group, behind)[2] === 'reopened');
+    await group.closeAll();
+  });
+
+  it('says why its copy does not come, and gets it when its disk has room again', async () => {
+    const { group, behind } = await followerBehind(2);
+    const problem = (): string => {
+      const [peer] = [...(group.stores.get(behind)?.store.peers ?? [])];
+      return peer === undefined ? '' : problemOf(peer);
+    };
+    const full = group.disks.get(behind)?.injectFault({
+      op: 'write',
+      path: 'incoming',
+      times: Infinity,
+      errno: 'ENOSPC',
+    });
+    group.cutOff.clear();
+    await group.put('k0', 'later');
+    await group.until(() => problem() !== '');
+    expect(problem()).toMatch(/^no copy came: .* no space left/);
+    full?.cancel();
+    await group.until(() => rowsOf(group, behind)[0] === 'later');
+    expect(problem()).toBe('');
+    await group.closeAll();
+  });
+
+  it('gets none while the disk of the leader has no room, and the leader goes on', async () => {
+    const { group, behind } = await followerBehind(3);
+    const leader = group.leader()?.store.options.storeId ?? 0;
+    const disk = group.disks.get(leader);
+    // Enough for writes, and less than twice what they need to be left free.
+    disk?.setCapacity(disk.usedBytes + 400_000);
+    group.cutOff.clear();
+    await group.put('k0', 'later');
+    await group.until(() => eventsOf(group, leader).includes('no copy of a region'));
+    expect((await group.put('k1', 'written')).outcome).toBe('done');
+    expect(rowsOf(group, behind)[1]).not.toBe('written');
+    disk?.setCapacity(undefined);
+    await group.until(() => rowsOf(group, behind)[1] === 'written', 1000);
+    await group.closeAll();
+  });
+
+  it('keeps what came from another leader while a copy was under way', async () => {
+    // The log of store 1 is short: as leader it offers a copy, where the others have the entries.
+    const group = new StoreGroup(20, { limitsOf: new Map([[1, LIMITS.limits]]) });
+    await group.startAll();
+    await fill(group, 'first');
+    const leadBy = async (storeId: number): Promise<void> => {
+      const isLeader = (): boolean => group.leader()?.store.options.storeId === storeId;
+      for (let i = 0; i < 50 && !isLeader(); i++) {
+        await group.until(() => group.leader() !== undefined);
+        for (const peer of group.leader()?.store.peers ?? []) peer.stepAside();
+        await group.pass(1000);
+      }
+      expect(isLeader()).toBe(true);
+    };
+    await leadBy(1);
+    group.cutOff.add(3);
+    await fill(group, 'second');
+    await fill(group, 'third');
+    group.isLost = (note) => note.kind === 'piece';
+    group.cutOff.clear();
+    await group.pass(2000);
+    const behind = appliedOf(group, 3);
+    expect(behind).toBeLessThan(appliedOf(group, 1));
+    await leadBy(2);
+    await group.put('k0', 'later');
+    await group.until(() => appliedOf(group, 3) >= appliedOf(group, 2));
+    group.isLost = () => false;
+    await group.pass(5000);
+    expect(eventsOf(group, 3)).not.toContain('copy of a region installed');
+    expect(rowsOf(group, 3)[0]).toBe('later');
+    await group.closeAll();
+  });
+
+  it('begins again when one of the two dies in between', async () => {
+    for (let seed = 2; seed < 10; seed++) {
+      const { group, behind } = await followerBehind(seed);
+      group.cutOff.clear();
+      for (let i = 0; i < seed; i++) await group.pass(10 * seed);
+      const victim = seed % 2 === 0 ? behind : (group.leader()?.store.options.storeId ?? behind);
+      group.kill(victim, seed);
+      await group.start(victim);
+      await group.put('k0', 'later');
+      const isEqual = (id: number): boolean => rowsOf(group, id)[0] === 'later';
+      await group.until(() => IDS.every(isEqual), 600);
+      for (const id of IDS) {
+        expect(rowsOf(group, id), `seed ${seed}, store ${id}`).toEqual([
+          'later',
+          ...KEYS.slice(1).map(() => 'third'),
+        ]);
+      }
+      await group.closeAll();
+    }
+  });
+});

@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { emptyRow } from '../../../src/raftstore/lifecycle/first-rows.js';
+import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
+import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { StoreGroup } from '../store-group.js';
+
+it('a replica that waits for its first copy takes nothing of what its store holds', async () => {
+  const group = new StoreGroup(1);
+  await group.startAll();
+  for (let i = 0; i < 20; i++) await group.put(`k${i}`, 'v'.repeat(1000));
+  const { db } = group.leader() as OpenedStore;
+  await db.db.flush();
+  const sizes = new StoreSizes(createSimEnv(1), db);
+  const row = emptyRow(7, 70, new Map());
+  expect(sizes.bytesOf({ ...row, rangeVersion: 1 })).toBeGreaterThan(10_000);
+  expect(sizes.bytesOf(row)).toBe(0);
+  await group.closeAll();
+});

@@ -1,0 +1,224 @@
+/** Stores on one clock, joined by memory: what one sends arrives in the next turn, unless one of the two is cut off. */
+import type { OpenOptions } from '../../src/engine/options.js';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { startJob } from '../../src/engine/jobs.js';
+import type { MemFs } from '../../src/sim/env/mem-fs.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
+import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
+import type { RaftLogOptions } from '../../src/raft/log/raft-log.js';
+import type { LogLimits } from '../../src/raftstore/lifecycle/log-share.js';
+import {
+  type OpenedStore,
+  openStore,
+  type OpenStoreOptions,
+} from '../../src/raftstore/lifecycle/open-store.js';
+import type { FirstRegion } from '../../src/raftstore/region/first-region.js';
+import type { Answer, Call, CommandId, Pd } from '../../src/rpc/messages/calls.js';
+import type { Transport } from '../../src/rpc/services.js';
+import type { PeerNote } from '../../src/rpc/messages/peer.js';
+
+export const IDS = [1, 2, 3] as const;
+export const TICK_MS = 100;
+
+export interface GroupOptions {
+  /** Default: one that covers all keys. */
+  readonly regions?: readonly FirstRegion[];
+  readonly pd?: Pd;
+  readonly engine?: OpenOptions;
+  /** As RaftTimes has it. */
+  readonly restTicks?: number;
+  readonly raftLog?: RaftLogOptions;
+  readonly limits?: LogLimits;
+  /** Of some stores, in the place of `limits`. */
+  readonly limitsOf?: ReadonlyMap<number, LogLimits>;
+}
+
+export const addressOf = (storeId: number): string => `store-${storeId}:20170`;
+
+const utf8 = new TextEncoder();
+
+export class StoreGroup {
+  readonly clock = new SimClock();
+  readonly stores = new Map<number, OpenedStore>();
+  readonly disks = new Map<number, MemFs>();
+  readonly cutOff = new Set<number>();
+  /** Is this lost on its way? */
+  isLost: (note: PeerNote) => boolean = () => false;
+  /** What the present life of each store has said. */
+  readonly logs = new Map<number, RecordingLog>();
+  /** Whom each store knows how to reach. */
+  readonly #links = new Map<number, Set<number>>();
+  readonly #options: GroupOptions;
+  readonly #seed: number;
+  #lives = 0;
+  #numbers = 0;
+
+  constructor(seed: number, options: GroupOptions = {}) {
+    this.#seed = seed;
+    this.#options = options;
+  }
+
+  async startAll(isFirstStart = true): Promise<void> {
+    for (const id of IDS) await this.start(id, isFirstStart);
+  }
+
+  /** One that no other store has heard of, and that knows none. */
+  async join(storeId: number, isJoining = true): Promise<void> {
+    await this.#open(storeId, { isJoining, clusterId: '', members: [storeId] });
+  }
+
+  async start(storeId: number, isFirstStart = false, clusterId = 'test'): Promise<void> {
+    await this.#open(storeId, { isFirstStart, clusterId });
+  }
+
+  async #open(storeId: number, how: Partial<OpenStoreOptions>): Promise<void> {
+    const env = createSimEnv(this.#seed * 1000 + ++this.#lives, this.disks.get(storeId), {
+      clock: this.clock,
+      startJob,
+    });
+    this.disks.set(storeId, env.fs);
+    this.logs.set(storeId, env.log);
+    const options = {
+      clusterId: '',
+      storeId,
+      addresses: new Map((how.members ?? IDS).map((id) => [id, addressOf(id)])),
+      members: IDS,
+      isFirstStart: false,
+      times: {
+        tickMs: TICK_MS,
+        electionTicks: 6,
+        heartbeatTicks: 2,
+        restTicks: this.#options.restTicks,
+      },
+      ...this.#options,
+      limits: this.#options.limitsOf?.get(storeId) ?? this.#options.limits,
+      ...how,
+    };
+    this.#links.set(storeId, new Set(options.addresses.keys()));
+    this.stores.set(storeId, await openStore(env, '/store', options, this.#transport(storeId)));
+    for (const [from, links] of this.#links) for (const to of links) this.#greet(from, to);
+  }
+
+  #greet(from: number, to: number): void {
+    if (from === to || !this.stores.has(from)) return;
+    void this.clock.nextTurn().then(() => {
+      this.stores.get(to)?.store.greeted(from, addressOf(from));
+    });
+  }
+
+  #transport(from: number): Transport {
+    const life = this.#lives;
+    return {
+      clusterId: '',
+      reach: (to, address) => {
+        if (address !== addressOf(to)) throw new Error(`store ${to} is not at ${address}`);
+        this.#links.get(from)?.add(to);
+        this.#greet(from, to);
+      },
+      send: (to: number, note: PeerNote): void => {
+        if (this.#links.get(from)?.has(to) !== true) return;
+        void this.clock.nextTurn().then(() => {
+          if (this.isLost(note) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0) return;
+          this.stores.get(to)?.store.receive(from, [note]);
+        });
+      },
+      isConnected: (to) => this.stores.has(to) && !this.cutOff.has(to) && !this.cutOff.has(from),
+    };
+  }
+
+  /** The process dies; the disk stays as it is, or loses what was not synced. */
+  kill(storeId: number, powerSeed?: number): void {
+    const opened = this.stores.get(storeId);
+    const disk = this.disks.get(storeId);
+    if (opened === undefined || disk === undefined) return;
+    this.stores.delete(storeId);
+    this.disks.set(
+      storeId,
+      powerSeed === undefined ? disk.killClone() : disk.crashClone({ seed: powerSeed }),
+    );
+    opened.store.close();
+  }
+
+  leader(regionId = 1): OpenedStore | undefined {
+    for (const opened of this.stores.values()) {
+      for (const peer of opened.store.peers) {
+        if (peer.regionId !== regionId) continue;
+        if (peer.isLeader && peer.row.appliedTerm === peer.term) return opened;
+      }
+    }
+    return undefined;
+  }
+
+  /** Lets time pass until it holds. */
+  async until(holds: () => boolean, ticks = 200): Promise<void> {
+    for (let i = 0; i < ticks && !holds(); i++) await this.pass();
+    if (!holds()) throw new Error(`not so after ${ticks} ticks`);
+  }
+
+  async pass(ms = TICK_MS): Promise<void> {
+    await this.clock.run(ms);
+    for (let i = 0; i < 20; i++) await this.clock.nextTurn();
+  }
+
+  name(sentMs = Number.MAX_SAFE_INTEGER): CommandId {
+    return { client: 7, number: ++this.#numbers, sentMs, isRepeated: false };
+  }
+
+  ask(
+    opened: OpenedStore,
+    call: Call,
+    command?: CommandId,
+    leftMs = 2000,
+    term = 0,
+    regionId = 1,
+  ): Promise<Answer> {
+    const request = { leftMs, regionId, rangeVersion: 0, term, command, call };
+    return opened.store.handle(request, () => false);
+  }
+
+  /** At the leader; time passes until it is answered. */
+  async do(call: Call, command?: CommandId, regionId = 1): Promise<Answer> {
+    await this.until(() => this.leader(regionId) !== undefined);
+    let answer: Answer | undefined;
+    const leader = this.leader(regionId) as OpenedStore;
+    void this.ask(leader, call, command, 2000, 0, regionId).then((given) => {
+      answer = given;
+    });
+    await this.until(() => answer !== undefined);
+    return answer as unknown as Answer;
+  }
+
+  put(key: string, value: string, ttlMs = 0): Promise<Answer> {
+    return this.do(putCall(key, value, ttlMs), this.name());
+  }
+
+  async get(key: string): Promise<string | undefined> {
+    const keys = [utf8.encode(key)];
+    const call = {
+      kind: 'get',
+      family: FAMILY_DEFAULT,
+      keys,
+      bytesMax: 1e6,
+      at: undefined,
+    } as const;
+    const { result } = await this.do(call);
+    if (result?.kind !== 'get') throw new Error('no answer');
+    const value = result.values[0]?.value;
+    return value === undefined ? undefined : new TextDecoder().decode(value);
+  }
+
+  async closeAll(): Promise<void> {
+    for (const opened of this.stores.values()) await opened.close();
+    this.stores.clear();
+  }
+}
+
+export function putCall(
+  key: string,
+  value: string,
+  ttlMs = 0,
+  conditions: Extract<Call, { kind: 'write' }>['conditions'] = [],
+): Call {
+  const row = { family: FAMILY_DEFAULT, key: utf8.encode(key), value: utf8.encode(value) };
+  return { kind: 'write', conditions, operations: [{ type: 'put', ...row, ttlMs, expiresAt: 0 }] };
+}

@@ -1,0 +1,249 @@
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { MemFs } from '../../src/sim/env/mem-fs.js';
+import { createSimEnv } from '../../src/sim/env/sim-env.js';
+import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import type { Answer } from '../../src/rpc/messages/calls.js';
+import { IDS, putCall, StoreGroup, TICK_MS } from './store-group.js';
+
+const utf8 = new TextEncoder();
+
+describe('a group of stores', () => {
+  it('starts, elects a leader, writes and reads', async () => {
+    const group = new StoreGroup(1);
+    await group.startAll();
+    expect((await group.put('a', '1')).outcome).toBe('done');
+    expect(await group.get('a')).toBe('1');
+    expect(await group.get('b')).toBe(undefined);
+    await group.closeAll();
+  });
+
+  it('keeps what it acknowledged when every store loses power, over and over', async () => {
+    const group = new StoreGroup(2);
+    await group.startAll();
+    for (let round = 1; round <= 8; round++) {
+      for (let i = 0; i < 5; i++) await group.put(`k${i}`, `${round}.${i}`);
+      for (const id of IDS) group.kill(id, round * 10 + id);
+      await group.startAll(false);
+      for (let i = 0; i < 5; i++) expect(await group.get(`k${i}`)).toBe(`${round}.${i}`);
+    }
+    await group.closeAll();
+  });
+
+  it('goes on without its leader, and takes it back', async () => {
+    const group = new StoreGroup(3);
+    await group.startAll();
+    await group.put('a', '1');
+    const first = group.leader()?.store.options.storeId as number;
+    group.kill(first);
+    await group.put('a', '2');
+    expect(group.leader()?.store.options.storeId).not.toBe(first);
+    await group.start(first);
+    await group.put('a', '3');
+    const applied = () =>
+      [...group.stores.values()].map(({ store }) => [...store.peers][0]?.row.applied);
+    await group.until(() => new Set(applied()).size === 1);
+    await group.closeAll();
+  });
+
+  it('does a write once that is sent twice, also to another leader', async () => {
+    const group = new StoreGroup(4);
+    await group.startAll();
+    const command = group.name();
+    await group.do(putCall('a', '1'), command);
+    await group.put('a', '2');
+    const repeated = { ...command, isRepeated: true };
+    expect((await group.do(putCall('a', '1'), repeated)).outcome).toBe('done');
+    expect(await group.get('a')).toBe('2');
+    group.kill(group.leader()?.store.options.storeId as number);
+    expect((await group.do(putCall('a', '1'), repeated)).outcome).toBe('done');
+    expect(await group.get('a')).toBe('2');
+    await group.closeAll();
+  });
+
+  it('decides on conditions, also on rows in flight', async () => {
+    const group = new StoreGroup(5);
+    await group.startAll();
+    const absent = [{ family: FAMILY_DEFAULT, key: utf8.encode('lock'), value: undefined }];
+    await group.put('x', 'x');
+    const leader = group.leader();
+    if (leader === undefined) throw new Error('no leader');
+    const answers = [1, 2, 3].map((n) =>
+      group.ask(leader, putCall('lock', String(n), 0, absent), group.name()),
+    );
+    await group.pass();
+    const unmet = (await Promise.all(answers)).map(({ result }) =>
+      result?.kind === 'write' ? result.unmet : 'no answer',
+    );
+    expect(unmet).toEqual([-1, 0, 0]);
+    expect(await group.get('lock')).toBe('1');
+    await group.closeAll();
+  });
+
+  it('lets rows expire for everybody at once', async () => {
+    const group = new StoreGroup(6);
+    await group.startAll();
+    await group.put('a', '1', 5000);
+    expect(await group.get('a')).toBe('1');
+    await group.pass(5000);
+    expect(await group.get('a')).toBe(undefined);
+    await group.closeAll();
+  });
+
+  it('does not take a lost disk for a first start, nor let it vote', async () => {
+    const group = new StoreGroup(7);
+    await group.startAll();
+    await group.put('a', '1');
+    group.kill(3);
+    group.disks.delete(3);
+    await expect(group.start(3)).rejects.toMatchObject({
+      message: expect.stringContaining('the workdir is empty') as string,
+      hint: expect.stringContaining('lost its disk, start it with --join') as string,
+    });
+    await group.start(3, true);
+    await group.pass(5000);
+    const { result } = await group.ask(group.stores.get(3) as never, { kind: 'status' });
+    const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
+    expect(region?.problem).toMatch(/another id, whose disk is lost/);
+    // Who asks it goes on to the others.
+    const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
+    expect(answer.failure).toMatchObject({ code: 'NOKV_REFUSED', isRetryable: true });
+    expect(answer.failure?.hint).not.toBe('');
+    expect(group.logs.get(3)?.of('store takes no part')).toHaveLength(1);
+    const named =
+      'a store has lost its disk, or two of them have one id; the new one takes no part';
+    expect(group.logs.get(1)?.of(named)).toHaveLength(1);
+    expect(await group.get('a')).toBe('1');
+    await group.closeAll();
+  });
+
+  it('goes on with a first start that was killed at its first file', async () => {
+    const group = new StoreGroup(11);
+    const { fs } = createSimEnv(1);
+    fs.makeDirectory('/store');
+    fs.open('/store/MODE.json.tmp', 'create').close();
+    group.disks.set(1, fs);
+    await group.startAll();
+    expect((await group.put('a', '1')).outcome).toBe('done');
+    await group.closeAll();
+  });
+
+  it('begins in no directory of others', async () => {
+    const group = new StoreGroup(12);
+    const { fs } = createSimEnv(1);
+    fs.makeDirectory('/store');
+    fs.open('/store/notes.txt', 'create').close();
+    group.disks.set(1, fs);
+    await expect(group.start(1, true)).rejects.toThrow(
+      'Cannot start in /store: it holds other files',
+    );
+  });
+
+  it('says for whom a first start waits', async () => {
+    const group = new StoreGroup(9);
+    await group.start(1, true);
+    await group.start(2, true);
+    await group.pass(2000);
+    const answer = await group.ask(group.stores.get(1) as never, putCall('a', '1'), group.name());
+    expect(answer.failure?.message).toBe('Cannot answer: the first start waits for store 3');
+    expect(answer.failure?.isRetryable).toBe(true);
+    await group.closeAll();
+  });
+
+  it('says that nobody leads when the others are gone', async () => {
+    const group = new StoreGroup(13);
+    await group.startAll();
+    await group.put('a', '1');
+    group.kill(1);
+    group.kill(2);
+    await group.pass(5000);
+    const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
+    expect(answer.failure?.message).toBe('Cannot answer: no store leads');
+    await group.closeAll();
+  });
+
+  it('goes on without a leader whose disk hangs', async () => {
+    const group = new StoreGroup(14);
+    let hanging = 0;
+    for (const id of IDS) {
+      const disk = new MemFs({ seed: id, syncMode: 'manual' });
+      disk.onPendingSync = (sync) => {
+        if (hanging !== id) sync.complete();
+      };
+      group.disks.set(id, disk);
+    }
+    await group.startAll();
+    await group.put('a', '1');
+    const old = group.leader() as OpenedStore;
+    hanging = old.store.options.storeId;
+    const command = group.name();
+    const answers: Answer[] = [];
+    void group.ask(old, putCall('a', '2'), command, 60_000).then((given) => answers.push(given));
+    await group.pass(6000);
+    expect(answers).toMatchObject([{ outcome: 'unknown', failure: { isRetryable: true } }]);
+    const leader = [...group.stores.values()].find(
+      (one) => one !== old && [...one.store.peers].some((peer) => peer.isLeader),
+    ) as OpenedStore;
+    const { result } = await group.ask(old, { kind: 'status' });
+    const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
+    expect(region?.problem).toBe('the disk does not answer');
+    // The same write by its name: it is done once.
+    const again = group.ask(leader, putCall('a', '2'), { ...command, isRepeated: true });
+    await group.pass();
+    expect((await again).outcome).toBe('done');
+  });
+
+  it('lets rows expire in due time after the clock of a leader was ahead', async () => {
+    const group = new StoreGroup(15);
+    await group.startAll();
+    group.clock.jumpWall(3_600_000);
+    await group.put('a', '1');
+    group.clock.jumpWall(-3_600_000);
+    await group.put('b', '1', 2000);
+    expect(await group.get('b')).toBe('1');
+    await group.pass(2500);
+    expect(await group.get('b')).toBeUndefined();
+    await group.closeAll();
+  });
+
+  it('hands leadership over before it stops', async () => {
+    const group = new StoreGroup(16);
+    await group.startAll();
+    await group.put('a', '1');
+    const old = group.leader() as OpenedStore;
+    let isDone = false;
+    void old.store.handOver().then(() => (isDone = true));
+    // An election timeout is longer.
+    await group.pass(TICK_MS);
+    await group.pass(TICK_MS);
+    expect(isDone).toBe(true);
+    expect(group.leader()).not.toBe(old);
+    expect((await group.put('a', '2')).outcome).toBe('done');
+    await group.closeAll();
+  });
+
+  it('sends everybody on to the others when it stops', async () => {
+    const group = new StoreGroup(10);
+    await group.startAll();
+    await group.put('a', '1');
+    const leader = group.leader();
+    if (leader === undefined) throw new Error('no leader');
+    for (const id of IDS) if (id !== leader.store.options.storeId) group.cutOff.add(id);
+    const command = group.name();
+    const inFlight = group.ask(leader, putCall('a', '2'), command);
+    await group.pass();
+    leader.store.close();
+    const late = await group.ask(leader, putCall('a', '3'), group.name());
+    expect(late).toMatchObject({ outcome: 'none', failure: { isRetryable: true } });
+    expect(await inFlight).toMatchObject({ outcome: 'unknown', failure: { isRetryable: true } });
+    await group.closeAll();
+  });
+
+  it('refuses the disk of another cluster', async () => {
+    const group = new StoreGroup(8);
+    await group.startAll();
+    group.kill(3);
+    await expect(group.start(3, false, 'other')).rejects.toThrow(/belongs to cluster test/);
+    await group.closeAll();
+  });
+});

@@ -1,0 +1,256 @@
+/** Three stores with two regions, below and from "m" on, and a control plane that a test can take away. */
+import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
+import type {
+  Answer,
+  Call,
+  JoinCall,
+  NodeStatus,
+  Pd,
+  ReadMoment,
+  Result,
+  RowOperation,
+  SafePoints,
+  TransactionId,
+  Unchanged,
+} from '../../src/rpc/messages/calls.js';
+import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import { rowName } from '../../src/raftstore/row-name.js';
+import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
+import type { Peer } from '../../src/raftstore/peer.js';
+import { type GroupOptions, IDS, StoreGroup } from './store-group.js';
+
+const utf8 = new TextEncoder();
+export const bytes = (text: string): Uint8Array => utf8.encode(text);
+const BORDER = bytes('m');
+const family = FAMILY_DEFAULT;
+
+export class TestPd implements Pd {
+  group: StoreGroup | undefined;
+  isAway = false;
+  last = 0;
+  points: SafePoints = { safePoint: 0, released: 0 };
+  reports: NodeStatus[] = [];
+
+  async timestamps(count: number, above: number): Promise<number> {
+    const clock = this.group?.clock;
+    await clock?.nextTurn();
+    if (this.isAway || clock === undefined) throw new Error('nobody answers');
+    const first = Math.max(this.last + 1, above + 1, timestampOf(clock.nowMs()));
+    this.last = first + count - 1;
+    return first;
+  }
+
+  view(): Promise<string> {
+    return Promise.resolve('{}');
+  }
+
+  stores(): Promise<StoresReport> {
+    return Promise.resolve({ stores: [], operators: [] });
+  }
+
+  #ids = 100;
+
+  ids(count: number): Promise<number> {
+    this.#ids += count;
+    return Promise.resolve(this.#ids - count);
+  }
+
+  async report(status: NodeStatus): Promise<SafePoints> {
+    await this.group?.clock.nextTurn();
+    if (this.isAway) throw new Error('nobody answers');
+    this.reports.push(status);
+    return this.points;
+  }
+}
+
+export const put = (key: string, value: string): RowOperation => {
+  return { type: 'put', family, key: bytes(key), value: bytes(value), ttlMs: 0, expiresAt: 0 };
+};
+
+export class TwoRegions {
+  readonly pd = new TestPd();
+  readonly group: StoreGroup;
+
+  constructor(seed: number, options: GroupOptions = {}) {
+    const members = [...IDS];
+    this.group = new StoreGroup(seed, {
+      engine: { memtableBytes: 64 * 1024 },
+      pd: this.pd,
+      ...options,
+      regions: [
+        { regionId: 1, start: undefined, end: BORDER, members },
+        { regionId: 2, start: BORDER, end: undefined, members },
+      ],
+    });
+    this.pd.group = this.group;
+  }
+
+  async start(): Promise<this> {
+    await this.group.startAll();
+    return this;
+  }
+
+  regionOf: (key: string) => number = (key) => (key < 'm' ? 1 : 2);
+
+  async ask(key: string, call: Call): Promise<Answer> {
+    const command = call.kind === 'write' ? this.group.name() : undefined;
+    return this.group.do(call, command, this.regionOf(key));
+  }
+
+  /** A plain write. */
+  async write(key: string, value: string, unchanged: readonly Unchanged[] = []): Promise<string> {
+    const call = {
+      kind: 'write',
+      conditions: [],
+      unchanged,
+      operations: [put(key, value)],
+    } as const;
+    return endOf(await this.ask(key, call));
+  }
+
+  async timestamp(): Promise<number> {
+    let found: number | undefined;
+    void this.pd.timestamps(1, 0).then((given) => {
+      found = given;
+    });
+    await this.group.until(() => found !== undefined);
+    return found as unknown as number;
+  }
+
+  /** The value, "-" for none, or the code of an error. `at`: a timestamp; 0: now. */
+  async read(key: string, at = 0): Promise<string> {
+    const keys = [bytes(key)];
+    const call = { kind: 'get', family, keys, bytesMax: 1e6, at: momentAt(at) } as const;
+    const answer = await this.ask(key, call);
+    if (answer.result?.kind !== 'get') return answer.failure?.code ?? '';
+    const [found] = answer.result.values;
+    return found === undefined ? '-' : new TextDecoder().decode(found.value);
+  }
+
+  /** Keys of the region that has the first one, from there on; or the code of an error. */
+  async scan(from: string, at: number): Promise<string> {
+    const end = this.regionOf(from) === 1 ? BORDER : undefined;
+    const limits = { rowsMax: 100, bytesMax: 1e6, isReverse: false, isKeysOnly: true };
+    const call = { kind: 'scan', family, start: bytes(from), end, at: momentAt(at), ...limits };
+    const { result, failure } = await this.ask(from, call as Call);
+    if (result?.kind !== 'scan') return failure?.code ?? '';
+    return result.rows.map(({ key }) => new TextDecoder().decode(key)).join('');
+  }
+
+  /** The live replica of a region on a store. */
+  peerOn(storeId: number, regionId: number): Peer | undefined {
+    const peers = [...(this.group.stores.get(storeId)?.store.peers ?? [])];
+    return peers.find((peer) => peer.regionId === regionId && peer.row.state === 'live');
+  }
+
+  /** The store that leads a region. */
+  async leaderOf(regionId: number): Promise<number> {
+    await this.group.until(() => this.group.leader(regionId) !== undefined);
+    return this.group.leader(regionId)?.store.options.storeId ?? 0;
+  }
+
+  /** Lets this store lead a region. */
+  async lead(regionId: number, storeId: number): Promise<void> {
+    for (let i = 0; i < 20 && (await this.leaderOf(regionId)) !== storeId; i++) {
+      await this.group.do({ kind: 'lead', storeId }, undefined, regionId);
+      await this.group.pass(1_000);
+    }
+  }
+
+  /** Lets a replica of a new region wait on a store. Returns its peer id. */
+  async join(storeId: number, regionId: number, from?: JoinCall['from']): Promise<number> {
+    const opened = this.group.stores.get(storeId) as OpenedStore;
+    let answer: Answer | undefined;
+    const call = { kind: 'join', clusterId: 'test', from } as const;
+    void this.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
+      answer = given;
+    });
+    await this.group.until(() => answer !== undefined);
+    if (answer?.result?.kind !== 'status') throw new Error(answer?.failure?.message);
+    const { regions } = answer.result.status;
+    return regions.find((one) => one.regionId === regionId)?.peerId ?? 0;
+  }
+
+  /** The second region shall become part of the first one. Returns why not. */
+  async merge(): Promise<string> {
+    const { failure } = await this.group.do({ kind: 'merge', into: 1 }, undefined, 2);
+    return failure?.message ?? '';
+  }
+
+  /** Is it, on every store? */
+  get isOne(): boolean {
+    const isTaken = (id: number): boolean =>
+      this.peerOn(id, 2) === undefined && this.peerOn(id, 1)?.row.end === undefined;
+    return IDS.every(isTaken);
+  }
+
+  /** Has nobody written the row since the transaction began, up to the version of its commit? */
+  async validate(id: TransactionId, key: string, version: number): Promise<string> {
+    const { start } = id;
+    const unchanged = [{ family, rows: { key: bytes(key) }, since: start, expiresAt: 0 }];
+    return endOf(await this.ask(key, { kind: 'validate', unchanged, start, version }));
+  }
+
+  /** Of a transaction that writes these rows, each with its first letter as the end of its key's name. */
+  async lock(id: TransactionId, key: string, value: string): Promise<Result | string> {
+    const unchanged = [{ family, rows: { key: bytes(key) }, since: id.start, expiresAt: 0 }];
+    const operations = [put(key, value)];
+    const call = { kind: 'lock', transaction: id, conditions: [], unchanged, operations } as const;
+    const { result, failure } = await this.ask(key, call);
+    return result ?? failure?.code ?? '';
+  }
+
+  /** As the leader of its region has applied it. */
+  isLocked(key: string): boolean {
+    const regionId = this.regionOf(key);
+    const { store } = this.group.leader(regionId) ?? {};
+    const peer = [...(store?.peers ?? [])].find((one) => one.regionId === regionId);
+    return peer?.locks.find(rowName(family, bytes(key))) !== undefined;
+  }
+
+  /** At the region of `key`. */
+  async settle(
+    transaction: TransactionId,
+    key: string,
+    step: 'commit' | 'roll-back' | 'ask' | 'extend',
+    version = 0,
+    isOverdue = false,
+  ): Promise<string> {
+    const row = { key: bytes(key) };
+    const call = { kind: 'settle', transaction, ...row, step, version, isOverdue } as const;
+    const { result, failure } = await this.ask(key, call);
+    return result?.kind === 'settle' ? result.state : (failure?.code ?? '');
+  }
+
+  /** What may go, goes. */
+  async compactAll(): Promise<void> {
+    for (const { db } of this.group.stores.values()) {
+      let isDone = false;
+      void db.db
+        .flush()
+        .then(() => db.db.compact())
+        .then(() => {
+          isDone = true;
+        });
+      await this.group.until(() => isDone);
+    }
+  }
+
+  transaction(start: number, primary: string): TransactionId {
+    return { start, primary: { family, key: bytes(primary) } };
+  }
+
+  async close(): Promise<void> {
+    await this.group.closeAll();
+  }
+}
+
+/** 0: now. */
+const momentAt = (version: number): ReadMoment | undefined =>
+  version === 0 ? undefined : { version, timeMs: wallMsOf(version), regionId: 0 };
+
+function endOf({ result, failure }: Answer): string {
+  if (result?.kind === 'write') return result.unmet < 0 ? 'done' : 'changed';
+  return failure?.code ?? '';
+}

@@ -1,0 +1,242 @@
+/**
+ * The rules that transactions over several regions rest on: for each a short story in which it matters, and a way to switch it off from
+ * outside, so that the story ends differently.
+ */
+import { EntryReader } from '../../../src/engine/read/entry-reader.js';
+import { FAMILY_DEFAULT, outcomesOf } from '../../../src/engine/key.js';
+import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
+import { ReadRules } from '../../../src/raftstore/read/read-rules.js';
+import { RegionOrder } from '../../../src/raftstore/write/timestamp-assignment.js';
+import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
+import { Regions } from '../../../src/raftstore/regions.js';
+import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
+import { TransactionDecider } from '../../../src/raftstore/txn/transaction-decider.js';
+import { WriteDecider } from '../../../src/raftstore/write/write-decider.js';
+import { patch, type Undo } from '../../patch.js';
+import type { TwoRegions } from '../two-regions.js';
+
+export interface Rule {
+  /** What happens. */
+  readonly story: string;
+  /** What is seen at its end. */
+  readonly run: (two: TwoRegions) => Promise<readonly string[]>;
+  readonly expected: readonly string[];
+  readonly switchOff: () => Undo;
+}
+
+/** Versions follow what the region knows, without a question. */
+export const askNobody = (): Undo =>
+  patch(StoreTimestamps.prototype, 'next', () => (_, above) => Promise.resolve(Math.max(1, above)));
+
+const forgetOutcomes = (): Undo =>
+  patch(
+    EntryReader.prototype,
+    'get',
+    (original) =>
+      function (this: EntryReader, family, ...rest) {
+        if (family === outcomesOf(FAMILY_DEFAULT)) return undefined;
+        return original.call(this, family, ...rest);
+      },
+  );
+
+async function killLeader({ group }: TwoRegions): Promise<void> {
+  const storeId = group.leader(1)?.store.options.storeId ?? 0;
+  group.kill(storeId);
+  await group.until(() => group.leader(1) !== undefined);
+}
+
+export const RULES: readonly Rule[] = [
+  {
+    story: 'a snapshot does not show a later write without the earlier one of another region',
+    run: async (two) => {
+      const early = await two.timestamp();
+      // The second region has heard of a later moment, and the first one has not.
+      await two.read('z', await two.timestamp());
+      await two.write('z', 'earlier');
+      await two.write('a', 'later');
+      return [await two.read('a', early), await two.read('z', early)];
+    },
+    expected: ['-', '-'],
+    switchOff: askNobody,
+  },
+  {
+    story: 'a new leader writes nothing into a moment that was read at the old one',
+    run: async (two) => {
+      const moment = await two.timestamp();
+      const before = await two.read('a', moment);
+      await killLeader(two);
+      await two.write('a', 'new');
+      return [before, await two.read('a', moment)];
+    },
+    expected: ['-', '-'],
+    switchOff: askNobody,
+  },
+  {
+    story:
+      'an old moment is refused when a region has written on its own since, under another leader',
+    run: async (two) => {
+      await two.write('a', '1');
+      // Clocks of stores are behind that of the control plane.
+      two.pd.last = timestampOf(two.group.clock.nowMs() + 4_000);
+      const moment = await two.timestamp();
+      const before = await two.read('a', moment);
+      two.pd.isAway = true;
+      await killLeader(two);
+      await two.write('a', '2');
+      two.pd.isAway = false;
+      await two.write('a', '3');
+      return [before, await two.read('a', moment)];
+    },
+    expected: ['1', 'NOKV_CONFLICT'],
+    switchOff: () => patch(RegionOrder.prototype, 'refuses', () => () => false),
+  },
+  {
+    story: 'a plain write between lock and commit is not lost',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'a', 'new');
+      await two.lock(id, 'z', 'new');
+      const between = await two.write('z', 'between');
+      const version = await two.timestamp();
+      await two.settle(id, 'a', 'commit', version);
+      await two.settle(id, 'z', 'commit', version);
+      return [between, await two.read('z')];
+    },
+    expected: ['NOKV_KEY_LOCKED', 'new'],
+    switchOff: () => patch(WriteDecider.prototype, 'mustBeFree', () => () => undefined),
+  },
+  {
+    story: 'a scan does not pass by a locked row that was not there before',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'a', 'new');
+      await two.lock(id, 'z', 'new');
+      await two.settle(id, 'a', 'commit', await two.timestamp());
+      const moment = await two.timestamp();
+      return [await two.read('a', moment), await two.scan('n', moment)];
+    },
+    expected: ['new', 'NOKV_KEY_LOCKED'],
+    switchOff: () => patch(ReadRules.prototype, 'blockerOfScan', () => () => undefined),
+  },
+  {
+    story: 'the mark of a rollback hides neither a committed value nor its outcome',
+    run: async (two) => {
+      const one = two.transaction(await two.timestamp(), 'a');
+      await two.lock(one, 'a', 'one');
+      await two.settle(one, 'a', 'commit', await two.timestamp());
+      const other = two.transaction(await two.timestamp(), 'a');
+      await two.lock(other, 'a', 'two');
+      await two.settle(other, 'a', 'roll-back');
+      const ends = [await two.settle(one, 'a', 'ask'), await two.settle(other, 'a', 'ask')];
+      return [await two.read('a'), ...ends];
+    },
+    expected: ['one', 'committed', 'rolled-back'],
+    switchOff: forgetOutcomes,
+  },
+  {
+    story: 'a lock that comes after its transaction was rolled back does not bring it back',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.settle(id, 'a', 'roll-back');
+      const late = await two.lock(id, 'a', 'late');
+      await two.lock(id, 'z', 'late');
+      const end = await two.settle(id, 'a', 'commit', await two.timestamp());
+      await two.settle(id, 'z', 'roll-back');
+      return [
+        typeof late === 'string' ? late : 'locked',
+        end,
+        await two.read('a'),
+        await two.read('z'),
+      ];
+    },
+    expected: ['NOKV_CONFLICT', 'rolled-back', '-', '-'],
+    switchOff: forgetOutcomes,
+  },
+  {
+    story: 'a commit that is sent again is the same one',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'a', 'new');
+      const first = await two.settle(id, 'a', 'commit', await two.timestamp());
+      const moment = await two.timestamp();
+      const again = await two.settle(id, 'a', 'commit', await two.timestamp());
+      return [first, again, await two.read('a', moment)];
+    },
+    expected: ['committed', 'committed', 'new'],
+    switchOff: forgetOutcomes,
+  },
+  {
+    story: 'who meets a lock before the primary one is there does not end the transaction',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'z', 'new');
+      const met = await two.settle(id, 'a', 'ask');
+      await two.lock(id, 'a', 'new');
+      return [met, await two.settle(id, 'a', 'commit', await two.timestamp())];
+    },
+    expected: ['open', 'committed'],
+    switchOff: () =>
+      patch(
+        TransactionDecider.prototype,
+        'settle',
+        (original) =>
+          function (this: TransactionDecider, call, ...rest) {
+            return original.call(this, { ...call, isOverdue: true }, ...rest);
+          },
+      ),
+  },
+  {
+    story: 'a power cut between the commit and the other regions leaves it whole',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'a', 'new');
+      await two.lock(id, 'z', 'new');
+      const version = await two.timestamp();
+      await two.settle(id, 'a', 'commit', version);
+      for (const storeId of [1, 2, 3]) two.group.kill(storeId, storeId);
+      await two.group.startAll(false);
+      const met = [await two.read('a'), await two.read('z')];
+      const end = await two.settle(id, 'a', 'ask', 0, true);
+      await two.settle(id, 'z', end === 'committed' ? 'commit' : 'roll-back', version);
+      return [...met, end, await two.read('z')];
+    },
+    expected: ['new', 'NOKV_KEY_LOCKED', 'committed', 'new'],
+    switchOff: forgetOutcomes,
+  },
+  {
+    story: 'an outcome that a lock still needs is there after ten minutes',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'a');
+      await two.lock(id, 'a', 'new');
+      await two.lock(id, 'z', 'new');
+      await two.settle(id, 'a', 'commit', await two.timestamp());
+      await two.group.pass(660_000);
+      two.pd.points = { safePoint: await two.timestamp(), released: 0 };
+      await two.group.pass(5_000);
+      await two.compactAll();
+      return [await two.settle(id, 'a', 'ask', 0, true)];
+    },
+    expected: ['committed'],
+    switchOff: () =>
+      patch(
+        Regions.prototype,
+        'historyOf',
+        () =>
+          ({ safePoint }) =>
+            safePoint,
+      ),
+  },
+  {
+    story:
+      'what was read, and is written by another one between lock and commit, is seen to have changed',
+    run: async (two) => {
+      const id = two.transaction(await two.timestamp(), 'z');
+      await two.read('a', id.start);
+      await two.lock(id, 'z', 'new');
+      await two.write('a', 'other');
+      return [await two.validate(id, 'a', await two.timestamp())];
+    },
+    expected: ['changed'],
+    switchOff: () => patch(RegionReader.prototype, 'isUnchanged', () => () => true),
+  },
+];

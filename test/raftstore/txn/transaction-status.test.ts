@@ -1,0 +1,142 @@
+/** What a region answers about a transaction of which it has no record, and about a timestamp that it has not heard of. */
+import { expect, it, vi } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
+import { Peer } from '../../../src/raftstore/peer.js';
+import type { Answer } from '../../../src/rpc/messages/calls.js';
+import { bytes, TwoRegions } from '../two-regions.js';
+
+async function passSafePoint(two: TwoRegions): Promise<void> {
+  await two.group.pass(1_000);
+  const safePoint = await two.timestamp();
+  two.pd.points = { safePoint, released: safePoint };
+  await two.group.pass(5_000);
+  await two.compactAll();
+}
+
+it('does not roll back a transaction whose heartbeat overtakes its prewrite', async () => {
+  const two = await new TwoRegions(1).start();
+  const id = two.transaction(await two.timestamp(), 'a');
+  expect(await two.settle(id, 'a', 'extend')).toBe('open');
+  await two.lock(id, 'a', 'new');
+  expect(await two.settle(id, 'a', 'commit', await two.timestamp())).toBe('committed');
+  await two.close();
+});
+
+it('does not report a rollback for a commit whose record is compacted away', async () => {
+  const two = await new TwoRegions(2).start();
+  const transaction = two.transaction(await two.timestamp(), 'a');
+  await two.lock(transaction, 'a', 'new');
+  const version = await two.timestamp();
+  await two.settle(transaction, 'a', 'commit', version);
+  await passSafePoint(two);
+  // A late status check must not leave a rollback record either.
+  await two.settle(transaction, 'a', 'ask', 0, true);
+  const step = { key: bytes('a'), step: 'commit', version, isOverdue: false } as const;
+  const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
+  expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
+  await two.close();
+});
+
+it('takes a read from below the safe point for changed, because a delete may be gone', async () => {
+  const two = await new TwoRegions(3).start();
+  await two.write('a', 'old');
+  const since = await two.timestamp();
+  const operations = [{ type: 'del', family: FAMILY_DEFAULT, key: bytes('a') } as const];
+  await two.ask('a', { kind: 'write', conditions: [], operations });
+  await passSafePoint(two);
+  const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
+  const [start, version] = [await two.timestamp(), await two.timestamp()];
+  const { result } = await two.ask('a', { kind: 'validate', unchanged, start, version });
+  expect(result).toEqual({ kind: 'write', unmet: 0 });
+  await two.close();
+});
+
+it('validates a read of the newest state that follows an outage of PD', async () => {
+  const two = await new TwoRegions(6).start();
+  const keys = [bytes('a')];
+  const snapshot = async (): Promise<number> => {
+    const get = {
+      kind: 'get',
+      family: FAMILY_DEFAULT,
+      keys,
+      bytesMax: 1e6,
+      at: undefined,
+    } as const;
+    const { result } = await two.ask('a', get);
+    return result?.kind === 'get' ? result.at.version : 0;
+  };
+  await two.write('a', '1');
+  two.pd.isAway = true;
+  await two.write('a', '2');
+  const during = await snapshot();
+  two.pd.isAway = false;
+  await two.group.pass(2_000);
+  const results = [];
+  for (const since of [await snapshot(), during]) {
+    const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
+    const [start, version] = [await two.timestamp(), await two.timestamp()];
+    results.push((await two.ask('a', { kind: 'validate', unchanged, start, version })).result);
+  }
+  // A conflict would make the Redis gateway repeat EXEC with the same WATCH until its time is over.
+  expect(results).toEqual([-1, 0].map((unmet) => ({ kind: 'write', unmet })));
+  await two.close();
+});
+
+it('asks PD before it refuses a timestamp as invented', async () => {
+  const two = await new TwoRegions(4).start();
+  await two.write('a', 'old');
+  const aheadBy = (ms: number): number => timestampOf(two.group.clock.nowMs() + ms);
+  // A new leader of PD continues a minute later, and the stores have not heard of that.
+  two.pd.last = aheadBy(60_000);
+  const valid = two.pd.last;
+  two.pd.isAway = true;
+  expect([await two.read('a', valid), await two.read('a', valid)]).toEqual([
+    'NOKV_BUSY',
+    'NOKV_BUSY',
+  ]);
+  two.pd.isAway = false;
+  await two.group.pass(2_000);
+  expect(await two.read('a', valid)).toBe('old');
+  const invented = aheadBy(3_600_000);
+  const answers = [await two.read('a', invented), await two.read('a', invented)];
+  expect(answers).toEqual(['NOKV_BUSY', 'NOKV_CONFLICT']);
+  await two.close();
+});
+
+it('refuses a snapshot that misses the writes of a leader between two terms of its own', async () => {
+  const two = await new TwoRegions(5).start();
+  await two.lead(1, 1);
+  await two.write('a', '1');
+  await two.lead(1, 2);
+  two.pd.isAway = true;
+  await two.write('a', '2');
+  const moment = two.peerOn(2, 1)!.row.maxVersion - 1;
+  // The read is confirmed before the new leader has applied the first entry of its term.
+  const at = { version: moment, timeMs: wallMsOf(moment), regionId: 0 };
+  const get = {
+    kind: 'get',
+    family: FAMILY_DEFAULT,
+    keys: [bytes('a')],
+    bytesMax: 1e6,
+    at,
+  } as const;
+  const peer = two.peerOn(1, 1)!;
+  let answer: Promise<Answer> | undefined;
+  vi.spyOn(peer, 'place').mockImplementation((entries) => {
+    Peer.prototype.place.call(peer, entries);
+    if (peer.isLeader) answer ??= two.group.ask(two.group.stores.get(1)!, get);
+  });
+  const { db } = two.group.stores.get(1)!.db;
+  const commit = db.commit.bind(db);
+  vi.spyOn(db, 'commit').mockImplementation(async (...batch) => {
+    if (peer.isLeader) await two.group.clock.sleep(300);
+    return commit(...batch);
+  });
+  await two.lead(1, 1);
+  await two.group.pass(1_000);
+  vi.restoreAllMocks();
+  await two.group.pass(1_000);
+  expect((await answer)?.failure?.code).toBe('NOKV_CONFLICT');
+  await two.close();
+});

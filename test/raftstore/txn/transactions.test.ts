@@ -1,0 +1,127 @@
+/** Transactions over two regions, step by step, as a client takes them. */
+import { describe, expect, it } from 'vitest';
+import { TwoRegions } from '../two-regions.js';
+
+describe('a transaction over two regions', () => {
+  it('shows nothing before it is committed, and all of it from then on', async () => {
+    const two = await new TwoRegions(1).start();
+    await two.write('a', 'old');
+    await two.write('z', 'old');
+    const before = await two.timestamp();
+    const id = two.transaction(await two.timestamp(), 'a');
+    expect(await two.lock(id, 'a', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
+    expect(await two.lock(id, 'z', 'new')).toMatchObject({ kind: 'lock', unmet: -1 });
+    // Who reads at an earlier moment does not care.
+    expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
+    expect([await two.read('a'), await two.write('z', 'x')]).toEqual([
+      'NOKV_KEY_LOCKED',
+      'NOKV_KEY_LOCKED',
+    ]);
+    const version = await two.timestamp();
+    expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
+    // The other region does not know yet; who asks the first one is told.
+    expect(await two.read('z', await two.timestamp())).toBe('NOKV_KEY_LOCKED');
+    expect(await two.settle(id, 'a', 'ask')).toBe('committed');
+    expect(await two.settle(id, 'z', 'commit', version)).toBe('committed');
+    const now = await two.timestamp();
+    expect([await two.read('a', now), await two.read('z', now)]).toEqual(['new', 'new']);
+    expect([await two.read('a', before), await two.read('z', before)]).toEqual(['old', 'old']);
+    expect([await two.write('a', 'last'), await two.read('a')]).toEqual(['done', 'last']);
+    await two.close();
+  });
+
+  it('is rolled back when its client has died, and never comes back', async () => {
+    const two = await new TwoRegions(2).start();
+    await two.write('a', 'old');
+    const id = two.transaction(await two.timestamp(), 'a');
+    await two.lock(id, 'a', 'new');
+    await two.lock(id, 'z', 'new');
+    expect(await two.settle(id, 'a', 'ask')).toBe('open');
+    await two.group.pass(3_000);
+    expect(await two.settle(id, 'a', 'extend')).toBe('open');
+    await two.group.pass(3_000);
+    expect(await two.settle(id, 'a', 'ask')).toBe('open');
+    await two.group.pass(3_000);
+    expect(await two.settle(id, 'a', 'ask')).toBe('rolled-back');
+    expect(await two.settle(id, 'a', 'commit', await two.timestamp())).toBe('rolled-back');
+    expect(await two.lock(id, 'a', 'late')).toBe('NOKV_CONFLICT');
+    expect(await two.settle(id, 'z', 'roll-back')).toBe('rolled-back');
+    expect([await two.read('a'), await two.read('z')]).toEqual(['old', '-']);
+    await two.close();
+  });
+
+  it('leaves no lock of a request that was still under way when it was rolled back', async () => {
+    const two = await new TwoRegions(9).start();
+    for (const [key, primary] of [
+      ['a', 'a'],
+      ['z', 'a'],
+    ] as const) {
+      const id = two.transaction(await two.timestamp(), primary);
+      // Nobody waits for the lock any more: both are in one turn, or in two that follow each other.
+      const locking = two.lock(id, key, 'new');
+      const ending = two.settle(id, key, 'roll-back');
+      expect(await ending).toBe('rolled-back');
+      await locking;
+      expect(await two.read(key)).toBe('-');
+    }
+    await two.close();
+  });
+
+  it('conflicts with who wrote first', async () => {
+    const two = await new TwoRegions(3).start();
+    const id = two.transaction(await two.timestamp(), 'a');
+    await two.write('z', 'first');
+    expect(await two.lock(id, 'z', 'second')).toMatchObject({ kind: 'lock', unmet: 0 });
+    expect(await two.read('z')).toBe('first');
+    await two.close();
+  });
+
+  it('keeps locks and outcomes through power cuts and other leaders', async () => {
+    const two = await new TwoRegions(4).start();
+    const id = two.transaction(await two.timestamp(), 'a');
+    await two.lock(id, 'a', 'new');
+    await two.lock(id, 'z', 'new');
+    const version = await two.timestamp();
+    expect(await two.settle(id, 'a', 'commit', version)).toBe('committed');
+    for (const storeId of [1, 2, 3]) two.group.kill(storeId, storeId);
+    await two.group.startAll(false);
+    expect(await two.read('z')).toBe('NOKV_KEY_LOCKED');
+    expect(await two.settle(id, 'a', 'ask', 0, true)).toBe('committed');
+    expect(await two.settle(id, 'z', 'commit', version)).toBe('committed');
+    expect([await two.read('a'), await two.read('z')]).toEqual(['new', 'new']);
+    await two.close();
+  });
+});
+
+describe('a region whose control plane is away', () => {
+  it('goes on, and refuses transactions that might miss what it wrote', async () => {
+    const two = await new TwoRegions(5).start();
+    await two.write('a', '1');
+    const before = await two.timestamp();
+    two.pd.isAway = true;
+    expect([await two.write('a', '2'), await two.read('a')]).toEqual(['done', '2']);
+    expect(await two.write('a', '3')).toBe('done');
+    two.pd.isAway = false;
+    expect(await two.write('a', '4')).toBe('done');
+    await two.group.pass(1_000);
+    expect(await two.read('a', before)).toBe('NOKV_CONFLICT');
+    expect(await two.read('a', await two.timestamp())).toBe('4');
+    await two.close();
+  });
+
+  it('does so after an election, too', async () => {
+    const two = await new TwoRegions(6).start();
+    await two.write('a', '1');
+    const seen = await two.timestamp();
+    expect(await two.read('a', seen)).toBe('1');
+    two.pd.isAway = true;
+    two.group.kill(two.group.leader(1)?.store.options.storeId ?? 0);
+    expect(await two.write('a', '2')).toBe('done');
+    two.pd.isAway = false;
+    await two.group.pass(1_000);
+    // At that moment the key had 1, and no write may change that.
+    expect(await two.read('a', seen)).toBe('NOKV_CONFLICT');
+    expect(await two.read('a', await two.timestamp())).toBe('2');
+    await two.close();
+  });
+});

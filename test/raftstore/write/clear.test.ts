@@ -1,0 +1,56 @@
+/** Ranges that are emptied by a write: whole, or not at all. */
+import { expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import {
+  type Answer,
+  CLEAR_REFUSED,
+  CLEAR_ROWS_MAX,
+  type RowRange,
+} from '../../../src/rpc/messages/calls.js';
+import { putCall, StoreGroup } from '../store-group.js';
+
+const utf8 = new TextEncoder();
+const family = FAMILY_DEFAULT;
+
+function clear(stores: StoreGroup, start?: string, end?: string): Promise<Answer> {
+  const [from, to] = [start, end].map((key) => (key === undefined ? key : utf8.encode(key)));
+  const clears: RowRange[] = [{ family, start: from, end: to }];
+  const row = { family, key: utf8.encode('last'), value: utf8.encode('there') };
+  const operations = [{ type: 'put', ...row, ttlMs: 0, expiresAt: 0 } as const];
+  return stores.do({ kind: 'write', conditions: [], clears, operations }, stores.name());
+}
+
+it('a write empties a range, with what is in flight, before its own operations', async () => {
+  const stores = new StoreGroup(4);
+  await stores.startAll();
+  for (const key of ['a', 'b', 'last']) await stores.put(key, 'first');
+  const leader = stores.leader();
+  if (leader === undefined) throw new Error('no leader');
+  void stores.ask(leader, putCall('b-in-flight', 'first'), stores.name());
+  await clear(stores, 'b');
+  const values = await Promise.all(['a', 'b', 'b-in-flight', 'last'].map((key) => stores.get(key)));
+  expect(values).toEqual(['first', undefined, undefined, 'there']);
+  await stores.closeAll();
+});
+
+it('refuses to clear more than goes into one write, and has done nothing then', async () => {
+  const stores = new StoreGroup(5);
+  await stores.startAll();
+  const value = new Uint8Array(0);
+  const operations = Array.from({ length: CLEAR_ROWS_MAX + 1 }, (_, i) => {
+    const key = utf8.encode(`k${String(i).padStart(6, '0')}`);
+    return { type: 'put', family, key, value, ttlMs: 0, expiresAt: 0 } as const;
+  });
+  await stores.do({ kind: 'write', conditions: [], operations }, stores.name());
+  const refused = await clear(stores);
+  expect(refused.outcome).toBe('none');
+  expect(refused.failure?.details).toMatchObject({ reason: CLEAR_REFUSED });
+  expect(await stores.get('last')).toBeUndefined();
+  // The limit counts for all ranges of a write together.
+  const half = { family, start: utf8.encode('k02'), end: undefined };
+  const twice = { kind: 'write', conditions: [], clears: [half, half], operations: [] } as const;
+  expect((await stores.do(twice, stores.name())).failure?.details['reason']).toBe(CLEAR_REFUSED);
+  expect((await clear(stores, 'k000001')).outcome).toBe('done');
+  expect([await stores.get('k000000'), await stores.get('k000001')]).toEqual(['', undefined]);
+  await stores.closeAll();
+});

@@ -1,0 +1,89 @@
+import { describe, expect, it } from 'vitest';
+import { KIND_PUT } from '../../../src/engine/entry.js';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
+import { TransactionChanges } from '../../../src/raftstore/txn/lock-table.js';
+import { type Proposal, Proposals } from '../../../src/raftstore/write/proposals.js';
+
+const utf8 = new TextEncoder();
+const KEY = utf8.encode('key');
+
+/** An entry that sets one row to its name. */
+function propose(proposals: Proposals, name: string): Proposal {
+  const operation = { kind: KIND_PUT, family: FAMILY_DEFAULT, key: KEY, expiresAt: 0, version: 1 };
+  const entry = {
+    rangeVersion: 1,
+    version: 1,
+    timeMs: 1,
+    safePoint: 0,
+    keepFrom: 0,
+    commands: [],
+    operations: [{ ...operation, value: utf8.encode(name) }],
+  };
+  const proposal = {
+    data: utf8.encode(name),
+    entry,
+    waiters: [],
+    changes: new TransactionChanges(),
+    index: 0,
+    term: 0,
+  };
+  proposals.add(proposal);
+  return proposal;
+}
+
+const place = (proposals: Proposals, { data }: Proposal, index: number, term: number): void =>
+  proposals.place([new Entry(ENTRY_NORMAL, term, index, data)]);
+
+const pending = (proposals: Proposals): string | undefined => {
+  const value = proposals.row(FAMILY_DEFAULT, KEY)?.value;
+  return value === undefined ? undefined : new TextDecoder().decode(value);
+};
+
+describe('Proposals', () => {
+  it('drops what an overruled leadership left, when an entry of a later term is applied', () => {
+    const proposals = new Proposals();
+    const old = propose(proposals, 'old');
+    place(proposals, old, 20, 5);
+    expect(pending(proposals)).toBe('old');
+    // Another leader cut the log back to 8; then this store leads again.
+    const settled = proposals.settle(9, 7, () => 7);
+    expect(settled).toEqual([{ proposal: old, isApplied: false }]);
+    expect([pending(proposals), proposals.count]).toEqual([undefined, 0]);
+  });
+
+  it('settles places that come before those of older proposals', () => {
+    const proposals = new Proposals();
+    const [old, later] = [propose(proposals, 'old'), propose(proposals, 'new')];
+    place(proposals, old, 10, 5);
+    place(proposals, later, 9, 7);
+    const settled = proposals.settle(9, 7, (index) => (index === 9 ? 7 : Number.NaN));
+    expect(settled.map(({ isApplied }) => isApplied)).toEqual([false, true]);
+  });
+
+  it('goes on behind a proposal that never got into the log', () => {
+    const proposals = new Proposals();
+    const [lost, kept] = [propose(proposals, 'lost'), propose(proposals, 'kept')];
+    place(proposals, kept, 4, 2);
+    expect(proposals.settle(4, 2, () => 2)).toEqual([
+      { proposal: lost, isApplied: false },
+      { proposal: kept, isApplied: true },
+    ]);
+  });
+
+  it('forgets rows that are in the engine, while others are in flight', () => {
+    const proposals = new Proposals();
+    const [first, second] = [propose(proposals, 'first'), propose(proposals, 'second')];
+    place(proposals, first, 4, 2);
+    place(proposals, second, 5, 2);
+    expect(pending(proposals)).toBe('second');
+    proposals.settle(4, 2, () => 2);
+    expect(pending(proposals)).toBe('second');
+    const third = propose(proposals, 'third');
+    proposals.settle(5, 2, () => 2);
+    expect(pending(proposals)).toBe('third');
+    place(proposals, third, 6, 2);
+    proposals.settle(6, 2, () => 2);
+    expect(pending(proposals)).toBeUndefined();
+  });
+});

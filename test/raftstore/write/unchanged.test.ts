@@ -1,0 +1,109 @@
+/** Writes that depend on what was read: refused when somebody has written there since. */
+import { describe, expect, it } from 'vitest';
+import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import type { Answer, ReadMoment, Unchanged } from '../../../src/rpc/messages/calls.js';
+import { putCall, StoreGroup } from '../store-group.js';
+
+const utf8 = new TextEncoder();
+const family = FAMILY_DEFAULT;
+const NEVER = 0;
+
+async function group(): Promise<StoreGroup> {
+  const stores = new StoreGroup(3, { engine: { memtableBytes: 64 * 1024 } });
+  await stores.startAll();
+  for (const key of ['a', 'b', 'c']) await stores.put(key, 'first');
+  return stores;
+}
+
+async function momentOf(stores: StoreGroup): Promise<ReadMoment> {
+  const keys = [utf8.encode('a')];
+  const { result } = await stores.do({ kind: 'get', family, keys, bytesMax: 1e6, at: undefined });
+  if (result?.kind !== 'get') throw new Error('no answer');
+  return result.at;
+}
+
+const row = (key: string, { version: since }: ReadMoment, expiresAt = NEVER): Unchanged => ({
+  family,
+  rows: { key: utf8.encode(key) },
+  since,
+  expiresAt,
+});
+
+/** Writes `d` if what was read is as it was: -1 when it was. */
+async function write(stores: StoreGroup, ...unchanged: Unchanged[]): Promise<number> {
+  const { operations } = putCall('d', 'last') as Extract<
+    ReturnType<typeof putCall>,
+    { kind: 'write' }
+  >;
+  const call = { kind: 'write', conditions: [], unchanged, operations } as const;
+  const { result } = await stores.do(call, stores.name());
+  if (result?.kind !== 'write') throw new Error('no answer');
+  return result.unmet;
+}
+
+describe('a write that depends on what was read', () => {
+  it('is done as long as nobody has written there', async () => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    await stores.put('c', 'elsewhere');
+    expect(await write(stores, row('a', at), row('b', at), row('not there', at))).toBe(-1);
+    expect(await write(stores, row('a', at), row('c', at))).toBe(1);
+    // Also by the first of the two itself.
+    expect(await write(stores, row('d', at))).toBe(0);
+    await stores.closeAll();
+  });
+
+  it('sees deletes, also of keys that were not there, and what was flushed', async () => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    const keys = [utf8.encode('b'), utf8.encode('absent')];
+    const operations = keys.map((key) => ({ type: 'del', family, key }) as const);
+    await stores.do({ kind: 'write', conditions: [], operations }, stores.name());
+    for (const { db } of stores.stores.values()) await db.db.flush();
+    expect(await write(stores, row('absent', at))).toBe(0);
+    expect(await write(stores, row('b', at))).toBe(0);
+    const range = (start?: string, end?: string): Unchanged => {
+      const [from, to] = [start, end].map((key) => (key === undefined ? key : utf8.encode(key)));
+      return { ...row('a', at), rows: { start: from, end: to } };
+    };
+    expect(await write(stores, range('a', 'ab'), range('b', 'c'))).toBe(1);
+    expect(await write(stores, range('c'), range(undefined, 'a'))).toBe(-1);
+    expect(await write(stores, range())).toBe(0);
+    await stores.closeAll();
+  });
+
+  it('is refused when what it has read has expired meanwhile', async () => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    expect(await write(stores, row('a', at, at.timeMs + 60_000))).toBe(-1);
+    await stores.pass(60_000);
+    expect(await write(stores, row('b', at, at.timeMs + 60_000))).toBe(0);
+    await stores.closeAll();
+  });
+
+  it('is judged on top of what is in flight: of many at once one is done', async () => {
+    const stores = await group();
+    const at = await momentOf(stores);
+    const answers: Answer[] = [];
+    const leader = stores.leader();
+    if (leader === undefined) throw new Error('no leader');
+    const { operations } = putCall('a', 'mine') as Extract<
+      ReturnType<typeof putCall>,
+      { kind: 'write' }
+    >;
+    for (let i = 0; i < 50; i++) {
+      const call = {
+        kind: 'write',
+        conditions: [],
+        unchanged: [row('a', at)],
+        operations,
+      } as const;
+      void stores.ask(leader, call, stores.name()).then((answer) => answers.push(answer));
+      if (i % 10 === 0) await stores.clock.nextTurn();
+    }
+    await stores.until(() => answers.length === 50);
+    const won = answers.filter(({ result }) => result?.kind === 'write' && result.unmet === -1);
+    expect(won).toHaveLength(1);
+    await stores.closeAll();
+  });
+});

@@ -1,0 +1,244 @@
+/** The gateway's store on a cluster: several gateways at once, and what each promises. */
+import { describe, expect, it } from 'vitest';
+import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js';
+import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
+import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { bytes } from '../embedded/backend-fixture.js';
+import { OneNodeCluster } from './cluster-fixture.js';
+
+describe.each([
+  { name: 'on one region', cuts: [] },
+  { name: 'on four regions', cuts: ['c', 'k', 'p'] },
+])('$name', ({ cuts }) => {
+  const cluster = OneNodeCluster.forTests(undefined, cuts);
+
+  const text = (value: Uint8Array | undefined): string | undefined =>
+    value === undefined ? undefined : Buffer.from(value).toString('latin1');
+
+  const get = (backend: ClusterBackend, key: string): Promise<string | undefined> =>
+    backend.update([bytes(key)], (view) => text(view.get(bytes(key))?.bytes));
+
+  const set = (backend: ClusterBackend, key: string, value: string, ttlMs = 0): Promise<void> =>
+    backend.update([bytes(key)], (view) =>
+      view.set(bytes(key), bytes(value), ttlMs === 0 ? 0 : view.nowMs + ttlMs),
+    );
+
+  const increment = (view: View, key: string): number => {
+    const value = Number(text(view.get(bytes(key))?.bytes) ?? 0) + 1;
+    view.set(bytes(key), bytes(String(value)), 0);
+    return value;
+  };
+
+  const keysOf = (backend: ClusterBackend): Promise<(string | undefined)[]> =>
+    backend.update(ALL_KEYS, (view) => Array.from(view.keysAfter(0, undefined), text));
+
+  async function gateways(count: number): Promise<ClusterBackend[]> {
+    const first = await cluster.serve();
+    const others = Array.from({ length: count - 1 }, async () => (await cluster.reach()).backend);
+    return [first, ...(await Promise.all(others))];
+  }
+
+  it('refuses a body at the first row that does not fit, and serves those beside it', async () => {
+    const backend = await cluster.serve();
+    let rows = 0;
+    const large = backend.update([bytes('a')], (view) => {
+      increment(view, 'a');
+      for (rows = 0; rows < 200_000; rows++) view.putRow(bytes(`a${rows}`), bytes('v'));
+    });
+    const beside = backend.update([bytes('a')], (view) => increment(view, 'a'));
+    await expect(large).rejects.toThrow(/^ERR too large for a cluster: .* in parts/);
+    expect(rows).toBeLessThan(100_000);
+    expect(await beside).toBe(1);
+    expect(await keysOf(backend)).toEqual(['a']);
+  });
+
+  it('1,000 increments by three gateways at once end at 1,000, each answer once', async () => {
+    const all = await gateways(3);
+    const answers = await Promise.all(
+      Array.from({ length: 1000 }, (_, i) =>
+        (all[i % 3] as ClusterBackend).update([bytes('n')], (view) => increment(view, 'n')),
+      ),
+    );
+    expect(new Set(answers).size).toBe(1000);
+    expect(await get(all[0] as ClusterBackend, 'n')).toBe('1000');
+  });
+
+  it('of 50 that write an absent key, at three gateways, one wins', async () => {
+    const all = await gateways(3);
+    const won = await Promise.all(
+      Array.from({ length: 50 }, (_, i) =>
+        (all[i % 3] as ClusterBackend).update([bytes('lock')], (view) => {
+          if (view.has(bytes('lock'))) return false;
+          view.set(bytes('lock'), bytes(String(i)), 0);
+          return true;
+        }),
+      ),
+    );
+    expect(won.filter(Boolean)).toHaveLength(1);
+    expect(await get(all[1] as ClusterBackend, 'lock')).toBe(String(won.indexOf(true)));
+  });
+
+  it('a transaction sees that a watched key was written, at whichever gateway, and else goes through', async () => {
+    const [here, there] = (await gateways(2)) as [ClusterBackend, ClusterBackend];
+    const key = bytes('watched');
+    const exec = async (change: () => Promise<unknown>): Promise<unknown> => {
+      const watched = new Map([[watchName(key), await here.stamp(key)]]);
+      await change();
+      return here.updateUnchanged(watched, (view) => increment(view, 'count'), [bytes('count')]);
+    };
+    expect(await exec(() => set(there, 'other', 'x'))).toBe(1);
+    expect(await exec(() => set(there, 'watched', 'x'))).toBe(CHANGED);
+    expect(await exec(() => set(there, 'watched', 'x'))).toBe(CHANGED);
+    expect(await exec(() => Promise.resolve())).toBe(2);
+    // In the same turn, and so in the same batch.
+    expect(await exec(() => (void set(here, 'watched', 'x'), Promise.resolve()))).toBe(CHANGED);
+    // What was written before the watch is no change, however fast it follows.
+    void set(here, 'watched', 'y');
+    expect(await exec(() => Promise.resolve())).toBe(3);
+    await set(here, 'watched', 'x', 1_000);
+    const expired = (): Promise<void> =>
+      expect.poll(() => get(there, 'watched'), { timeout: 10_000 }).toBeUndefined();
+    expect(await exec(expired)).toBe(CHANGED);
+  });
+
+  it('a transaction that writes nothing sees it, too, whichever regions the watched keys are in', async () => {
+    const [here, there] = (await gateways(2)) as [ClusterBackend, ClusterBackend];
+    const keys = ['a', 'x', 'k', 'b'].map(bytes);
+    const exec = async (change: () => Promise<unknown>): Promise<unknown> => {
+      const watched = new Map<string, Stamp>();
+      for (const key of keys) watched.set(watchName(key), await here.stamp(key));
+      await change();
+      return here.updateUnchanged(watched, () => 'done');
+    };
+    expect(await exec(() => set(there, 'x', '1'))).toBe(CHANGED);
+    expect(await exec(() => set(there, 'b', '1'))).toBe(CHANGED);
+    expect(await exec(() => set(there, 'c', '1'))).toBe('done');
+  });
+
+  it('commands that are sent together are done in their order, those over all keys included', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    const size = (): Promise<number> => backend.update(ALL_KEYS, (view) => view.size(0));
+    const answers = await Promise.all([
+      set(backend, 'a', '1'),
+      size(),
+      set(backend, 'b', '1'),
+      set(backend, '', '1'),
+      keysOf(backend),
+      backend.update(ALL_KEYS, (view) => view.clear(0)),
+      set(backend, 'c', '1'),
+      size(),
+      get(backend, 'c'),
+    ]);
+    expect(answers).toEqual([
+      undefined,
+      1,
+      undefined,
+      undefined,
+      ['', 'a', 'b'],
+      undefined,
+      undefined,
+      1,
+      '1',
+    ]);
+  });
+
+  it('a command over all keys does not see what was sent behind it', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    for (const key of ['', 'a', 'd', 'z']) await set(backend, key, '1');
+    const remove = (key: string): Promise<boolean> =>
+      backend.update([bytes(key)], (view) => view.delete(bytes(key)));
+    const [found, isThere] = await Promise.all([keysOf(backend), remove('d')]);
+    expect([found, isThere]).toEqual([['', 'a', 'd', 'z'], true]);
+  });
+
+  it('visits the keys of all regions', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    for (const key of ['a', '', 'z', 'm']) await set(backend, key, '1');
+    const found: (string | undefined)[] = [];
+    await backend.visitKeys(
+      0,
+      (key) => found.push(text(key)) > 0,
+      () => (found.length = 0),
+    );
+    expect(found).toEqual(['', 'a', 'm', 'z']);
+  });
+
+  it('what a client sends is done in its order, whichever regions it is in', async () => {
+    const [writing, reading] = (await gateways(2)) as [ClusterBackend, ClusterBackend];
+    const client = {};
+    const write = (key: string, value: number): Promise<void> =>
+      writing.update([bytes(key)], (view) => view.set(bytes(key), bytes(`${value}`), 0), client);
+    const pair = [bytes('a'), bytes('z')];
+    const read = (): Promise<number[]> =>
+      reading.update(pair, (view) => pair.map((key) => Number(text(view.get(key)?.bytes) ?? 0)));
+    let isOver = false;
+    const writes = async (): Promise<void> => {
+      for (let i = 1; i <= 30; i++) {
+        // The second one is there at once, or soon.
+        const first = write('a', i);
+        if (i % 2 === 0) await new Promise(setImmediate);
+        await Promise.all([first, write('z', i)]);
+      }
+      isOver = true;
+    };
+    const done = writes();
+    while (!isOver) {
+      const [a = 0, z = 0] = await read();
+      expect(a).toBeGreaterThanOrEqual(z);
+    }
+    await done;
+  });
+
+  it('a transaction sees all keys with its own changes, and takes them back when it fails', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    for (const key of ['a', 'b', 'c']) await set(backend, key, '1', key === 'b' ? 60_000 : 0);
+    const body = (view: KeyspaceView): unknown => {
+      view.delete(bytes('a'));
+      view.set(bytes('ab'), bytes('1'), view.nowMs + 60_000);
+      view.set(bytes('c'), bytes('2'), 0);
+      const before = [
+        view.size(0),
+        view.expiring(0),
+        Array.from(view.keysAfter(0, undefined), text),
+      ];
+      view.clear(0);
+      view.set(bytes('d'), bytes('1'), 0);
+      return [...before, view.size(0), Array.from(view.keysAfter(0, undefined), text)];
+    };
+    const failing = backend.updateUnchanged(new Map(), (view) => {
+      body(view);
+      throw new RangeError('no');
+    });
+    await expect(failing).rejects.toThrow('no');
+    expect(await keysOf(backend)).toEqual(['a', 'b', 'c']);
+    const seen = await backend.updateUnchanged(new Map(), body, ALL_KEYS);
+    expect(seen).toEqual([3, 2, ['ab', 'b', 'c'], 1, ['d']]);
+    expect(await keysOf(backend)).toEqual(['d']);
+  });
+
+  it('deletes more keys than one write can, and draws one of many', async () => {
+    const [backend] = (await gateways(1)) as [ClusterBackend];
+    const names = Array.from({ length: 60_000 }, (_, i) => bytes(`k${i}`));
+    for (let i = 0; i < names.length; i += 20_000) {
+      const some = names.slice(i, i + 20_000);
+      await backend.update([], (view) => {
+        for (const key of some) view.set(key, bytes(''), 0);
+      });
+    }
+    expect(await backend.update(ALL_KEYS, (view) => view.size(0))).toBe(60_000);
+    // A count that takes long is told when it is done.
+    await expect.poll(async () => (await backend.aboutCounts())[0]?.keys).toBe(60_000);
+    const drawn = new Set<string | undefined>();
+    for (let i = 0; i < 10; i++) drawn.add(text(await backend.drawKey(0, () => (i + 0.5) / 10)));
+    expect(drawn.size).toBeGreaterThan(5);
+    const watched = new Map([['k7', await backend.stamp(bytes('k7'))]]);
+    const flush = (view: KeyspaceView): boolean => {
+      const isThere = view.has(bytes('k8'));
+      view.clear(0);
+      view.set(bytes('k9'), bytes('new'), 0);
+      return isThere;
+    };
+    expect(await backend.updateUnchanged(watched, flush, ALL_KEYS)).toBe(true);
+    expect(await keysOf(backend)).toEqual(['k9']);
+  });
+});

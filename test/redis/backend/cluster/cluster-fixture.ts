@@ -1,0 +1,116 @@
+/** A cluster of one node in this process, on the real disk, and gateways' backends on it. All goes with the test file. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll } from 'vitest';
+import { SILENT_LOG } from '../../../../src/base/env.js';
+import { type ReachedCluster, reachCluster } from '../../../../src/client/routing/reach-cluster.js';
+import { createNodeEnv } from '../../../../src/env/node-env.js';
+import { ALL_KEYS } from '../../../../src/redis/backend.js';
+import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
+import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import type { FirstRegion } from '../../../../src/raftstore/region/first-region.js';
+import { type ClusterNode, startNode } from '../../../../src/node/store/node.js';
+import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
+import { freePort } from '../../../ports.js';
+
+function regionsOf(cuts: readonly (string | Uint8Array)[]): FirstRegion[] {
+  const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
+  return bounds.slice(1).map((end, i) => {
+    return { regionId: i + 1, start: bounds[i], end, members: [1] };
+  });
+}
+
+export class OneNodeCluster {
+  readonly #directory = mkdtempSync(join(tmpdir(), 'nokv-redis-cluster-'));
+  readonly #reached: ReachedCluster[] = [];
+  #node: ClusterNode | undefined;
+  #pd: PdMember | undefined;
+  #pdPort = 0;
+  #isPdNew = true;
+  address = '';
+
+  /**
+   * Started before the tests of the file, and closed behind them. `prepare` makes a replica of store 1 in a workdir. `cuts`: with several
+   * regions, and a control plane, the first keys of all but the first one.
+   */
+  static forTests(
+    prepare?: (workdir: string) => Promise<void>,
+    cuts: readonly (string | Uint8Array)[] = [],
+  ): OneNodeCluster {
+    const cluster = new OneNodeCluster();
+    beforeAll(() => cluster.#start(prepare, cuts));
+    afterAll(() => cluster.#stop());
+    return cluster;
+  }
+
+  async #start(
+    prepare: ((workdir: string) => Promise<void>) | undefined,
+    cuts: readonly (string | Uint8Array)[],
+  ): Promise<void> {
+    const workdir = join(this.#directory, 'data');
+    await prepare?.(workdir);
+    const port = await freePort();
+    this.address = `127.0.0.1:${port}`;
+    this.#node = await startNode(createNodeEnv({ log: SILENT_LOG }), {
+      workdir,
+      clusterId: 'test',
+      storeId: 1,
+      listen: { host: '127.0.0.1', port },
+      stores: [{ storeId: 1, address: this.address }],
+      isFirstStart: prepare === undefined,
+      ...(cuts.length === 0 ? {} : { regions: regionsOf(cuts), pd: [await this.#choosePd()] }),
+    });
+  }
+
+  async #choosePd(): Promise<string> {
+    this.#pdPort = await freePort();
+    await this.startPd();
+    return `127.0.0.1:${this.#pdPort}`;
+  }
+
+  async stopPd(): Promise<void> {
+    await this.#pd?.close();
+    this.#pd = undefined;
+    this.#isPdNew = false;
+  }
+
+  async startPd(): Promise<void> {
+    const port = this.#pdPort;
+    this.#pd = await startPdMember(createNodeEnv({ log: SILENT_LOG }), {
+      workdir: join(this.#directory, 'pd'),
+      clusterId: 'test',
+      member: 1,
+      listen: { host: '127.0.0.1', port },
+      addresses: new Map([[1, `127.0.0.1:${port}`]]),
+      isFirstStart: this.#isPdNew,
+    });
+  }
+
+  /** Another gateway. */
+  async reach(): Promise<{ backend: ClusterBackend; cluster: ReachedCluster }> {
+    const env = createNodeEnv({ log: SILENT_LOG });
+    const cluster = await reachCluster(env, this.address);
+    this.#reached.push(cluster);
+    return { backend: new ClusterBackend(env, cluster), cluster };
+  }
+
+  /** Another gateway, and no keys. */
+  async serve(): Promise<ClusterBackend> {
+    const { backend } = await this.reach();
+    await backend.update(ALL_KEYS, (view) => {
+      for (let db = 0; db < DATABASES; db++) view.clear(db);
+    });
+    return backend;
+  }
+
+  async #stop(): Promise<void> {
+    for (const { calls, nodes } of this.#reached) {
+      await calls.close();
+      nodes.close();
+    }
+    await this.#node?.close();
+    await this.#pd?.close();
+    rmSync(this.#directory, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,43 @@
+/** Batches with a command that reads very much. The cluster is a stand-in that has the same value in every row. */
+import { expect, it } from 'vitest';
+import { MIB } from '../../../../src/base/limits.js';
+import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
+import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
+import { Batch, type BatchHost } from '../../../../src/redis/backend/cluster/batch.js';
+import { TOO_MUCH_READ } from '../../../../src/redis/backend/cluster/command-limits.js';
+import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
+import { Caller, Job } from '../../../../src/redis/backend/cluster/request.js';
+
+const FULL_PAGE = { value: new Uint8Array(4 * MIB), expiresAt: NO_EXPIRY };
+
+/** One job for each count of rows. Returns their answers, and how often the first one ran. */
+async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: number }> {
+  const page = { kind: 'get', values: [FULL_PAGE], at: { version: 1 }, nowMs: 1 };
+  const calls = { nowMs: () => 0, run: () => Promise.resolve(page) } as unknown as ClusterCalls;
+  const clock = { monotonicMs: () => 0 };
+  const host = { calls, clock, reader: new ClusterReader(calls), onAnswered: () => undefined };
+  const answers: unknown[] = [];
+  const answer = (result: unknown): void => void answers.push(result);
+  let runs = 0;
+  let jobs: readonly Job[] = counts.map((length, position) => {
+    const rows = Array.from({ length }, (_, i) => Buffer.from(`${position} ${i}`));
+    const body = (view: View): number => {
+      if (position === 0) runs++;
+      view.prefetch?.(rows);
+      return rows.filter((row) => view.getRow(row) !== undefined).length;
+    };
+    return new Job({ keys: [], body, watched: undefined }, new Caller(), 1, answer, answer);
+  });
+  while (jobs.length > 0) jobs = await new Batch(host as unknown as BatchHost, jobs).run();
+  return { answers, runs };
+}
+
+it('reads 1 GiB in few runs of the command', async () => {
+  const { answers, runs } = await read(256);
+  expect(answers).toEqual([256]);
+  expect(runs).toBeLessThan(8);
+});
+
+it('refuses more than that, and answers the commands beside it', async () => {
+  expect((await read(1, 300, 2)).answers).toEqual([1, TOO_MUCH_READ, 2]);
+});

@@ -1,0 +1,64 @@
+/** Redis commands on a cluster of four regions whose control plane is away. */
+import { expect, it } from 'vitest';
+import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { bytes } from '../embedded/backend-fixture.js';
+import { OneNodeCluster } from './cluster-fixture.js';
+
+const cluster = OneNodeCluster.forTests(undefined, ['c', 'k', 'p']);
+const KEYS = ['a', 'd', 'l', 'z', 'b', 'e'];
+
+function increment(backend: ClusterBackend, key: string, client?: object): Promise<number> {
+  return backend.update(
+    [bytes(key)],
+    (view) => {
+      const value = Number(Buffer.from(view.get(bytes(key))?.bytes ?? bytes('0')).toString()) + 1;
+      view.set(bytes(key), bytes(String(value)), 0);
+      return value;
+    },
+    client,
+  );
+}
+
+/** In two regions. */
+function setBoth(backend: ClusterBackend, value: string, client?: object): Promise<void> {
+  const keys = [bytes('a'), bytes('z')];
+  const body = (view: { set(key: Uint8Array, value: Uint8Array, expiresAt: number): void }): void =>
+    keys.forEach((key) => view.set(key, bytes(value), 0));
+  return backend.update(keys, body, client);
+}
+
+it('what lies in one region goes on, together with the others; what needs several says why it cannot', async () => {
+  const backend = await cluster.serve();
+  const incrementAll = (): Promise<number[]> =>
+    Promise.all(KEYS.map((key) => increment(backend, key)));
+  expect(await incrementAll()).toEqual(KEYS.map(() => 1));
+  await cluster.stopPd();
+  expect(await incrementAll()).toEqual(KEYS.map(() => 2));
+  expect(await incrementAll()).toEqual(KEYS.map(() => 3));
+  await expect(setBoth(backend, '7')).rejects.toThrow(/control plane/);
+  await cluster.startPd();
+  expect(await incrementAll()).toEqual(KEYS.map(() => 4));
+});
+
+it('what needs several regions waits for the control plane, and only its own client waits for that', async () => {
+  const backend = await cluster.serve();
+  await cluster.stopPd();
+  const [waiting, other] = [{}, {}];
+  const ends: string[] = [];
+  const both = setBoth(backend, '7', waiting).then(() => ends.push('both'));
+  const behind = increment(backend, 'a', waiting).then((value) => ends.push(`behind ${value}`));
+  const size = backend
+    .visitKeys(
+      0,
+      () => true,
+      () => undefined,
+    )
+    .then(() => ends.push('keys'));
+  expect(await increment(backend, 'a', other)).toBe(1);
+  expect(await increment(backend, 'z', other)).toBe(1);
+  expect(ends).toEqual([]);
+  await cluster.startPd();
+  await Promise.all([both, behind, size]);
+  expect(ends).toContain('behind 8');
+  expect(ends.indexOf('both')).toBeLessThan(ends.indexOf('behind 8'));
+});

@@ -1,0 +1,210 @@
+import { describe, expect, it } from 'vitest';
+import { LATE } from '../../../src/raftstore/region/first-start.js';
+import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
+import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
+import type { ReportedOperator } from '../../../src/rpc/messages/stores-report.js';
+import { explainRegion } from '../../../src/tools/diagnose/explain-region.js';
+import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
+
+const NOW_MS = 1_800_000_000_000;
+const MIB = 1024 * 1024;
+const KEYS = ['m', 't'] as const;
+const ALL = [1, 2, 3];
+
+const follower = (fields: Partial<RegionStatus> = {}): RegionStatus =>
+  regionStatus(3, KEYS, ALL, fields);
+const leader = (fields: Partial<RegionStatus> = {}): RegionStatus => ({
+  ...leaderStatus(3, KEYS, ALL),
+  ...fields,
+});
+
+/** `kind: text > command` of each finding; undefined: a node that does not answer. */
+function findings(
+  statuses: ReadonlyMap<string, NodeStatus | undefined>,
+  regionId = 3,
+  operators: readonly ReportedOperator[] = [],
+): readonly string[] | undefined {
+  const asked = { regionId, nowMs: NOW_MS, cluster: 's1', regionBytes: 96 * MIB, operators };
+  return explainRegion(statuses, asked)?.findings.map(
+    ({ kind, text, run }) => `${kind}: ${text}${run === '' ? '' : ` > ${run}`}`,
+  );
+}
+
+const PLAN: ReportedOperator = {
+  ...{ state: 'running', kind: 'move', regionId: 3, regions: 1, from: 1, to: 4 },
+  ...{ reason: 'store 4 has less', problem: '', agoMs: 0, tookMs: 0 },
+};
+
+type Nodes = readonly (readonly RegionStatus[] | undefined)[];
+const REPLACE = 'nokv regions replace-peer --region 3';
+const WAITS = { role: 'waiting', members: [], applied: 0 } as const;
+
+const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
+  ['nothing', [[leader()], [follower()], [follower()]], []],
+  [
+    'a follower that is away',
+    [[leader()], [follower()], undefined],
+    [/^trouble: Store 3 at s3 does not answer. The others go on without it[^>]*$/],
+  ],
+  [
+    'the same where another store has room',
+    [[leader()], [follower()], undefined, []],
+    [
+      /^trouble: Store 3 at s3 .* > nokv regions replace-peer --region 3 --store 3 --with 4 --cluster s1$/,
+    ],
+  ],
+  [
+    'no majority',
+    [[follower()], undefined, undefined, []],
+    [
+      /^trouble: It has no leader, because 2 of its 3 voting members cannot take part, and 2 must: store 2 at s2 does not answer, store 3 at s3 does not answer.* Start them again/,
+    ],
+  ],
+  [
+    'an election',
+    [[follower()], [follower()], undefined],
+    [/^trouble: It has no leader at the moment, .* > nokv regions --region 3 --cluster s1$/],
+  ],
+  [
+    'a leader that hears nobody',
+    [[{ ...leaderStatus(3, KEYS, ALL, [1]) }], undefined, undefined],
+    [
+      /^trouble: It leads on store 1, which hears 1 of 3 members/,
+      /^trouble: Store 2 at s2 does not answer/,
+      /^trouble: Store 3 at s3 does not answer/,
+    ],
+  ],
+  [
+    'a lost disk',
+    [[leader()], [follower({ ...WAITS, problem: 'lost' })], [follower()]],
+    [
+      /^trouble: Store 2 at s2 is a member, and has no replica.* > nokv regions remove-peer --region 3 --store 2 --cluster s1$/,
+    ],
+  ],
+  [
+    'a replica that has failed',
+    [[leader()], [follower({ role: 'failed', problem: 'broken' })], [follower()]],
+    ['trouble: Store 2 at s2 takes no part: broken.'],
+  ],
+  [
+    'a learner',
+    [[leader()], [follower({ role: 'learner', problem: 'no copy came: no room' })], [follower()]],
+    [
+      'note: Store 2 at s2 gets its copy, and votes when it has caught up. The last try: no copy came: no room.',
+    ],
+  ],
+  [
+    'a member that is behind',
+    [[leader({ applied: 900 })], [follower({ applied: 890 })], [follower({ applied: 90 })]],
+    ['note: Store 3 at s3 is 810 entries behind. It catches up from the log of the leader.'],
+  ],
+  [
+    'one that is further behind',
+    [[leader({ applied: 900, firstIndex: 800 })], [follower({ applied: 890 })], [follower()]],
+    [/^note: Store 3 at s3 is 891 entries behind. The logs of the others begin later/],
+  ],
+  [
+    'a merge',
+    [[leader({ mergesInto: 4 })], [follower()], [follower()]],
+    [/^note: It is becoming part of region 4/],
+  ],
+  [
+    'an old lock',
+    [[leader({ oldestLock: timestampOf(NOW_MS - 300_000) })], [follower()], [follower()]],
+    [/^note: A transaction that began 5 min ago still has locks here/],
+  ],
+  [
+    'a lock of now',
+    [[leader({ oldestLock: timestampOf(NOW_MS - 3000) })], [follower()], [follower()]],
+    [],
+  ],
+  [
+    'its size',
+    [[leader({ bytes: 300 * MIB })], [follower()], [follower()]],
+    [/^note: It is larger than 96 MiB, .* It is split by itself/],
+  ],
+  [
+    'its size, and what is in the way of a split',
+    [[leader({ bytes: 300 * MIB })], [follower()], undefined],
+    [/^trouble: Store 3/, /^note: .* It is not split before all of its members answer/],
+  ],
+  [
+    'history of a migration',
+    [[leader({ keepsHistory: true })], [follower()], [follower()]],
+    [/^note: It keeps all versions .* > nokv regions drop-history --region 3 --cluster s1$/],
+  ],
+  [
+    'a region that is not born',
+    [[follower({ ...WAITS, problem: LATE })], [], []],
+    [/^note: It has no keys/],
+  ],
+  [
+    'a first start',
+    [[follower({ ...WAITS, problem: 'waits for the other members' })], undefined, undefined],
+    [
+      'trouble: It has not begun yet: waits for the other members. At its first start every member has to run.',
+    ],
+  ],
+];
+
+describe('regions explain', () => {
+  it.each(CASES)('finds %s', (_name, nodes, expected) => {
+    const found = findings(statusesOf(...nodes)) ?? [];
+    expect(found).toHaveLength(expected.length);
+    expected.forEach((text, i) => {
+      if (typeof text === 'string') expect(found[i]).toBe(text);
+      else expect(found[i]).toMatch(text);
+    });
+  });
+
+  it('advises more copies, and on different machines, where there is room', () => {
+    const pair = [1, 2];
+    const two = [leaderStatus(3, KEYS, pair)];
+    const few = statusesOf(two, [regionStatus(3, KEYS, pair)], []);
+    expect(findings(few)).toEqual([
+      'note: It has two replicas only: the loss of one store stops it. Another store could have a third. > ' +
+        'nokv regions add-peer --region 3 --store 3 --cluster s1',
+    ]);
+    const statuses = statusesOf([leader()], [follower()], [follower()], []);
+    const onOne = [...statuses].map(([name, status], i) => {
+      const host = i < 2 ? 'rack-1' : `rack-${i}`;
+      return [name, status && { ...status, host }] as const;
+    });
+    expect(findings(new Map(onOne))).toEqual([
+      'note: Several of its replicas are on one machine, rack-1: they may be lost together. > ' +
+        `${REPLACE} --store 1 --with 4 --cluster s1`,
+    ]);
+  });
+
+  it('tells what the control plane does with it', () => {
+    const operators: readonly ReportedOperator[] = [
+      PLAN,
+      { ...PLAN, state: 'refused', reason: 'no store has room' },
+      { ...PLAN, state: 'failed', kind: 'lead', problem: 'no answer' },
+      { ...PLAN, state: 'done' },
+      { ...PLAN, regionId: 4 },
+    ];
+    expect(findings(statusesOf([leader()], [follower()], [follower()]), 3, operators)).toEqual([
+      'note: The control plane is about to move a replica from store 1 to store 4: store 4 has less.',
+      'note: The control plane should, and cannot, move a replica from store 1 to store 4: no store has room.',
+      'note: The control plane has failed, and tries again, to let store 4 lead it: store 4 has less; no answer.',
+    ]);
+  });
+
+  it('says what the region is', () => {
+    const operators: readonly ReportedOperator[] = [];
+    const asked = { regionId: 3, nowMs: NOW_MS, cluster: 's1', regionBytes: 96 * MIB, operators };
+    const traffic = { reads: 7, writes: 12, readBytes: 0, writtenBytes: 0 };
+    const region = leader({
+      bytes: 42 * MIB,
+      traffic,
+      start: Uint8Array.of(0, 60),
+      end: undefined,
+    });
+    const { summary } = explainRegion(statusesOf([region], [], []), asked) ?? {};
+    expect(summary).toBe(
+      'from \\0< to the last one, on stores 1, 2, 3; led by store 1 at s1; 42 MiB; 12 rows written and 7 read a second',
+    );
+    expect(findings(statusesOf([region]), 4)).toBe(undefined);
+  });
+});
