@@ -127,8 +127,10 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     lines: readonly string[],
   ): Promise<void> {
     try {
-      if (this.jsonEnabled()) await this.jsonLine({ event: 'ready', ...ready });
-      else for (const line of lines) await this.output.line(line);
+      const { version } = this.config;
+      if (this.jsonEnabled())
+        await this.jsonLine({ event: 'ready', ...ready, nokv_version: version });
+      else for (const line of [...lines, `version  ${version}`]) await this.output.line(line);
       await this.output.flush();
       await this.interrupted();
       this.note('stopping');

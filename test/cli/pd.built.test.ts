@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, expect, it } from 'vitest';
+import { NOKV_VERSION } from '../../src/base/version.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
 import { freePorts } from '../ports.js';
 
@@ -31,7 +32,9 @@ async function start(...args: string[]): Promise<Started> {
   running.push(child);
   for await (const line of createInterface({ input: child.stdout })) {
     const { event, http = '' } = JSON.parse(line) as { event: string; http?: string };
-    if (event === 'ready') return { child, url: http };
+    if (event !== 'ready') continue;
+    expect(JSON.parse(line)).toMatchObject({ nokv_version: NOKV_VERSION });
+    return { child, url: http };
   }
   throw new Error('it has ended');
 }

@@ -19,6 +19,7 @@ interface Ready {
   readonly tls_port: number;
   readonly metrics: string | null;
   readonly keys: number;
+  readonly nokv_version: string;
 }
 
 export interface Stopped {

@@ -340,7 +340,12 @@ export class RandomMessages {
     const found = () => ({ value: this.#bytes(), expiresAt: this.#int() });
     switch (this.#random.below(14)) {
       case 13:
-        return { kind: 'record', record: this.#record(), versionMax: this.#int() };
+        return {
+          kind: 'record',
+          record: this.#record(),
+          versionMax: this.#int(),
+          nokvVersion: this.#oneOf(['0.5.0', '12.0.1-rc.1']),
+        };
       case 12:
         return {
           kind: 'estimate',

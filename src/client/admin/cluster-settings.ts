@@ -26,6 +26,8 @@ export interface NodeVersion extends StoreAddress {
   readonly name: string;
   /** The newest cluster version that the node supports; 0 if it could not be asked. */
   readonly versionMax: number;
+  /** The release that the node runs. Undefined if the node could not be asked, or is older than 0.5.0. */
+  readonly nokvVersion?: string;
   /** Undefined if the node could not be asked, or is too old to have one. */
   readonly record: ClusterRecord | undefined;
   /** Why the node could not be asked, or ''. */
@@ -192,8 +194,8 @@ async function askRecord(
       call: { kind: 'record', merge },
       wanted: { clusterId: '', storeId },
     } as const;
-    const { record, versionMax } = await askFor('record', address, asking, question);
-    return { ...node, record, versionMax };
+    const { record, versionMax, nokvVersion } = await askFor('record', address, asking, question);
+    return { ...node, record, versionMax, nokvVersion };
   } catch (error) {
     const isOlder = error instanceof NokvError && error.details['protocol'] !== undefined;
     return isOlder

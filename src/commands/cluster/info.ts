@@ -4,7 +4,7 @@ import { InspectingCommand } from '../../cli/inspecting-command.js';
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and default isolation of a cluster.';
   static override description =
-    'Also lists every store and member of the control plane with the newest cluster version that it supports. docs/operations/upgrading.md';
+    'Also lists the release of every store and PD member, and the newest cluster version that it supports. docs/operations/upgrading.md';
   static override examples = [
     '<%= config.bin %> cluster info --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster info --json',
@@ -24,10 +24,11 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
     await this.text(`identity    ${identity ?? 'none yet'}`);
     await this.text(`version     ${record.version}`);
     await this.text(`isolation   ${record.isolation}`);
-    for (const { name: node, address, versionMax, problem } of nodes) {
+    for (const { name: node, address, versionMax, nokvVersion, problem } of nodes) {
+      const release = nokvVersion === undefined ? '' : `  nokv ${nokvVersion}`;
       const state =
         problem === '' ? `supports version ${versionMax}` : `cannot be asked: ${problem}`;
-      await this.text(`${node.padEnd(10)}  ${address}  ${state}`);
+      await this.text(`${node.padEnd(10)}  ${address}  ${state}${release}`);
     }
     if (pdProblem !== '') await this.text(`pd          cannot be asked: ${pdProblem}`);
     return {
@@ -40,6 +41,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
         address: node.address,
         version: node.record?.version ?? null,
         supported_version: node.problem === '' ? node.versionMax : null,
+        nokv_version: node.nokvVersion ?? null,
         problem: node.problem,
       })),
       pd_problem: pdProblem,

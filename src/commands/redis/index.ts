@@ -170,6 +170,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
         metrics: node.metricsUrl ?? null,
         keys,
         pid: process.pid,
+        nokv_version: this.config.version,
       });
     } else {
       for (const line of this.#banner(node, keys, elapsedMs)) await this.output.line(line);
@@ -195,6 +196,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       flags.cluster === undefined
         ? `  workdir   ${flags.workdir}, ${formatCountOf(keys, 'key')}`
         : `  cluster   ${flags.cluster}, ${formatCountOf(keys, 'key')}`,
+      `  version   ${this.config.version}`,
       `  listens   ${node.addresses.join(', ')}`,
       flags.cluster === undefined
         ? `  durable   appendfsync ${flags.appendfsync}`

@@ -1,5 +1,6 @@
 /** What stores and PD members do alike with the cluster records that reach them, from other nodes and from operators. */
 import type { Clock } from '../../base/env.js';
+import { NOKV_VERSION } from '../../base/version.js';
 import type { Answer } from '../../rpc/messages/calls.js';
 import {
   checkRemote,
@@ -44,5 +45,10 @@ async function replyTo(cluster: ClusterState, { merge }: RecordCall): Promise<Re
     if (cluster.record.identity === 0) return NO_IDENTITY;
     await cluster.merge(merge);
   }
-  return found({ kind: 'record', record: cluster.record, versionMax: CLUSTER_VERSION_MAX });
+  return found({
+    kind: 'record',
+    record: cluster.record,
+    versionMax: CLUSTER_VERSION_MAX,
+    nokvVersion: NOKV_VERSION,
+  });
 }

@@ -133,6 +133,8 @@ export interface RecordResult {
   readonly record: ClusterRecord;
   /** The newest cluster version that the node supports. */
   readonly versionMax: number;
+  /** The release that the node runs, such as "0.5.0". */
+  readonly nokvVersion: string;
 }
 
 /** Writes the four fields, for a message or a row. */

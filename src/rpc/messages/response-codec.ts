@@ -160,6 +160,7 @@ function writePdResult(writer: FrameWriter, result: PdResult): void {
       writer.u8(RESULT_RECORD);
       writeRecord(writer, result.record);
       writer.varint(result.versionMax);
+      writer.text(result.nokvVersion);
       return;
     case 'view':
       writer.u8(RESULT_VIEW);
@@ -257,7 +258,12 @@ function readResult(reader: FieldReader, kind: number): Result {
     case RESULT_STORES:
       return { kind: 'stores', ...readStores(reader) };
     case RESULT_RECORD:
-      return { kind: 'record', record: readRecord(reader), versionMax: reader.read() };
+      return {
+        kind: 'record',
+        record: readRecord(reader),
+        versionMax: reader.read(),
+        nokvVersion: reader.text(),
+      };
     case RESULT_VIEW:
       return { kind: 'view', json: reader.text() };
     default:

@@ -1,7 +1,8 @@
-/** The page of the control plane in a real browser, where one is installed. */
+/** Drives PD's cluster page with Playwright, in a Chromium that is installed on the machine. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
@@ -13,15 +14,16 @@ import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
 import { PdSite } from '../../../src/node/pd/pd-site.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
-import { Browser, browserPath } from './browser.js';
 import { freePort } from '../../ports.js';
+import { findProgram, has } from '../../requires.js';
 
 const REGIONS = 10_000;
 const SECRET = 'between us';
 const HTML = '<img src=x onerror="document.title=1">';
-const workdir = mkdtempSync(join(tmpdir(), 'nokv-page-'));
-const path = browserPath();
+const executablePath = findProgram('chromium', 'chromium-browser', 'google-chrome', 'chrome');
 
+let workdir: string;
+let page: Page;
 let member: PdMember | undefined;
 let link: PdLink | undefined;
 let http: MetricsServer | undefined;
@@ -39,8 +41,8 @@ function regions(): readonly RegionStatus[] {
   });
 }
 
-beforeAll(async () => {
-  if (path === undefined) return;
+async function openPage(): Promise<void> {
+  workdir = mkdtempSync(join(tmpdir(), 'nokv-page-'));
   const env = createNodeEnv({ log: SILENT_LOG });
   const port = await freePort();
   const secret = sharedSecretOf(SECRET);
@@ -62,75 +64,70 @@ beforeAll(async () => {
   const view = (name: string): Promise<string> => asking.view(name);
   const site = new PdSite({ files: pageFiles(), secret: SECRET, isNear: true, view });
   http = await startMetricsServer({ stats: () => ({}), site });
-  browser = await Browser.open(path);
-  await browser.go(http.url.replace('//', `//me:${encodeURIComponent(SECRET)}@`));
-  await browser.until('document.querySelector("#regions tbody tr") !== null');
-}, 60_000);
+  // Playwright's default flags already turn off Chromium's background networking and component updates.
+  const args = ['--disable-gpu', '--disable-quic'];
+  browser = await chromium.launch({ executablePath: executablePath as string, args });
+  page = await browser.newPage({ httpCredentials: { username: 'me', password: SECRET } });
+  await page.goto(http.url);
+  await page.locator('#regions tbody tr').first().waitFor();
+}
 
-afterAll(async () => {
+async function closePage(): Promise<void> {
   await browser?.close();
   await http?.close();
   link?.close();
   await member?.close();
   rmSync(workdir, { recursive: true, force: true });
-});
+}
 
-const textOf = (selector: string): string => `document.querySelector('${selector}').textContent`;
+const textOf = (selector: string): Promise<string | null> =>
+  page.locator(selector).first().textContent();
 
-describe('the page in a browser', () => {
-  it('shows what is in keys and names as text', async ({ skip }) => {
-    if (browser === undefined) return skip('no Chromium on PATH');
-    expect(await browser.value(textOf('#regions tbody tr:nth-child(2) td:nth-child(2)'))).toBe(
-      `0${HTML}`,
-    );
-    expect(await browser.value(textOf('#stores tbody td:nth-child(3)'))).toBe(HTML);
-    expect(await browser.value('document.querySelectorAll("img").length')).toBe(0);
-    expect(await browser.value('document.title')).toBe('NoKV');
+describe.runIf(has('Chromium', executablePath !== undefined))('the page in a browser', () => {
+  beforeAll(openPage);
+  afterAll(closePage);
+
+  it('shows what is in keys and names as text', async () => {
+    expect(await textOf('#regions tbody tr:nth-child(2) td:nth-child(2)')).toBe(`0${HTML}`);
+    expect(await textOf('#stores tbody td:nth-child(3)')).toBe(HTML);
+    expect(await page.locator('img').count()).toBe(0);
+    expect(await page.title()).toBe('NoKV');
   });
 
-  it('finds and sorts ten thousand regions, by the keyboard alone', async ({ skip }) => {
-    if (browser === undefined) return skip('no Chromium on PATH');
-    const first = textOf('#regions tbody td');
-    expect(await browser.value(textOf('#range'))).toBe('1 to 50 of 10,000');
-    await browser.value('document.querySelector("#regions th:nth-child(7) button").focus()');
-    await browser.press('Enter');
-    expect(await browser.value(first)).toBe('10000');
-    await browser.press('Enter');
-    expect(await browser.value(first)).toBe('1');
-    await browser.value(`(() => {
-      const find = document.querySelector('#find');
-      find.value = 'k00500x';
-      find.dispatchEvent(new Event('input'));
-    })()`);
-    // The one that has this key.
-    expect(await browser.value(first)).toBe('501');
-    expect(await browser.value(textOf('#range'))).toBe('1 to 1 of 1');
+  it('finds and sorts ten thousand regions, by the keyboard alone', async () => {
+    const firstCell = '#regions tbody td';
+    expect(await textOf('#range')).toBe('1 to 50 of 10,000');
+    await page.locator('#regions th:nth-child(7) button').focus();
+    await page.keyboard.press('Enter');
+    expect(await textOf(firstCell)).toBe('10000');
+    await page.keyboard.press('Enter');
+    expect(await textOf(firstCell)).toBe('1');
+    await page.locator('#find').pressSequentially('k00500x');
+    // Region 501 contains this key.
+    expect(await textOf(firstCell)).toBe('501');
+    expect(await textOf('#range')).toBe('1 to 1 of 1');
   });
 
-  it('has a map of traffic that the keyboard reaches, too', async ({ skip }) => {
-    if (browser === undefined) return skip('no Chromium on PATH');
-    await browser.until('document.querySelector("#map").height > 1');
-    await browser.value('document.querySelector("#map").focus()');
-    await browser.press('ArrowDown', 'ArrowDown');
-    expect(await browser.value(textOf('#cell'))).toMatch(/B\/s +k\d+ to before k\d+$/);
-    await browser.press('Enter');
-    expect(await browser.value('document.querySelector("#find").value')).toMatch(/^k\d+$/);
+  it('has a map of traffic that the keyboard reaches, too', async () => {
+    const map = page.locator('#map');
+    await expect.poll(async () => Number(await map.getAttribute('height'))).toBeGreaterThan(1);
+    await map.press('ArrowDown');
+    await map.press('ArrowDown');
+    expect(await textOf('#cell')).toMatch(/B\/s +k\d+ to before k\d+$/);
+    await map.press('Enter');
+    expect(await page.locator('#find').inputValue()).toMatch(/^k\d+$/);
   });
 
-  it('lists regions with a problem', async ({ skip }) => {
-    if (browser === undefined) return skip('no Chromium on PATH');
-    const problem = 'document.querySelector("#tiles button")';
-    expect(await browser.value(`${problem}.textContent`)).toBe('1has a problem');
-    await browser.value(`${problem}.focus()`);
-    await browser.press('Enter');
-    expect(await browser.value(textOf('#regions tbody tr td'))).toBe('42');
-    expect(await browser.value(textOf('#regions tbody tr td:last-child'))).toBe('store 3 away');
+  it('lists regions with a problem', async () => {
+    expect(await textOf('#tiles button')).toBe('1has a problem');
+    await page.locator('#tiles button').first().press('Enter');
+    expect(await textOf('#regions tbody tr td')).toBe('42');
+    expect(await textOf('#regions tbody tr td:last-child')).toBe('store 3 away');
   });
 
-  it('is not shown without the secret', async ({ skip }) => {
-    if (http === undefined) return skip('no Chromium on PATH');
-    for (const page of ['/', '/api/cluster']) {
-      expect((await fetch(http.url + page)).status).toBe(401);
+  it('is not shown without the secret', async () => {
+    for (const path of ['/', '/api/cluster']) {
+      expect((await fetch(`${http?.url}${path}`)).status).toBe(401);
     }
   });
 });

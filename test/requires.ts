@@ -1,0 +1,34 @@
+/**
+ * Conditions for `it.runIf` and `describe.runIf`, for tests that need more than Node. If a requirement is missing, the tests are
+ * reported as skipped, with the reason. If the variable CI is set, a missing requirement fails instead, so CI cannot lose coverage
+ * unnoticed. Call these functions while tests are collected, not inside a test.
+ */
+import { existsSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { it } from 'vitest';
+
+/** Returns `isPresent`. If it is false, also adds a test that names the missing requirement. */
+export function has(requirement: string, isPresent: boolean): boolean {
+  if (isPresent) return true;
+  it(`requires ${requirement}`, ({ skip }) => {
+    const reason = `${requirement} is not available`;
+    if ((process.env['CI'] ?? '') !== '') throw new Error(`${reason}, and CI must not skip tests`);
+    console.warn(`Skipping tests: ${reason}`);
+    skip(reason);
+  });
+  return false;
+}
+
+/** Returns the path of the first of these programs that is on PATH. */
+export function findProgram(...names: readonly string[]): string | undefined {
+  const folders = (process.env['PATH'] ?? '').split(delimiter);
+  return names.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
+}
+
+export const hasProgram = (name: string): boolean => has(name, findProgram(name) !== undefined);
+
+export const hasFile = (path: string): boolean => has(path, existsSync(path));
+
+export const hasLinux = (): boolean => has('Linux', process.platform === 'linux');
+
+export const hasPosix = (): boolean => has('a POSIX system', process.platform !== 'win32');
