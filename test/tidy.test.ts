@@ -43,6 +43,11 @@ const BANS: readonly Ban[] = [
     where: /^test\/(?!tidy)/,
     instead: 'a test runs, or is not there',
   },
+  {
+    pattern: /\.skipIf\(|\.runIf\((?!has)|\bskip\(/,
+    where: /^test\/(?!tidy|requires)/,
+    instead: 'runIf with a condition of test/requires.ts, which fails in CI',
+  },
   { pattern: /@ts-(ignore|nocheck)/, where: /^(src|test)\/(?!tidy)/, instead: 'fix the type' },
   { pattern: /\bas any\b|: any\b|<any>/, where: /^src\//, instead: 'name the type, or unknown' },
   {

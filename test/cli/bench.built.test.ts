@@ -3,6 +3,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { hasFile } from '../requires.js';
 import { nokv, type Run } from './spawn.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-bench-cli-'));
@@ -38,7 +39,7 @@ describe('bench ycsb --csv and --html', () => {
     expect(readFileSync(path('report.html'), 'utf8')).toContain('<html');
   });
 
-  it.runIf(existsSync('/dev/full'))('print the results although a file cannot be written', () => {
+  it.runIf(hasFile('/dev/full'))('print the results although a file cannot be written', () => {
     const text = bench(['--workloads=C', '--csv', '/dev/full', '--html', path('other.html')]);
     expect(text.status).toBe(8);
     expect(text.stdout).toContain('YCSB-C');

@@ -1,16 +1,15 @@
-import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Config } from '@oclif/core/config';
 import { describe, expect, it } from 'vitest';
 import { completionLines } from '../../src/cli/completion/complete.js';
+import { hasProgram } from '../requires.js';
 import { shellHome } from './in-shell.js';
 import { ROOT } from './spawn.js';
 
 const config = await Config.load(ROOT);
 const complete = (line: string): string[] =>
   completionLines(config, line.split(' ')).map((one) => one.replace(/\t.*/, ''));
-const has = (shell: string): boolean => spawnSync(shell, ['--version']).status === 0;
 
 describe('completionLines', () => {
   it.each([
@@ -57,14 +56,14 @@ describe('nokv completion', () => {
   mkdirSync(join(home, 'my data'));
   writeFileSync(join(home, 'my rows'), '');
 
-  it('works in bash, which cuts words at = and :', async () => {
+  it.runIf(hasProgram('bash'))('works in bash, which cuts words at = and :', async () => {
     const script = `eval "$(nokv completion bash)"
       COMP_LINE='nokv get user: --key-format=h' COMP_WORDS=(nokv get user : --key-format = h)
       COMP_POINT=\${#COMP_LINE} COMP_CWORD=6; _nokv; echo "\${COMPREPLY[@]}"`;
     expect((await run(script, 'bash')).stdout).toBe('hex\n');
   });
 
-  it.runIf(has('zsh'))('works in zsh, on a terminal', async () => {
+  it.runIf(hasProgram('zsh'))('works in zsh, on a terminal', async () => {
     const script = `zmodload zsh/zpty; zpty z zsh -f
       zpty -w z 'autoload compinit; compinit -uD; eval "$(nokv completion zsh)"; bindkey -e'
       zpty -w z $'nokv doc\\t--workdir=my\\t\\Caecho >typed \\nexit'
@@ -72,7 +71,7 @@ describe('nokv completion', () => {
     expect((await run(script, 'zsh')).stdout).toMatch(/^nokv doctor --workdir=my data\/?\n$/);
   });
 
-  it.runIf(has('fish'))('works in fish', async () => {
+  it.runIf(hasProgram('fish'))('works in fish', async () => {
     const script = `nokv completion fish | source; complete -C 'nokv doc'; complete -C 'nokv doctor --workdir=my'`;
     expect((await run(script, 'fish')).stdout).toMatch(/^doctor\tFind.*\n--workdir=my data\/\n$/);
   });

@@ -1,9 +1,10 @@
-import { existsSync, readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { failureOf } from '../../src/cli/failure.js';
 import { OutputFile } from '../../src/cli/output-file.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
+import { hasFile } from '../requires.js';
 
 describe('OutputFile', () => {
   it('takes the name when it is whole; what had it keeps it until then', async () => {
@@ -60,7 +61,7 @@ describe('OutputFile', () => {
     expect(readdirSync(directory).sort()).toEqual(['rows', lately, alive, other].sort());
   });
 
-  it.runIf(existsSync('/dev/full'))('says which file could not be written', async () => {
+  it.runIf(hasFile('/dev/full'))('says which file could not be written', async () => {
     const file = await OutputFile.create('/dev/full');
     await file.line('one');
     const failure = failureOf(await file.commit().catch((error: unknown) => error));

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { openDatabaseStore } from '../../src/node/redis/redis-store.js';
-import { RedisProcess as RealRedis, redisVersion } from '../redis/commands/redis-process.js';
+import { hasRedis, RedisProcess as RealRedis } from '../redis/commands/redis-process.js';
 import { askBackend, askRedis, bytesOf, contentsOf, fillSample } from '../redis/rdb/sample-data.js';
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv } from './spawn.js';
@@ -58,7 +58,7 @@ describe('nokv redis import', () => {
     });
   });
 
-  it.runIf(redisVersion()?.startsWith('7.0.')).each(['yes', 'no'])(
+  it.runIf(hasRedis()).each(['yes', 'no'])(
     'takes a snapshot of Redis with repl-diskless-sync %s',
     async (diskless) => {
       const server = await RealRedis.start();

@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { openSource, readWhole } from '../../src/cli/source.js';
+import { hasLinux } from '../requires.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-source-'));
 afterAll(() => {
@@ -29,7 +30,7 @@ function openWriter(path: string): number {
   return writer;
 }
 
-describe.runIf(process.platform === 'linux')('openSource of a named pipe', () => {
+describe.runIf(hasLinux())('openSource of a named pipe', () => {
   const never = new AbortController().signal;
 
   it('gives its bytes up to the last writer', async () => {

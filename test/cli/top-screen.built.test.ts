@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { startMetricsServer } from '../../src/metrics/metrics-server.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
 import { freePort } from '../ports.js';
+import { hasLinux, hasProgram } from '../requires.js';
 
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
@@ -50,7 +51,7 @@ async function startBoth(interval: string) {
   return { server, top };
 }
 
-describe.runIf(process.platform === 'linux')('nokv top on a terminal', () => {
+describe.runIf(hasLinux() && hasProgram('script'))('nokv top on a terminal', () => {
   it('draws samples, goes on when the process is down, and ends with q', async () => {
     const { server, top } = await startBoth('100ms');
     await expect.poll(top.screen, PATIENCE).toMatch(/\n\d\d:\d\d:\d\d {2}ok\n.*reads\/s/is);

@@ -19,6 +19,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
+import { hasLinux } from '../requires.js';
 import { cleanEnv, nokv, ROOT, type Run } from './spawn.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-transfer-'));
@@ -187,7 +188,7 @@ describe('import and export', () => {
     expect(stderr).toContain('[NOKV_INTERRUPTED]');
   });
 
-  it.runIf(process.platform === 'linux')(
+  it.runIf(hasLinux())(
     'import ends in order at SIGINT while nobody opens the other end of a named pipe',
     async () => {
       spawnSync('mkfifo', [path('none.fifo')]);

@@ -12,6 +12,7 @@ import { startJob } from '../../../src/engine/jobs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { hasPosix } from '../../requires.js';
 import { openSim, reopen, text, WORKDIR } from '../db-fixture.js';
 
 /** A disk with links and pipes; no job is run on it. */
@@ -33,7 +34,7 @@ async function foreignIn(workdir: string): Promise<string[]> {
   return report.findings.map(({ file }) => file);
 }
 
-describe.skipIf(process.platform === 'win32')('a name of ours on what is no regular file', () => {
+describe.runIf(hasPosix())('a name of ours on what is no regular file', () => {
   const make = {
     directory: (path: string): void => {
       mkdirSync(path, { recursive: true });
@@ -73,7 +74,7 @@ describe.skipIf(process.platform === 'win32')('a name of ours on what is no regu
   });
 });
 
-describe.skipIf(process.platform === 'win32')('a link in a workdir', () => {
+describe.runIf(hasPosix())('a link in a workdir', () => {
   it('is foreign, and nobody follows it', async () => {
     const workdir = await makeWorkdir();
     mkdirSync(join(workdir, 'sub'));

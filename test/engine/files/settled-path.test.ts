@@ -22,6 +22,7 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 import { loadOptions } from '../../../src/api/open-workdir.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
+import { hasPosix } from '../../requires.js';
 import { rowsOf } from '../db-fixture.js';
 
 function realDisk(): Env {
@@ -131,25 +132,27 @@ describe('other paths that are kept', () => {
     expect(await options).toEqual({ cacheBytes: 2 ** 20 });
   });
 
-  it('removes the file of a socket that it made, and no other of that name', async () => {
-    if (process.platform === 'win32') return;
-    const { base, go } = twoPlaces();
-    const listen = () =>
-      new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
-        throw new Error('nobody connects');
-      });
-    go('one');
-    const one = await listen();
-    go('two');
-    const two = await listen();
-    expect([one.address, two.address]).toEqual(['redis.sock', 'redis.sock']);
-    await one.close();
-    expect([existsSync(join(base, 'one', 'redis.sock')), existsSync('redis.sock')]).toEqual([
-      false,
-      true,
-    ]);
-    await two.close();
-  });
+  it.runIf(hasPosix())(
+    'removes the file of a socket that it made, and no other of that name',
+    async () => {
+      const { base, go } = twoPlaces();
+      const listen = () =>
+        new NodeNet().listen({ path: 'redis.sock' }, undefined, () => {
+          throw new Error('nobody connects');
+        });
+      go('one');
+      const one = await listen();
+      go('two');
+      const two = await listen();
+      expect([one.address, two.address]).toEqual(['redis.sock', 'redis.sock']);
+      await one.close();
+      expect([existsSync(join(base, 'one', 'redis.sock')), existsSync('redis.sock')]).toEqual([
+        false,
+        true,
+      ]);
+      await two.close();
+    },
+  );
 });
 
 describe('settledFile', () => {

@@ -23,6 +23,7 @@ import { holderState, ownLockRecord, processStartTime } from '../../../src/env/l
 import { createNodeHost } from '../../../src/env/node-host.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { trySocketLock } from '../../../src/env/lock/socket-lock.js';
+import { hasLinux } from '../../requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
@@ -166,25 +167,27 @@ describe.each(VARIANTS)(
 );
 
 describe('holderState', () => {
-  it('takes a process for dead that its parent has not collected yet', async () => {
-    if (process.platform !== 'linux') return;
-    const host = createNodeHost();
-    // The shell turns into a program that never waits for its child; only then the child is killed.
-    const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60'], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
-    onTestFinished(() => void parent.kill('SIGKILL'));
-    const [line] = (await once(parent.stdout, 'data')) as [Buffer];
-    const pid = Number(line.toString());
-    const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-    while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await turn();
-    process.kill(pid, 'SIGKILL');
-    while (processStartTime(pid) !== 'dead') await turn();
-    const record = { ...ownLockRecord(host), pid };
-    expect(holderState({ ...record, startTime: '' }, host)).toBe('dead');
-    expect(holderState({ ...record, startTime: '77' }, host)).toBe('dead');
-    expect(holderState(ownLockRecord(host), host)).toBe('alive');
-  });
+  it.runIf(hasLinux())(
+    'takes a process for dead that its parent has not collected yet',
+    async () => {
+      const host = createNodeHost();
+      // The shell turns into a program that never waits for its child; only then the child is killed.
+      const parent = spawn('sh', ['-c', 'sleep 60 & echo $!; exec sleep 60'], {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
+      onTestFinished(() => void parent.kill('SIGKILL'));
+      const [line] = (await once(parent.stdout, 'data')) as [Buffer];
+      const pid = Number(line.toString());
+      const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+      while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await turn();
+      process.kill(pid, 'SIGKILL');
+      while (processStartTime(pid) !== 'dead') await turn();
+      const record = { ...ownLockRecord(host), pid };
+      expect(holderState({ ...record, startTime: '' }, host)).toBe('dead');
+      expect(holderState({ ...record, startTime: '77' }, host)).toBe('dead');
+      expect(holderState(ownLockRecord(host), host)).toBe('alive');
+    },
+  );
 });
 
 describe('NodeFs.lockDirectory within a process', () => {
@@ -199,10 +202,10 @@ describe('NodeFs.lockDirectory within a process', () => {
   });
 });
 
-describe('trySocketLock', () => {
+describe.runIf(hasLinux())('trySocketLock', () => {
   it('is held by one at a time, and free again as soon as it was closed', () => {
     const first = trySocketLock('/some/where');
-    if (first === 'unavailable') return;
+    expect(typeof first).toBe('object');
     expect(trySocketLock('/some/where')).toBe('held');
     if (typeof first !== 'string') first.close();
     const again = trySocketLock('/some/where');

@@ -26,11 +26,10 @@ import { LockLease } from '../../../src/env/lock/lock-lease.js';
 import { NodeClock } from '../../../src/env/node-clock.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { WorkdirSocket } from '../../../src/env/lock/workdir-socket.js';
+import { hasLinux } from '../../requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';
-
-const isLinux = process.platform === 'linux';
 
 /** A holder in a process of its own, without the native package unless `flags` say otherwise. */
 async function startHolder(
@@ -75,11 +74,10 @@ function take(directory: string, changes: Partial<LockSite> = {}): Promise<Direc
   );
 }
 
-describe('a holder in another container of the machine', () => {
+describe.runIf(hasLinux())('a holder in another container of the machine', () => {
   it.each(['SIGKILL', 'leave'] as const)(
     'is refused while it lives, and replaced at once when it ended by %s',
     async (how) => {
-      if (!isLinux) return;
       const directory = temporaryDirectory();
       const child = await startHolder(directory);
       // Some containers have boot ids of their own.
@@ -94,7 +92,6 @@ describe('a holder in another container of the machine', () => {
   );
 
   it('is replaced when its thread was stopped in a process that goes on', async () => {
-    if (!isLinux) return;
     const directory = temporaryDirectory();
     const module = bundleFixture('lock-holder', temporaryDirectory());
     const worker = new Worker(module, { argv: [directory, 'all'], stdout: true, stdin: true });
@@ -105,7 +102,6 @@ describe('a holder in another container of the machine', () => {
   });
 
   it('is found by a path that is too long for a socket', async () => {
-    if (!isLinux) return;
     const directory = join(temporaryDirectory(), 'x'.repeat(120));
     mkdirSync(directory);
     const child = await startHolder(directory);
@@ -116,7 +112,6 @@ describe('a holder in another container of the machine', () => {
   });
 
   it('is not known to be dead when its socket is gone: the error says what to do', async () => {
-    if (!isLinux) return;
     const directory = temporaryDirectory();
     await startHolder(directory);
     changeRecord(directory, { pidSpace: 'pid:[1]', pid: 1 });
@@ -127,7 +122,6 @@ describe('a holder in another container of the machine', () => {
   });
 
   it('is found by its socket when its LOCK file was deleted', async () => {
-    if (!isLinux) return;
     const directory = temporaryDirectory();
     const open = (): Promise<DirectoryLock> =>
       lockPatiently(() => new NodeFs().lockDirectory(directory), new NodeClock(), SILENT_LOG);
@@ -166,9 +160,8 @@ describe('a lock that was taken on a full disk', () => {
   });
 });
 
-describe('a copy of a workdir that is open', () => {
+describe.runIf(hasLinux())('a copy of a workdir that is open', () => {
   it('is free without kernel locks, too', async () => {
-    if (!isLinux) return;
     const [directory, copy] = [temporaryDirectory(), temporaryDirectory()];
     await startHolder(directory);
     await expect(take(directory)).rejects.toMatchObject({ code: 'NOKV_LOCKED' });

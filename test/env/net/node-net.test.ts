@@ -12,6 +12,7 @@ import type {
 } from '../../../src/base/env.js';
 import { NetInput } from '../../../src/env/net/net-input.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
+import { hasLinux } from '../../requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
 
 /** A server's side of one connection: what happened to it, in order. */
@@ -196,21 +197,18 @@ describe('NodeNet', () => {
     expect(second.peer.connection.write(Buffer.from('into nothing'))).toBe(true);
   });
 
-  it.runIf(process.platform === 'linux')(
-    'asks after a silent other end within a minute',
-    async () => {
-      const { open, listener } = await serve();
-      const { client } = await open();
-      // The timer of the kernel: "02:" is that of keep-alive, in hundredths of a second.
-      const port = listener.port.toString(16).toUpperCase().padStart(4, '0');
-      const rows = readFileSync('/proc/net/tcp', 'utf8').split('\n');
-      const row = rows.find((text) => new RegExp(`^ *\\d+: \\w+:${port} \\w+:\\w+ 01 `).test(text));
-      const timer = / 02:([0-9A-F]{8}) /.exec(row ?? '')?.[1];
-      expect(parseInt(timer ?? 'none', 16)).toBeGreaterThan(5000);
-      expect(parseInt(timer ?? 'none', 16)).toBeLessThanOrEqual(6000);
-      client.destroy();
-    },
-  );
+  it.runIf(hasLinux())('asks after a silent other end within a minute', async () => {
+    const { open, listener } = await serve();
+    const { client } = await open();
+    // The timer of the kernel: "02:" is that of keep-alive, in hundredths of a second.
+    const port = listener.port.toString(16).toUpperCase().padStart(4, '0');
+    const rows = readFileSync('/proc/net/tcp', 'utf8').split('\n');
+    const row = rows.find((text) => new RegExp(`^ *\\d+: \\w+:${port} \\w+:\\w+ 01 `).test(text));
+    const timer = / 02:([0-9A-F]{8}) /.exec(row ?? '')?.[1];
+    expect(parseInt(timer ?? 'none', 16)).toBeGreaterThan(5000);
+    expect(parseInt(timer ?? 'none', 16)).toBeLessThanOrEqual(6000);
+    client.destroy();
+  });
 
   it('listens at a path, too', async () => {
     const { open, listener } = await serve({ path: join(temporaryDirectory(), 'socket') });

@@ -1,6 +1,6 @@
 /**
- * Random commands against the embedded backend and a real redis-server (redis-process.ts), answer by answer. Without
- * one the same commands run alone: nothing may fail but as an answer. SEED=n runs one seed, RUNS=n so many.
+ * Sends the same random commands to each backend and to a real redis-server, and compares every reply. SEED=n runs one seed, and
+ * RUNS=n sets the number of seeds.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
@@ -11,12 +11,11 @@ import { type Answer, quoted, runCommand } from './command-runner.js';
 import { comparable } from './comparable.js';
 import { KEYS } from './draws.js';
 import { randomCommand } from './random-command.js';
-import { RedisProcess, redisVersion } from './redis-process.js';
+import { hasRedis, RedisProcess } from './redis-process.js';
 
 const FIRST = Number(process.env['SEED'] ?? '1');
 const RUNS = Number(process.env['RUNS'] ?? (process.env['SEED'] === undefined ? '20' : '1'));
 const COMMANDS = 400;
-const VERSION = redisVersion();
 
 const TOUCH_ALL = ['TOUCH', ...KEYS].map((word) => Buffer.from(word, 'latin1'));
 
@@ -29,18 +28,17 @@ const BACKENDS = [
   ['a cluster of four regions', (): Promise<Backend> => split.serve(), Math.ceil(RUNS / 4)],
 ] as const;
 
-describe.each(BACKENDS)('random commands on %s', (_, open, runs) => {
-  let redis: RedisProcess | undefined;
+describe.runIf(hasRedis()).each(BACKENDS)('random commands on %s', (_, open, runs) => {
+  let redis: RedisProcess;
   beforeAll(async () => {
-    if (VERSION === undefined) console.warn('no redis-server: answers are compared with nothing');
-    else redis = await RedisProcess.start();
+    redis = await RedisProcess.start();
   });
-  afterAll(() => redis?.stop());
+  afterAll(() => redis.stop());
 
   it.each(Array.from({ length: runs }, (_, i) => FIRST + i))('seed %i', async (seed) => {
     const random = new Prng(seed);
     const backend = await open();
-    await redis?.run([Buffer.from('FLUSHALL')]);
+    await redis.run([Buffer.from('FLUSHALL')]);
     const done: string[] = [];
     while (done.length < COMMANDS) {
       // As one client's pipeline: later commands see what is not committed yet.
@@ -49,7 +47,6 @@ describe.each(BACKENDS)('random commands on %s', (_, open, runs) => {
       for (const [i, args] of pipeline.entries()) {
         done.push(args.map(quoted).join(' '));
         const answer = await (answers[i] as Promise<Answer>);
-        if (redis === undefined) continue;
         // Redis counts what has expired and was not looked at since.
         if (String(args[0]) === 'DBSIZE') await redis.run(TOUCH_ALL);
         const context = `seed ${seed}, after:\n${done.slice(-12).join('\n')}`;

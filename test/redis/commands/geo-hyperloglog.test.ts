@@ -14,7 +14,7 @@ import { serve } from '../backend/embedded/backend-fixture.js';
 import { embedded } from '../push/peers.js';
 import { answerLines, runCommand } from './command-runner.js';
 import { pick, several } from './draws.js';
-import { RedisProcess, redisVersion } from './redis-process.js';
+import { hasRedis, RedisProcess } from './redis-process.js';
 
 const FIRST = Number(process.env['SEED'] ?? '1');
 const SEEDS = Array.from({ length: Number(process.env['RUNS'] ?? '1') }, (_, i) => FIRST + i);
@@ -74,7 +74,7 @@ it('the count of full registers fits into 64 bits', () => {
   expect(estimate(new Uint8Array(REGISTERS).fill(RANK_MAX))).toBe(2n ** 63n - 1n);
 });
 
-describe.runIf(redisVersion()?.startsWith('7.0.'))('beside redis-server', () => {
+describe.runIf(hasRedis())('beside redis-server', () => {
   let redis: RedisProcess;
   beforeAll(async () => {
     redis = await RedisProcess.start();

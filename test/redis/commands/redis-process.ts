@@ -7,15 +7,16 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { has } from '../../requires.js';
 import type { Answer } from './command-runner.js';
 import { RespClient } from './resp-client.js';
 
 export const REDIS_SERVER = process.env['REDIS_SERVER'] ?? 'redis-server';
 
-/** Its version, or undefined when it cannot be run. */
-export function redisVersion(): string | undefined {
+/** The condition of tests that compare with a real Redis. Replies differ between releases, so only 7.0 counts. */
+export function hasRedis(): boolean {
   const { stdout, status } = spawnSync(REDIS_SERVER, ['--version'], { encoding: 'utf8' });
-  return status === 0 ? /v=([\d.]+)/.exec(stdout)?.[1] : undefined;
+  return has('redis-server 7.0', status === 0 && stdout.includes('v=7.0.'));
 }
 
 export class RedisProcess {

@@ -10,12 +10,11 @@ import type { Backend } from '../../../src/redis/backend.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { answerLines, runCommand } from './command-runner.js';
-import { RedisProcess, redisVersion } from './redis-process.js';
+import { hasRedis, RedisProcess } from './redis-process.js';
 
 const DIRECTORY = join(import.meta.dirname, 'transcripts');
 const FILES = readdirSync(DIRECTORY).filter((name) => name.endsWith('.txt'));
 const REWRITE = process.env['REWRITE'] === '1';
-const VERSION = redisVersion();
 
 type Run = (args: readonly Buffer[]) => Promise<readonly string[]>;
 
@@ -50,7 +49,7 @@ describe.each(BACKENDS)('transcripts on %s', (_, open) => {
   });
 });
 
-describe.runIf(VERSION !== undefined)(`transcripts against redis-server ${VERSION ?? ''}`, () => {
+describe.runIf(hasRedis())('transcripts against redis-server', () => {
   let redis: RedisProcess;
   beforeAll(async () => {
     redis = await RedisProcess.start();
@@ -63,6 +62,6 @@ describe.runIf(VERSION !== undefined)(`transcripts against redis-server ${VERSIO
     await redis.run([Buffer.from('FLUSHALL')]);
     const answers = await transcribe(text, async (args) => answerLines(await redis.run(args)));
     if (REWRITE) writeFileSync(path, answers);
-    else if (VERSION?.startsWith('7.0.') === true) expect(answers).toBe(text);
+    else expect(answers).toBe(text);
   });
 });

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
-import { RedisProcess, redisVersion } from '../commands/redis-process.js';
+import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { type Ask, askBackend, askRedis, bytesOf, contentsOf, fillSample } from './sample-data.js';
 
 const OK = { status: 'OK' };
@@ -75,7 +75,7 @@ describe('DUMP and RESTORE', () => {
     await expectCopied(source, await open());
   });
 
-  it.runIf(redisVersion()?.startsWith('7.0.'))('exchange every type with Redis', async () => {
+  it.runIf(hasRedis())('exchange every type with Redis', async () => {
     const server = await RedisProcess.start();
     onTestFinished(() => server.stop());
     const [redis, nokv] = [askRedis(server), await open()];

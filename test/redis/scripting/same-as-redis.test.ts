@@ -3,22 +3,16 @@
  * one. SEED=n chooses other random scripts, RUNS=n so many.
  */
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Answer } from '../commands/command-runner.js';
-import { RedisProcess, redisVersion } from '../commands/redis-process.js';
+import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { randomScript } from './random-script.js';
 import { ScriptFixture } from './script-fixture.js';
 
 const SEED = Number(process.env['SEED'] ?? '1');
 const RUNS = Number(process.env['RUNS'] ?? '1000');
 const ALL_BYTES = Buffer.from(Array.from({ length: 256 }, (_, byte) => byte));
-
-let redis: RedisProcess | undefined;
-beforeAll(async () => {
-  if (redisVersion()?.startsWith('7.0.') === true) redis = await RedisProcess.start();
-});
-afterAll(() => redis?.stop());
 
 /** As Peer shows a reply. */
 function shown(answer: Answer): string {
@@ -30,33 +24,42 @@ function shown(answer: Answer): string {
   return `[${answer.map(shown).join(' ')}]`;
 }
 
-async function compared(fixture: ScriptFixture, script: string, value: Buffer): Promise<string> {
-  const ours = await fixture.eval(script, value);
-  const theirs = await redis?.run([
-    ...['EVAL', script, '0'].map((word) => Buffer.from(word)),
-    value,
-  ]);
-  const call = `${script} with ${value.toString('hex', 0, 40)}`;
-  if (theirs === undefined) expect(ours, call).not.toMatch(/^ERR (internal error|Script stopped)/);
-  else expect.soft(ours, call).toBe(shown(theirs));
-  return ours;
-}
+const SCRIPTS = readFileSync(new URL('scripts.lua', import.meta.url), 'utf8')
+  .trim()
+  .split('\n');
 
-it('answers scripts.lua as Redis does', async () => {
+it('answers scripts.lua with the recorded replies of Redis', async () => {
   const fixture = await ScriptFixture.embedded();
-  const scripts = readFileSync(new URL('scripts.lua', import.meta.url), 'utf8')
-    .trim()
-    .split('\n');
   let answers = '';
-  for (const script of scripts) {
-    const answer = await compared(fixture, script, ALL_BYTES);
+  for (const script of SCRIPTS) {
+    const answer = await fixture.eval(script, ALL_BYTES);
     answers += `${JSON.stringify(Buffer.from(answer, 'latin1').toString())}\n`;
   }
   await expect(answers).toMatchFileSnapshot('answers.txt');
 });
 
-it('answers random calls of the libraries as Redis does', async () => {
-  const fixture = await ScriptFixture.embedded();
-  const random = new Prng(SEED);
-  for (let i = 0; i < RUNS; i++) await compared(fixture, ...randomScript(random));
+describe.runIf(hasRedis())('beside redis-server', () => {
+  let redis: RedisProcess;
+  beforeAll(async () => {
+    redis = await RedisProcess.start();
+  });
+  afterAll(() => redis.stop());
+
+  async function compare(fixture: ScriptFixture, script: string, value: Buffer): Promise<void> {
+    const ours = await fixture.eval(script, value);
+    const words = ['EVAL', script, '0'].map((word) => Buffer.from(word));
+    const theirs = await redis.run([...words, value]);
+    expect.soft(ours, `${script} with ${value.toString('hex', 0, 40)}`).toBe(shown(theirs));
+  }
+
+  it('answers scripts.lua as Redis does', async () => {
+    const fixture = await ScriptFixture.embedded();
+    for (const script of SCRIPTS) await compare(fixture, script, ALL_BYTES);
+  });
+
+  it('answers random calls of the libraries as Redis does', async () => {
+    const fixture = await ScriptFixture.embedded();
+    const random = new Prng(SEED);
+    for (let i = 0; i < RUNS; i++) await compare(fixture, ...randomScript(random));
+  });
 });
