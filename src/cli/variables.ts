@@ -5,7 +5,6 @@
 import type { FlagInput } from '@oclif/core/interfaces';
 import { parseBoolean } from '../base/boolean-text.js';
 import { NokvError } from '../base/errors.js';
-import { NOKV_VERSION } from '../base/version.js';
 
 /**
  * Each key is a name that several unrelated flags share. It applies to a flag only if that flag's own variable, one of the listed

@@ -1,7 +1,6 @@
 import { string } from '@oclif/core/args';
 import { integer, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { NOKV_VERSION } from '../base/version.js';
 import { keyFormatFlag, workdirFlag } from '../cli/flags.js';
 import { InspectingCommand } from '../cli/inspecting-command.js';
 import { formatKey, parseKey } from '../cli/key-format.js';

@@ -16,7 +16,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createTlsServer } from 'node:https';
 import type { Clock, TlsMaterial } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
-import { NOKV_VERSION } from '../base/version.js';
+import { PACKAGE_VERSION } from '../base/version.js';
 import { checkNames } from '../engine/requests.js';
 import { NodeClock } from '../env/node-clock.js';
 import { commandLine, memoryFigures, processFigures } from '../env/process-facts.js';
@@ -305,7 +305,7 @@ class Endpoint {
         ArrayBuffers: arrayBuffers,
       },
       'NoKV.Stats': this.#source.stats(),
-      'NoKV.Version': NOKV_VERSION,
+      'NoKV.Version': PACKAGE_VERSION,
     };
   }
 

@@ -3,7 +3,7 @@
  * docs/reference/stats.md has the
  * list; the rules and the dashboard in `monitoring` use these names.
  */
-import { NOKV_VERSION } from '../base/version.js';
+import { PACKAGE_VERSION } from '../base/version.js';
 import { LATENCY_BOUNDS_MS } from './latency-histogram.js';
 import {
   at,
@@ -284,7 +284,7 @@ const CLUSTER: readonly Metric[] = [
 
 const PROCESS: readonly Metric[] = [
   gauge('build_info', 'Always 1. The label is the release that the process runs.', (stats) =>
-    'process' in stats ? [{ suffix: '', labels: { version: NOKV_VERSION }, value: 1 }] : [],
+    'process' in stats ? [{ suffix: '', labels: { version: PACKAGE_VERSION }, value: 1 }] : [],
   ),
   {
     name: 'process_cpu_seconds_total',

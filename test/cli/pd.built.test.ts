@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, expect, it } from 'vitest';
-import { NOKV_VERSION } from '../../src/base/version.js';
+import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { cleanEnv, RUN_JS } from './spawn.js';
 import { freePorts } from '../ports.js';
 
@@ -33,7 +33,7 @@ async function start(...args: string[]): Promise<Started> {
   for await (const line of createInterface({ input: child.stdout })) {
     const { event, http = '' } = JSON.parse(line) as { event: string; http?: string };
     if (event !== 'ready') continue;
-    expect(JSON.parse(line)).toMatchObject({ nokv_version: NOKV_VERSION });
+    expect(JSON.parse(line)).toMatchObject({ nokv_version: PACKAGE_VERSION });
     return { child, url: http };
   }
   throw new Error('it has ended');

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Redis as IoRedis } from 'ioredis';
 import { createClient } from 'redis';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { NOKV_VERSION } from '../../src/base/version.js';
+import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { exchange, RedisProcess, temporaryDirectory, TLS_CERT, TLS_KEY } from './redis-process.js';
 import { nokv, ROOT } from './spawn.js';
 
@@ -44,8 +44,8 @@ describe('clients with their default settings', () => {
   it('ioredis: strings, pipelines, transactions, expiry, bytes', async () => {
     const server = await RedisProcess.start(temporaryDirectory());
     const client = ioredis({ port: server.port });
-    expect(server.ready.nokv_version).toBe(NOKV_VERSION);
-    expect(await client.info('server')).toContain(`nokv_version:${NOKV_VERSION}`);
+    expect(server.ready.nokv_version).toBe(PACKAGE_VERSION);
+    expect(await client.info('server')).toContain(`nokv_version:${PACKAGE_VERSION}`);
     expect(await client.set('hello', 'world')).toBe('OK');
     expect(await client.get('hello')).toBe('world');
     const key = Buffer.from([0, 1, 255, 13, 10, 128]);

@@ -5,7 +5,7 @@ import { fetchExpvar } from '../../src/cli/expvar.js';
 import type { Db } from '../../src/engine/db.js';
 import { readFileSync } from 'node:fs';
 import { get as getSecurely } from 'node:https';
-import { NOKV_VERSION } from '../../src/base/version.js';
+import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { type MetricsServer, startMetricsServer } from '../../src/metrics/metrics-server.js';
 import { openSim, TINY } from '../engine/db-fixture.js';
 
@@ -38,7 +38,7 @@ describe('startMetricsServer', () => {
       unknown
     >;
     expect(Object.keys(vars)).toEqual(['cmdline', 'memstats', 'NoKV.Stats', 'NoKV.Version']);
-    expect(vars).toMatchObject({ 'NoKV.Version': NOKV_VERSION });
+    expect(vars).toMatchObject({ 'NoKV.Version': PACKAGE_VERSION });
     expect(vars['NoKV.Stats']).toMatchObject({ entries: db.stats().entries });
     expect(vars['memstats']).toMatchObject({ Alloc: expect.any(Number) as number });
   });
@@ -87,7 +87,7 @@ describe('startMetricsServer', () => {
     const text = await response.text();
     expect(text).toContain('# TYPE nokv_flush_completed counter\nnokv_flush_completed 0\n');
     expect(text).toContain('\nnokv_lsm_level_tables{level="0"} 0\n');
-    expect(text).toContain(`\nnokv_build_info{version="${NOKV_VERSION}"} 1\n`);
+    expect(text).toContain(`\nnokv_build_info{version="${PACKAGE_VERSION}"} 1\n`);
     expect(text).toMatch(/\nprocess_resident_memory_bytes \d+\n/);
     for (const line of text.trimEnd().split('\n')) {
       expect(line).toMatch(

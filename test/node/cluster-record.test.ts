@@ -1,6 +1,6 @@
 /** The identity, the version and the default isolation of whole clusters on simulated machines. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
-import { NOKV_VERSION } from '../../src/base/version.js';
+import { PACKAGE_VERSION } from '../../src/base/version.js';
 import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
@@ -386,7 +386,7 @@ describe('the cluster version', () => {
     expect(nodes().every((node) => node.cluster.allows(2))).toBe(true);
     const settings = await cluster.command(readSettings);
     expect(settings.record.isolation).toBe('snapshot');
-    expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(NOKV_VERSION));
+    expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
     past.oldStores.add(3);
     await cluster.restart(3);
     await world.world.run(3000);

@@ -1,6 +1,6 @@
 /** What stores and PD members do alike with the cluster records that reach them, from other nodes and from operators. */
 import type { Clock } from '../../base/env.js';
-import { NOKV_VERSION } from '../../base/version.js';
+import { PACKAGE_VERSION } from '../../base/version.js';
 import type { Answer } from '../../rpc/messages/calls.js';
 import {
   checkRemote,
@@ -49,6 +49,6 @@ async function replyTo(cluster: ClusterState, { merge }: RecordCall): Promise<Re
     kind: 'record',
     record: cluster.record,
     versionMax: CLUSTER_VERSION_MAX,
-    nokvVersion: NOKV_VERSION,
+    nokvVersion: PACKAGE_VERSION,
   });
 }
