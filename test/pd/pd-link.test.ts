@@ -66,6 +66,24 @@ describe('PdLink', () => {
     expect(services[0].requests).toHaveLength(0);
   });
 
+  it('sends a current clock reading with a report that waited for an election', async () => {
+    for (const service of services) service.reply = () => notLeader(0);
+    const clock = { wallMs: 50_000, offsetMs: 0, timeMs: 0 };
+    const reported = link.report({ ...statusOf(9, []), clock }, 0);
+    await world.world.run(700);
+    const safePoints = { safePoint: 0, released: 0 };
+    let wallMs = 0;
+    for (const service of services) {
+      service.reply = ({ call }) => {
+        if (call.kind === 'report') wallMs = call.status.clock?.wallMs ?? 0;
+        return answerOf({ result: { kind: 'report', ...safePoints } });
+      };
+    }
+    await world.settled(reported);
+    expect(wallMs).toBeGreaterThanOrEqual(50_680);
+    expect(wallMs).toBeLessThan(50_750);
+  });
+
   it('takes an answer that has come while the process stood still', async () => {
     const env = world.env('10.0.2.2');
     const timestampMs = 77;

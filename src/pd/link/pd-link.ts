@@ -9,6 +9,7 @@ import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
 import type {
   Answer,
+  Call,
   Failure,
   NodeStatus,
   Pd,
@@ -108,27 +109,32 @@ export class PdLink implements Pd, QuestionOwner {
 
   /** The first of `count` numbers that were never given out before. @throws (rejects) as `report` */
   async ids(count: number): Promise<number> {
-    const result = await this.#askFor({ kind: 'ids', count });
+    const result = await this.#askFor(() => ({ kind: 'ids', count }));
     return result.kind === 'numbers' ? result.first : 0;
   }
 
   async report(status: NodeStatus, oldest: number): Promise<SafePoints> {
-    const result = await this.#askFor({ kind: 'report', status, oldest });
+    const { clock } = this.#env;
+    const takenMs = clock.monotonicMs();
+    const result = await this.#askFor(() => {
+      const waitedMs = Math.floor(clock.monotonicMs() - takenMs);
+      return { kind: 'report', status: withClockAdvanced(status, waitedMs), oldest };
+    });
     return result.kind === 'report' ? result : { safePoint: 0, released: 0 };
   }
 
   async stores(call: StoresCall): Promise<StoresReport> {
-    const result = await this.#askFor(call);
+    const result = await this.#askFor(() => call);
     return result.kind === 'stores' ? result : { stores: [], operators: [] };
   }
 
   /** The text of a view. @throws (rejects) likewise */
   async view(name: string): Promise<string> {
-    const result = await this.#askFor({ kind: 'view', name });
+    const result = await this.#askFor(() => ({ kind: 'view', name }));
     return result.kind === 'view' ? result.json : '';
   }
 
-  #askFor(call: ConstructorParameters<typeof SingleQuestion>[1]): Promise<Result> {
+  #askFor(call: () => Call): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#begin(new SingleQuestion(this, call, resolve, reject), REPORT_MS);
     });
@@ -307,6 +313,16 @@ export class PdLink implements Pd, QuestionOwner {
     for (const connection of this.#connections) connection.close();
     for (const question of this.#idle) this.#askAgain(question);
   }
+}
+
+/**
+ * A report can wait a second for a PD election, but PD takes its clock reading as current. A new PD leader that cannot trust its own clock
+ * would start that much in the past, and reads at its timestamps would return expired rows.
+ */
+function withClockAdvanced(status: NodeStatus, ms: number): NodeStatus {
+  const { clock } = status;
+  if (clock === undefined) return status;
+  return { ...status, clock: { ...clock, wallMs: clock.wallMs + ms } };
 }
 
 function errorOf({ code, message, hint, isRetryable: retryable, details }: Failure): NokvError {

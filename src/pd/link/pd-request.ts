@@ -55,13 +55,14 @@ export abstract class Question implements Asker {
 
 /** One that one caller waits for. */
 export class SingleQuestion extends Question {
-  readonly #call: Call;
+  /** Builds the call for each attempt. */
+  readonly #call: () => Call;
   readonly resolve: (result: Result) => void;
   readonly reject: (reason: Error) => void;
 
   constructor(
     owner: QuestionOwner,
-    call: Call,
+    call: () => Call,
     resolve: (result: Result) => void,
     reject: (reason: Error) => void,
   ) {
@@ -72,7 +73,7 @@ export class SingleQuestion extends Question {
   }
 
   protected override call(): Call {
-    return this.#call;
+    return this.#call();
   }
 }
 
