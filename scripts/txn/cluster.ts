@@ -7,7 +7,7 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { freePorts } from '../../src/env/node-processes.js';
 import { askNode } from '../../src/client/admin/ask-node.js';
 import { healthProblem } from '../../src/tools/playground/playground-health.js';
-import type { Statuses } from '../../src/client/admin/seen-regions.js';
+import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { newTopology, writeTopology } from '../../src/config/topology-file.js';
 
 /** The root of this checkout. */

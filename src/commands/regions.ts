@@ -12,7 +12,7 @@ import {
   REGION_MEASURES,
   TOP_REGIONS,
 } from '../tools/diagnose/choose-regions.js';
-import { REGION_PROBLEMS } from '../client/admin/member-states.js';
+import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from '../tools/diagnose/region-report.js';
 import type { StoredRegion } from '../tools/inspect/stored-regions.js';
 

@@ -14,7 +14,7 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ stores: readonly object[] }> {
-    const { storesOf } = await import('../client/admin/ask-stores.js');
+    const { storesOf } = await import('../client/admin/stores.js');
     const { stores } = await storesOf(this.flags);
     await this.table(STORE_COLUMNS, stores.map(storeCells));
     return { stores: stores.map(storeJson) };

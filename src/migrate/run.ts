@@ -16,7 +16,7 @@ import { type ServedNode, serve } from '../node/store/serve.js';
 import { REPLICAS } from '../config/topology-file.js';
 import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
 import { beginMigration, mustBeEligible } from './begin.js';
-import { expandTo, type MembersOptions, type Target, waitingNode } from './members.js';
+import { expandTo, type MembersOptions, type Target, waitingNode } from './replicas.js';
 
 export interface RunOptions extends Omit<ClusterPlace, 'cluster'> {
   readonly workdir: string;

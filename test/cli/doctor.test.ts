@@ -11,7 +11,7 @@ import type {
   StoreState,
 } from '../../src/rpc/messages/stores-report.js';
 import { clusterSurvey, type ControlPlaneAnswer } from '../../src/tools/diagnose/cluster-survey.js';
-import type { Statuses } from '../../src/client/admin/seen-regions.js';
+import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { type OpenedDb, openSim, TINY } from '../engine/db-fixture.js';
 import { leaderStatus, regionStatus, statusesOf } from '../client/admin/node-statuses.js';
 

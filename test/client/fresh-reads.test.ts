@@ -4,8 +4,8 @@ import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadMoment } from '../../src/rpc/messages/calls.js';
-import { mergeRegions } from '../../src/client/admin/merge-regions.js';
-import { splitRegion } from '../../src/client/admin/split-region.js';
+import { mergeRegions } from '../../src/client/admin/merge.js';
+import { splitRegion } from '../../src/client/admin/split.js';
 import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 

@@ -1,7 +1,7 @@
 /** A cluster that begins with one region, and splits it as it grows, under clients that notice nothing. */
 import { expect, it } from 'vitest';
 import { askCluster } from '../../src/client/admin/ask-node.js';
-import { splitRegion } from '../../src/client/admin/split-region.js';
+import { splitRegion } from '../../src/client/admin/split.js';
 import { whileMoneyMoves } from './money.js';
 import { SplitWorld } from './split-world.js';
 

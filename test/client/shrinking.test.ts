@@ -1,8 +1,8 @@
 /** Regions become one while others are split, under clients that notice nothing. */
 import { expect, it } from 'vitest';
-import { mergeRegions } from '../../src/client/admin/merge-regions.js';
-import { moveLeader } from '../../src/client/admin/move-leader.js';
-import { splitRegion } from '../../src/client/admin/split-region.js';
+import { mergeRegions } from '../../src/client/admin/merge.js';
+import { moveLeader } from '../../src/client/admin/transfer-leader.js';
+import { splitRegion } from '../../src/client/admin/split.js';
 import { expectAllMoney, whileMoneyMoves } from './money.js';
 import { SplitWorld } from './split-world.js';
 

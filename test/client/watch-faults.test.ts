@@ -1,9 +1,9 @@
 /** Watchers see every write once and in order, whatever becomes of the nodes and the regions. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { mergeRegions } from '../../src/client/admin/merge-regions.js';
-import { moveLeader } from '../../src/client/admin/move-leader.js';
-import { splitRegion } from '../../src/client/admin/split-region.js';
+import { mergeRegions } from '../../src/client/admin/merge.js';
+import { moveLeader } from '../../src/client/admin/transfer-leader.js';
+import { splitRegion } from '../../src/client/admin/split.js';
 import { SplitWorld } from './split-world.js';
 import { END, Follower, rowsOf, writePairs, writeRows } from './watch-follower.js';
 

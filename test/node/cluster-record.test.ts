@@ -10,13 +10,13 @@ import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
 import { askFor } from '../../src/client/admin/ask-node.js';
-import { changeMembersOf } from '../../src/client/admin/change-members.js';
+import { changeMembersOf } from '../../src/client/admin/conf-change.js';
 import {
   raiseVersion,
   readSettings,
   setIsolation,
 } from '../../src/client/admin/cluster-settings.js';
-import { realignTime } from '../../src/client/admin/realign-time.js';
+import { realignTime } from '../../src/client/admin/maintenance.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';

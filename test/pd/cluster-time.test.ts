@@ -7,7 +7,7 @@ import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.
 import { askCluster } from '../../src/client/admin/ask-node.js';
 import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
 import { digestClusterOf } from '../../src/client/admin/digest-replicas.js';
-import { realignTime } from '../../src/client/admin/realign-time.js';
+import { realignTime } from '../../src/client/admin/maintenance.js';
 import { TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { Call } from '../../src/rpc/messages/calls.js';
 import { askFor } from '../../src/client/admin/ask-node.js';
-import { mergeRegions } from '../../src/client/admin/merge-regions.js';
-import { splitRegion } from '../../src/client/admin/split-region.js';
+import { mergeRegions } from '../../src/client/admin/merge.js';
+import { splitRegion } from '../../src/client/admin/split.js';
 import { TimeWorld } from './time-world.js';
 
 const DAY_MS = 86_400_000;

@@ -2,7 +2,7 @@
 import { connectWithEnv, type ClusterClient } from '../../src/client/index.js';
 import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
 import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
-import { askStores, LOOK } from '../../src/client/admin/ask-stores.js';
+import { askStores, LOOK } from '../../src/client/admin/stores.js';
 import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';

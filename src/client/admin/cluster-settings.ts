@@ -14,7 +14,7 @@ import {
 } from '../../rpc/messages/cluster-record.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { askCluster, askFor, type Asking, askNode, withinOneCluster } from './ask-node.js';
-import { askStores, LOOK } from './ask-stores.js';
+import { askStores, LOOK } from './stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
 const IDENTITY_MS = 10_000;

@@ -32,7 +32,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   override async run(): Promise<{ store_id: number; workdir: string; members: readonly number[] }> {
     const [{ placeInTopology }, { makeMember }] = await Promise.all([
       import('../../node/store/store-config.js'),
-      import('../../node/store/make-member.js'),
+      import('../../node/store/bootstrap-store.js'),
     ]);
     const { config, scope, 'store-id': storeId } = this.flags;
     const place = placeInTopology(config, storeId, scope, this.flags.workdir);

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/flags';
 import { InspectingCommand } from '../../cli/inspecting-command.js';
 import { membersFlags } from '../../cli/migrate-flags.js';
-import type { ExpandedTarget } from '../../migrate/members.js';
+import type { ExpandedTarget } from '../../migrate/replicas.js';
 
 export default class MigrateExpand extends InspectingCommand<typeof MigrateExpand> {
   static override summary = 'Give other nodes a replica of a migrated directory.';
@@ -27,7 +27,7 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
     region_id: number;
     results: readonly ExpandedTarget[];
   }> {
-    const { expandTo, parseTarget } = await import('../../migrate/members.js');
+    const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { addr, region, wait: waitMs } = flags;
     await this.text(`Cluster  ${addr}, region ${region}`);

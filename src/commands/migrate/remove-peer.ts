@@ -13,7 +13,7 @@ export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateR
   static override flags = { ...membersFlags, ...memberFlags };
 
   override async run(): Promise<object> {
-    const { removeMember } = await import('../../migrate/members.js');
+    const { removeMember } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { addr, region, store, peer, wait: waitMs } = flags;
     const removed = await removeMember({ ...flags, cluster: addr, waitMs }, { store, peer });

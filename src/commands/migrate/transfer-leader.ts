@@ -10,7 +10,7 @@ export default class MigrateTransferLeader extends InspectingCommand<typeof Migr
   static override flags = { ...membersFlags, ...memberFlags };
 
   override async run(): Promise<object> {
-    const { leadElsewhere } = await import('../../migrate/members.js');
+    const { leadElsewhere } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { addr, region, store, peer, wait: waitMs } = flags;
     const { from, to } = await leadElsewhere({ ...flags, cluster: addr, waitMs }, { store, peer });

@@ -15,7 +15,7 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ operators: readonly object[] }> {
-    const { storesOf } = await import('../../client/admin/ask-stores.js');
+    const { storesOf } = await import('../../client/admin/stores.js');
     const { operators } = await storesOf(this.flags);
     if (operators.length === 0) await this.text('nothing to do');
     else {

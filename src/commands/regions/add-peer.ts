@@ -21,7 +21,7 @@ export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddP
   };
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/change-members.js');
+    const { changeMembers } = await import('../../client/admin/conf-change.js');
     const changed = await changeMembers(this.flags, true);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;

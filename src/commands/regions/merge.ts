@@ -26,7 +26,7 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
 
   override async run(): Promise<{ region: number; into: number }> {
     const [{ mergeRegions }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/merge-regions.js'),
+      import('../../client/admin/merge.js'),
       import('../../client/connect-to.js'),
     ]);
     const asking = credentialsOf(this.flags);

@@ -12,7 +12,7 @@ export default class RegionsRemovePeer extends InspectingCommand<typeof RegionsR
   static override flags = memberFlags;
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/change-members.js');
+    const { changeMembers } = await import('../../client/admin/conf-change.js');
     const changed = await changeMembers(this.flags, false);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;

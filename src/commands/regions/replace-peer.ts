@@ -27,7 +27,7 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
   };
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/change-members.js');
+    const { changeMembers } = await import('../../client/admin/conf-change.js');
     const { store: replaces, with: store } = this.flags;
     const changed = await changeMembers({ ...this.flags, store, replaces }, true);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);

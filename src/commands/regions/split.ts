@@ -19,7 +19,7 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
 
   override async run(): Promise<{ region: number; new_region: number }> {
     const [{ splitRegion }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/split-region.js'),
+      import('../../client/admin/split.js'),
       import('../../client/connect-to.js'),
     ]);
     const key = parseKey(this.args.key, this.flags['key-format']);

@@ -22,7 +22,7 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
 
   override async run(): Promise<{ region: number; from: number; to: number }> {
     const [{ moveLeader }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/move-leader.js'),
+      import('../../client/admin/transfer-leader.js'),
       import('../../client/connect-to.js'),
     ]);
     const { to, region } = this.flags;

@@ -32,7 +32,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   };
 
   override async run(): Promise<object> {
-    const { storesOf, untilDrained } = await import('../../client/admin/ask-stores.js');
+    const { storesOf, untilDrained } = await import('../../client/admin/stores.js');
     const { store: storeId } = this.args;
     const { undo, wait: waitMs } = this.flags;
     const step = undo ? 'return' : 'drain';

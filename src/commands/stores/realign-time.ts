@@ -16,7 +16,7 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
 
   override async run(): Promise<{ offset_ms: number; added_ms: number }> {
     const [{ realignTime }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/realign-time.js'),
+      import('../../client/admin/maintenance.js'),
       import('../../client/connect-to.js'),
     ]);
     const { offsetMs, addedMs } = await realignTime(nodesOf(this.flags), credentialsOf(this.flags));

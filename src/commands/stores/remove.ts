@@ -17,7 +17,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
   static override flags = clusterFlags;
 
   override async run(): Promise<{ removed: number }> {
-    const { storesOf } = await import('../../client/admin/ask-stores.js');
+    const { storesOf } = await import('../../client/admin/stores.js');
     const { store: storeId } = this.args;
     await storesOf(this.flags, { kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);

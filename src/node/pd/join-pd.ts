@@ -7,7 +7,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import { askCluster, type Asking } from '../../client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../client/admin/change-members.js';
+import { changeMembersOf, findLeader } from '../../client/admin/conf-change.js';
 import type { PdMember } from './member.js';
 
 const WAIT_MS = 30_000;

@@ -1,6 +1,6 @@
 /** How the control plane asks stores to move regions: as an operator would, with its own credentials. */
 import type { StoreCaller } from '../../pd/operator-controller.js';
-import { mergeRegions } from '../../client/admin/merge-regions.js';
+import { mergeRegions } from '../../client/admin/merge.js';
 import { askNode, type Asking } from '../../client/admin/ask-node.js';
 
 /** A store that has much to do is waited for: it may have done it. */

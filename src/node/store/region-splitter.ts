@@ -4,7 +4,7 @@ import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Store } from '../../raftstore/store.js';
 import type { Asking } from '../../client/admin/ask-node.js';
-import { splitRegion } from '../../client/admin/split-region.js';
+import { splitRegion } from '../../client/admin/split.js';
 
 /** A whole copy of a region should take seconds, not minutes. */
 export const REGION_BYTES = 96 * MIB;

@@ -2,11 +2,11 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { askCluster, askNode, type Asking } from '../../client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../client/admin/change-members.js';
+import { changeMembersOf, findLeader } from '../../client/admin/conf-change.js';
 import { digestClusterOf } from '../../client/admin/digest-replicas.js';
-import { mergeRegions } from '../../client/admin/merge-regions.js';
-import { moveLeader } from '../../client/admin/move-leader.js';
-import { splitRegion } from '../../client/admin/split-region.js';
+import { mergeRegions } from '../../client/admin/merge.js';
+import { moveLeader } from '../../client/admin/transfer-leader.js';
+import { splitRegion } from '../../client/admin/split.js';
 import type { SimMember, SimOperator } from '../program.js';
 import { Violation } from '../violation.js';
 

@@ -1,6 +1,6 @@
 /** Which regions of a cluster an operator wants to see, and which keys have none. Pure. */
 import { compareArrays } from '../../base/bytes.js';
-import type { RegionProblem } from '../../client/admin/member-states.js';
+import type { RegionProblem } from '../../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
 
 /** undefined: all. */

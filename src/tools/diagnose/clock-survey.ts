@@ -1,7 +1,7 @@
 /** Compares the clocks of the stores with each other and with the cluster time, for `nokv doctor`. Pure. */
 import type { ClockSurvey } from '../../base/survey.js';
 import { LEAD_MS_MAX } from '../../raftstore/time/node-clocks.js';
-import type { Statuses } from '../../client/admin/seen-regions.js';
+import type { Statuses } from '../../client/admin/cluster-status.js';
 
 export function clockSurvey(statuses: Statuses): ClockSurvey {
   const clocks = [...statuses.values()].flatMap((status) =>

@@ -14,16 +14,16 @@ import type { RegionStatus } from '../../rpc/messages/calls.js';
 import type { StoresReport } from '../../rpc/messages/stores-report.js';
 import { REGION_BYTES } from '../../node/store/region-splitter.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';
-import { COPIES_WANTED } from './explain-members.js';
+import { COPIES_WANTED } from './explain-replicas.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import {
   addressesOf,
   answeringStores,
   memberStates,
   problemsOf,
-} from '../../client/admin/member-states.js';
+} from '../../client/admin/replica-health.js';
 import { leads } from '../playground/playground-health.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 import { compareStarts } from '../../config/topology.js';
 
 /** The report of the control plane, or why there is none. undefined: the cluster has no control plane. */

@@ -6,7 +6,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { MEMBERS_VIEW } from '../../rpc/pd-region.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
 import { askCluster, askFor, type Asking, askNode } from '../../client/admin/ask-node.js';
-import { askStores, LOOK } from '../../client/admin/ask-stores.js';
+import { askStores, LOOK } from '../../client/admin/stores.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
 /** Through how many nodes the control plane is asked: one of them may be cut off from it. */

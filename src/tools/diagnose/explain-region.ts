@@ -3,11 +3,11 @@ import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
 import { LATE } from '../../raftstore/region/first-start.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import { explainLeader, explainMembers } from './explain-members.js';
-import { addressesOf, answeringStores, memberStates } from '../../client/admin/member-states.js';
-import { explainPlans } from './explain-plans.js';
+import { explainLeader, explainMembers } from './explain-replicas.js';
+import { addressesOf, answeringStores, memberStates } from '../../client/admin/replica-health.js';
+import { explainPlans } from './explain-scheduling.js';
 import type { Asked, Finding, RegionCase } from './region-case.js';
-import { seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+import { seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 
 export interface Explanation {
   readonly region: number;

@@ -1,7 +1,7 @@
 /** A region that somebody asks about, with what the nodes of its cluster say of it; and what may be said about it. */
 import type { ReportedOperator } from '../../rpc/messages/stores-report.js';
-import type { MemberState } from '../../client/admin/member-states.js';
-import type { SeenRegion } from '../../client/admin/seen-regions.js';
+import type { MemberState } from '../../client/admin/replica-health.js';
+import type { SeenRegion } from '../../client/admin/cluster-status.js';
 
 export interface Asked {
   readonly regionId: number;

@@ -6,8 +6,8 @@ import {
   memberStates,
   problemsOf,
   type RegionProblem,
-} from '../../client/admin/member-states.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+} from '../../client/admin/replica-health.js';
+import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 
 export interface ReportedReplica {
   readonly region: number;

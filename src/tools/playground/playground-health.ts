@@ -2,7 +2,7 @@
 import { isPdStore } from '../../rpc/pd-region.js';
 import { LATE } from '../../raftstore/region/first-start.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/seen-regions.js';
+import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 
 /**
  * What is missing; '' for nothing. `statuses`: by name. `only`: of this node alone, which is ready without leaders, too, where too few

@@ -36,7 +36,7 @@ import {
 } from './local-topology.js';
 import { LogTail } from './log-tail.js';
 import { healthProblem } from './playground-health.js';
-import type { Statuses } from '../../client/admin/seen-regions.js';
+import type { Statuses } from '../../client/admin/cluster-status.js';
 import {
   resolvePd,
   type ResolvedStore,

@@ -8,10 +8,10 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { RegionStatus } from '../../../src/rpc/messages/calls.js';
 import { type ClusterNode, startNode } from '../../../src/node/store/node.js';
 import { askCluster, askNode } from '../../../src/client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../../src/client/admin/change-members.js';
+import { changeMembersOf, findLeader } from '../../../src/client/admin/conf-change.js';
 import { digestClusterOf } from '../../../src/client/admin/digest-replicas.js';
 import { dropHistory } from '../../../src/client/admin/drop-history.js';
-import { moveLeader } from '../../../src/client/admin/move-leader.js';
+import { moveLeader } from '../../../src/client/admin/transfer-leader.js';
 import { freePort, freePorts } from '../../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-several-'));

@@ -1,5 +1,5 @@
 /** Of a region: why nobody leads it, and what is wrong with its members. Pure. */
-import type { MemberState } from '../../client/admin/member-states.js';
+import type { MemberState } from '../../client/admin/replica-health.js';
 import type { Finding, RegionCase } from './region-case.js';
 
 export const COPIES_WANTED = 3;

@@ -4,7 +4,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
 import { REGION_BYTES } from '../../node/store/region-splitter.js';
 import { askCluster } from '../../client/admin/ask-node.js';
-import { askStores, LOOK } from '../../client/admin/ask-stores.js';
+import { askStores, LOOK } from '../../client/admin/stores.js';
 import { type Explanation, explainRegion } from './explain-region.js';
 
 /** @throws (rejects) as askCluster; NokvError NOKV_NOT_FOUND */

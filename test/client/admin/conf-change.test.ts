@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { nextMove } from '../../../src/client/admin/change-members.js';
+import { nextMove } from '../../../src/client/admin/conf-change.js';
 
 describe('a change of members', () => {
   it('goes on with a store that somebody added before and that gets its copy', () => {

@@ -4,7 +4,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import type { Member, MembersCall, NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
 import { askCluster, askNode, type Asking, withinOneCluster } from './ask-node.js';
-import { mustExist, type Statuses } from './seen-regions.js';
+import { mustExist, type Statuses } from './cluster-status.js';
 
 const PAUSE_MS = 500;
 /** For a leader that takes the order, and a node that knows that it is no member. */

@@ -1,6 +1,6 @@
 /** How the members of a region are doing, as far as the nodes that answer can tell. Pure. */
 import type { Member, RegionStatus } from '../../rpc/messages/calls.js';
-import type { SeenRegion, SeenReplica, Statuses } from './seen-regions.js';
+import type { SeenRegion, SeenReplica, Statuses } from './cluster-status.js';
 
 /** Entries that a member may be behind while others write. */
 export const LAG_MAX = 100;

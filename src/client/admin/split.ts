@@ -4,7 +4,7 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { JoinCall, NodeStatus, RegionStatus, SplitCall } from '../../rpc/messages/calls.js';
 import { askCluster, askFor, askNode, type Asking, whileRegionsChange } from './ask-node.js';
-import type { Statuses } from './seen-regions.js';
+import type { Statuses } from './cluster-status.js';
 
 export interface SplitRegion {
   /** The one that keeps what lies below the key. */

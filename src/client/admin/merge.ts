@@ -4,7 +4,7 @@ import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import { askCluster, askNode, type Asking, whileRegionsChange } from './ask-node.js';
-import { type SeenRegion, seenRegions, type Statuses } from './seen-regions.js';
+import { type SeenRegion, seenRegions, type Statuses } from './cluster-status.js';
 
 export interface MergeRegions {
   /** It is no more. */

@@ -5,8 +5,8 @@ import { createNodeEnv } from '../env/node-env.js';
 import { type Progress, type Stage, writeProgress } from './progress-file.js';
 import type { RegionStatus } from '../rpc/messages/calls.js';
 import { askCluster, askNode } from '../client/admin/ask-node.js';
-import { changeMembers } from '../client/admin/change-members.js';
-import { moveLeader } from '../client/admin/move-leader.js';
+import { changeMembers } from '../client/admin/conf-change.js';
+import { moveLeader } from '../client/admin/transfer-leader.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../client/connect-to.js';
 
 export interface Target {

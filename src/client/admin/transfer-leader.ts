@@ -3,7 +3,7 @@ import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import type { NodeStatus } from '../../rpc/messages/calls.js';
 import { askCluster, askNode, type Asking } from './ask-node.js';
-import { mustExist } from './seen-regions.js';
+import { mustExist } from './cluster-status.js';
 
 const WAIT_MS = 5000;
 const PAUSE_MS = 100;
