@@ -1,46 +1,53 @@
-import { defineConfig } from 'vitest/config';
-
 /**
- * Projects start in the order of their names. `built` spawns the command line or real workers, and builds
- * first when a source changed (test/build.ts). `sim` and `unit` run from the sources. `sim` has the longest
- * files; at the end they would leave the other cores idle.
+ * A test file's name decides its project. docs/internals/testing.md describes the tiers.
+ *
+ *   `.long.` in the name    the tier `long` (npm run test:long); all other files are the tier `quick` (npm test)
+ *   `.built.` in the name   the file spawns the command line or real workers, so the project first builds if a source has changed
+ *
+ * Projects start in the order of their names. The simulations are a project of their own so that they start before the many short
+ * unit tests; at the end of a run they would leave the other cores idle.
  */
-const BUILT = ['test/**/*.built.test.ts'];
-const SIM = ['test/sim/**/*.test.ts'];
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+
+const LONG = 'test/**/*.long.*';
+const BUILT = 'test/**/*.built.*';
+const SIM = 'test/sim/**';
+
 const shared = {
   env: { NOKV_INVARIANTS: '1' },
   pool: 'forks',
   setupFiles: 'test/equal-bytes.ts',
-  // These only end a test that hangs. They must be ample on a busy machine.
+  // The timeouts only end a test that hangs, so they are generous enough for a busy machine.
   testTimeout: 60_000,
   hookTimeout: 60_000,
   expect: { poll: { timeout: 30_000 } },
 } as const;
 
+function projectsOf(tier: 'quick' | 'long'): TestProjectInlineConfiguration[] {
+  const [suffix, otherTier] = tier === 'long' ? ['.long', []] : ['', [LONG]];
+  const kinds = [
+    {
+      name: `${tier}-built`,
+      include: [`test/**/*${suffix}.built.test.ts`],
+      exclude: otherTier,
+      globalSetup: ['test/build.ts'],
+      // One test may start dozens of processes.
+      testTimeout: 180_000,
+    },
+    { name: `${tier}-sim`, include: [`${SIM}/*${suffix}.test.ts`], exclude: [...otherTier, BUILT] },
+    {
+      name: `${tier}-unit`,
+      include: [`test/**/*${suffix}.test.ts`],
+      exclude: [...otherTier, BUILT, SIM],
+    },
+  ];
+  return kinds.map((kind) => ({ test: { ...shared, ...kind } }));
+}
+
 export default defineConfig({
   test: {
-    // By default one core stays free, which leaves one worker on a machine with two.
+    // By default vitest leaves one core free, which means a single worker on a machine with two.
     maxWorkers: '100%',
-    projects: [
-      {
-        test: {
-          ...shared,
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          exclude: [...BUILT, ...SIM],
-        },
-      },
-      { test: { ...shared, name: 'sim', include: SIM, exclude: BUILT } },
-      {
-        test: {
-          ...shared,
-          name: 'built',
-          include: BUILT,
-          globalSetup: ['test/build.ts'],
-          // One test may start dozens of processes.
-          testTimeout: 180_000,
-        },
-      },
-    ],
+    projects: [...projectsOf('quick'), ...projectsOf('long')],
   },
 });
