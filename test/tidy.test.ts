@@ -220,7 +220,7 @@ describe('docs', () => {
   it('errors.md has a heading for every error code, and no other', () => {
     const codes = (file: string): Set<string> =>
       new Set(Array.from(codeLiterals(read(file)), ([code]) => code));
-    const known = new Set([...codes('src/base/errors.ts'), ...codes('src/cli/failure.ts')]);
+    const known = new Set([...codes('src/base/errors.ts'), ...codes('src/cli/command/failure.ts')]);
     const headings = [...read('docs/reference/errors.md').matchAll(/^## (NOKV_[A-Z_]+)$/gm)];
     expect(headings.map((match) => match[1]).sort()).toEqual([...known].sort());
   });

@@ -15,8 +15,8 @@ function entryPoints(root) {
   const autocomplete = (name) => plugin('plugin-autocomplete', `commands/autocomplete/${name}.js`);
   const entries = {
     run: 'src/cli/run.ts',
-    'hooks/command-not-found': 'src/cli/command-not-found.ts',
-    help: 'src/cli/help.ts',
+    'hooks/command-not-found': 'src/cli/help/command-not-found.ts',
+    help: 'src/cli/help/help.ts',
     'commands/help': plugin('plugin-help', 'commands/help.js'),
     'commands/autocomplete/index': autocomplete('index'),
     'commands/autocomplete/create': autocomplete('create'),

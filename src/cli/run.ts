@@ -5,8 +5,8 @@
 import { Config } from '@oclif/core/config';
 import { execute } from '@oclif/core/execute';
 import { settings } from '@oclif/core/settings';
-import { GLOBAL_FLAGS, isJsonAsked, isTruthy, JSON_SCHEMA } from './envelope.js';
-import { redactStandardError } from './redaction.js';
+import { GLOBAL_FLAGS, isJsonAsked, isTruthy, JSON_SCHEMA } from './format/envelope.js';
+import { redactStandardError } from './command/redaction.js';
 
 /** `additionalVersionFlags` of package.json, and oclif's own. */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['--version', '-V']);

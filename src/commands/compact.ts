@@ -1,9 +1,9 @@
 import { aborted } from '../base/aborted.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { optionsFlag, workdirFlag } from '../cli/flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format.js';
-import { startProgress } from '../cli/progress.js';
-import { tableLines, type Column } from '../cli/table.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
+import { startProgress } from '../cli/io/progress.js';
+import { tableLines, type Column } from '../cli/format/table.js';
 import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
 import { openWorkdir } from '../api/open-workdir.js';

@@ -1,5 +1,5 @@
 import { string } from '@oclif/core/args';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/command/base-command.js';
 import { COMPLETION_SCRIPTS } from '../cli/completion/scripts.js';
 
 type Shell = keyof typeof COMPLETION_SCRIPTS;

@@ -1,9 +1,9 @@
-import { BaseCommand } from '../cli/base-command.js';
-import { placeFlags } from '../cli/flags.js';
-import { formatCountOf } from '../cli/format.js';
-import { startProgress } from '../cli/progress.js';
-import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
-import { pastFlag } from '../cli/moment.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { placeFlags } from '../cli/flags/common-flags.js';
+import { formatCountOf } from '../cli/format/units.js';
+import { startProgress } from '../cli/io/progress.js';
+import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { pastFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {

@@ -1,8 +1,8 @@
 import { string } from '@oclif/core/args';
 import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { confirm } from '../cli/confirm.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { confirm } from '../cli/io/confirm.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -10,9 +10,9 @@ import {
   keyFormatFlag,
   optionsFlag,
   placeFlags,
-} from '../cli/flags.js';
-import { formatCountOf } from '../cli/format.js';
-import { formatKey, parseBound, parseKey } from '../cli/key-format.js';
+} from '../cli/flags/common-flags.js';
+import { formatCountOf } from '../cli/format/units.js';
+import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
 import { openRowsToRead, openRowsToWrite } from '../tools/open-rows.js';
 import { deletePrefix } from '../tools/transfer/delete-prefix.js';
 import type { RowStore } from '../api/row-store.js';

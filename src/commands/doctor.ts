@@ -5,11 +5,11 @@ import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../cli/doctor/diagnosis.js';
 import { diagnoseProcess } from '../cli/doctor/process-checks.js';
 import { diagnoseWorkdir } from '../cli/doctor/workdir-checks.js';
-import { fetchExpvar, fetchHealthProblem } from '../cli/expvar.js';
-import { expvarFlag, placeFlags } from '../cli/flags.js';
-import { formatBytes } from '../cli/format.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { startProgress } from '../cli/progress.js';
+import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
+import { expvarFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { formatBytes } from '../cli/format/units.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { startProgress } from '../cli/io/progress.js';
 
 export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override summary = 'Find what is wrong with a workdir, a process or a cluster.';

@@ -1,10 +1,15 @@
 import { string } from '@oclif/core/args';
 import { integer, option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { keyFormatFlag, workdirFlag } from '../cli/flags.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { formatKey, parseKey } from '../cli/key-format.js';
-import { clusterLines, familyLine, VERSION_COLUMNS, versionCells } from '../cli/found-key-text.js';
+import { keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { formatKey, parseKey } from '../cli/format/key-format.js';
+import {
+  clusterLines,
+  familyLine,
+  VERSION_COLUMNS,
+  versionCells,
+} from '../cli/reports/found-key-text.js';
 import type { FoundKey } from '../tools/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {

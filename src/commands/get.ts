@@ -2,12 +2,12 @@ import { string } from '@oclif/core/args';
 import { option } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { formatExpiry } from '../cli/expiry.js';
-import { columnFamilyFlag, keyFormatFlag, placeFlags } from '../cli/flags.js';
-import { checkJsonBytes } from '../cli/json-limit.js';
-import { formatKey, formatPieces, KEY_FORMATS, parseKey } from '../cli/key-format.js';
-import { pastFlag } from '../cli/moment.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { formatExpiry } from '../cli/format/expiry.js';
+import { columnFamilyFlag, keyFormatFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { checkJsonBytes } from '../cli/format/json-limit.js';
+import { formatKey, formatPieces, KEY_FORMATS, parseKey } from '../cli/format/key-format.js';
+import { pastFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
 /** Bytes of a raw value that are given to standard output at a time. */

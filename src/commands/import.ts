@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/command/base-command.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -8,10 +8,10 @@ import {
   durabilityOption,
   optionsFlag,
   placeFlags,
-} from '../cli/flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format.js';
-import { startProgress, type Progress } from '../cli/progress.js';
-import { openSource, type Source } from '../cli/source.js';
+} from '../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
+import { startProgress, type Progress } from '../cli/io/progress.js';
+import { openSource, type Source } from '../cli/io/source.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 import { refuseKnownCollections } from '../redis/backend/embedded/import-check.js';
 import { START, type ImportPosition } from '../tools/transfer/import-position.js';

@@ -1,11 +1,11 @@
 import { integer } from '@oclif/core/flags';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { workdirFlag } from '../cli/flags.js';
-import { formatBytes, formatCount, formatCountOf, formatPercent } from '../cli/format.js';
-import { formatKey } from '../cli/key-format.js';
-import { startProgress } from '../cli/progress.js';
-import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
-import { shortened } from '../cli/table.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { workdirFlag } from '../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatCountOf, formatPercent } from '../cli/format/units.js';
+import { formatKey } from '../cli/format/key-format.js';
+import { startProgress } from '../cli/io/progress.js';
+import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { shortened } from '../cli/format/table.js';
 import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
 import { findLargest, type Largest as Found } from '../tools/transfer/largest.js';

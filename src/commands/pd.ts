@@ -1,9 +1,9 @@
 import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { scopeFlag } from '../cli/cluster-flags.js';
-import { durationFlag, optionalWorkdirFlag } from '../cli/flags.js';
-import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { scopeFlag } from '../cli/flags/cluster-flags.js';
+import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
+import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { PdPlace } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 

@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { boolean, string as stringFlag } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { VALUE_BYTES_MAX } from '../base/limits.js';
-import { BaseCommand } from '../cli/base-command.js';
+import { BaseCommand } from '../cli/command/base-command.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -13,9 +13,9 @@ import {
   optionsFlag,
   placeFlags,
   valueFormatFlag,
-} from '../cli/flags.js';
-import { parseKey, parseText } from '../cli/key-format.js';
-import { readWhole } from '../cli/source.js';
+} from '../cli/flags/common-flags.js';
+import { parseKey, parseText } from '../cli/format/key-format.js';
+import { readWhole } from '../cli/io/source.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;

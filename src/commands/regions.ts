@@ -1,11 +1,11 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { keyFormatFlag, placeFlags } from '../cli/flags.js';
-import { formatBytes } from '../cli/format.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { type KeyFormat, parseKey } from '../cli/key-format.js';
-import { regionBound } from '../cli/region-bound.js';
-import type { Row } from '../cli/table.js';
+import { keyFormatFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { formatBytes } from '../cli/format/units.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
+import { regionBound } from '../cli/format/region-bound.js';
+import type { Row } from '../cli/format/table.js';
 import {
   holds,
   type KeyGap,

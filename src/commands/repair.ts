@@ -2,11 +2,11 @@ import { rm } from 'node:fs/promises';
 import { relative, resolve } from 'node:path';
 import { string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags.js';
-import { formatCountOf } from '../cli/format.js';
-import { startProgress } from '../cli/progress.js';
-import { salvageError, salvageLines } from '../cli/salvage-text.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { keepDoubtfulFlag, keyFormatFlag, workdirFlag } from '../cli/flags/common-flags.js';
+import { formatCountOf } from '../cli/format/units.js';
+import { startProgress } from '../cli/io/progress.js';
+import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../api/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {

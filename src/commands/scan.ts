@@ -1,12 +1,12 @@
 import { boolean } from '@oclif/core/flags';
-import { BaseCommand } from '../cli/base-command.js';
-import { placeFlags, valueFormatFlag } from '../cli/flags.js';
-import { formatTime } from '../cli/format.js';
-import { checkJsonBytes } from '../cli/json-limit.js';
-import { formatKey, formatPieces } from '../cli/key-format.js';
-import { keyRangeOf, rangeFlags } from '../cli/range-flags.js';
-import { jsonRowPieces } from '../cli/row-json.js';
-import { pastFlag } from '../cli/moment.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { placeFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
+import { formatTime } from '../cli/format/units.js';
+import { checkJsonBytes } from '../cli/format/json-limit.js';
+import { formatKey, formatPieces } from '../cli/format/key-format.js';
+import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
+import { jsonRowPieces } from '../cli/format/row-json.js';
+import { pastFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import type { RowRange, StoredRow } from '../api/row-store.js';
 

@@ -1,9 +1,9 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags.js';
-import { regionSizeFlag } from '../cli/cluster-flags.js';
-import { accessFlags, tickFlag, withPeers } from '../cli/serve-flags.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
+import { regionSizeFlag } from '../cli/flags/cluster-flags.js';
+import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 

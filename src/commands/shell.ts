@@ -1,8 +1,8 @@
 import { createInterface } from 'node:readline';
 import { boolean, string } from '@oclif/core/flags';
 import { unlessAborted } from '../base/aborted.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { failureOf } from '../cli/failure.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { failureOf } from '../cli/command/failure.js';
 import {
   columnFamilyFlag,
   durabilityFlag,
@@ -11,7 +11,7 @@ import {
   optionsFlag,
   placeFlags,
   valueFormatFlag,
-} from '../cli/flags.js';
+} from '../cli/flags/common-flags.js';
 import { completeLine } from '../cli/shell/completion.js';
 import { ShellHistory } from '../cli/shell/history.js';
 import { CommandStopped, promptForCommands } from '../cli/shell/prompt.js';

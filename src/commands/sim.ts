@@ -1,9 +1,9 @@
 import { availableParallelism } from 'node:os';
 import { boolean, custom, integer } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { formatCount } from '../cli/format.js';
-import { startProgress } from '../cli/progress.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { formatCount } from '../cli/format/units.js';
+import { startProgress } from '../cli/io/progress.js';
 import { FAULT_KINDS, type FaultKind } from '../sim/plan.js';
 import { perMinuteOf, plainCounts, plainReport } from '../sim/report-json.js';
 import { runSeedsBeside } from '../sim/run-beside.js';

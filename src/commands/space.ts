@@ -1,6 +1,6 @@
-import { workdirFlag } from '../cli/flags.js';
-import { formatBytes, formatPercent } from '../cli/format.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
+import { workdirFlag } from '../cli/flags/common-flags.js';
+import { formatBytes, formatPercent } from '../cli/format/units.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { readSpace } from '../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readSpace>;

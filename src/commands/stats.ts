@@ -1,9 +1,9 @@
 import { boolean, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { fetchExpvar } from '../cli/expvar.js';
-import { optionalWorkdirFlag } from '../cli/flags.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { levelTables, type ShownStats, statsLines } from '../cli/stats-text.js';
+import { fetchExpvar } from '../cli/io/expvar.js';
+import { optionalWorkdirFlag } from '../cli/flags/common-flags.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { levelTables, type ShownStats, statsLines } from '../cli/reports/stats-text.js';
 import { readStats } from '../tools/inspect/workdir.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {

@@ -1,6 +1,6 @@
-import { clusterFlags } from '../cli/flags.js';
-import { InspectingCommand } from '../cli/inspecting-command.js';
-import { STORE_COLUMNS, storeCells, storeJson } from '../cli/store-report.js';
+import { clusterFlags } from '../cli/flags/common-flags.js';
+import { InspectingCommand } from '../cli/command/inspecting-command.js';
+import { STORE_COLUMNS, storeCells, storeJson } from '../cli/reports/store-report.js';
 
 export default class Stores extends InspectingCommand<typeof Stores> {
   static override summary = 'List the stores of a cluster: what each has, and how it is.';

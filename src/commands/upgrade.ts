@@ -1,5 +1,5 @@
-import { BaseCommand } from '../cli/base-command.js';
-import { optionsFlag, workdirFlag } from '../cli/flags.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
 import { openWorkdir } from '../api/open-workdir.js';
 
 /** The result, as --json prints it. */

@@ -1,10 +1,15 @@
 import { string } from '@oclif/core/args';
 import { integer, string as text } from '@oclif/core/flags';
 import type { Change } from '../base/change.js';
-import { BaseCommand } from '../cli/base-command.js';
-import { clusterFlags, columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../cli/flags.js';
-import { formatTime } from '../cli/format.js';
-import { formatKey, formatPieces, parseText } from '../cli/key-format.js';
+import { BaseCommand } from '../cli/command/base-command.js';
+import {
+  clusterFlags,
+  columnFamilyFlag,
+  keyFormatFlag,
+  valueFormatFlag,
+} from '../cli/flags/common-flags.js';
+import { formatTime } from '../cli/format/units.js';
+import { formatKey, formatPieces, parseText } from '../cli/format/key-format.js';
 import { connectTo, nodesOf } from '../client/connect-to.js';
 
 export default class Watch extends BaseCommand<typeof Watch> {

@@ -8,9 +8,9 @@ import {
   NokvError,
   type NokvErrorCode,
 } from '../../src/base/errors.js';
-import { BaseCommand } from '../../src/cli/base-command.js';
-import { exitStatusOf } from '../../src/cli/exit-status.js';
-import { Interrupted } from '../../src/cli/failure.js';
+import { BaseCommand } from '../../src/cli/command/base-command.js';
+import { exitStatusOf } from '../../src/cli/command/exit-status.js';
+import { Interrupted } from '../../src/cli/command/failure.js';
 import { ROOT } from './spawn.js';
 
 /** What the next run of the command below does; returns its result. */

@@ -5,8 +5,8 @@ import {
   entryPieces,
   jsonBytesOf,
   type ShownEntry,
-} from '../../src/cli/dumped-entry.js';
-import { checkJsonBytes } from '../../src/cli/json-limit.js';
+} from '../../src/cli/reports/dumped-entry.js';
+import { checkJsonBytes } from '../../src/cli/format/json-limit.js';
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const FORMAT: EntryFormat = { key: 'auto', value: 'auto', isTerminal: false };

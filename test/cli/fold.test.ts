@@ -1,6 +1,6 @@
 /** fold. */
 import { expect, it } from 'vitest';
-import { fold } from '../../src/cli/fold.js';
+import { fold } from '../../src/cli/format/fold.js';
 
 it('cuts text at spaces, and leaves long words whole', () => {
   expect(fold('as it is', 8)).toEqual(['as it is']);

@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { SHARED_VARIABLES } from '../../src/cli/variables.js';
+import { SHARED_VARIABLES } from '../../src/cli/flags/variables.js';
 import { readSecretFile } from '../../src/config/secret-file.js';
 import { shellHome } from './in-shell.js';
 import { ROOT, RUN_JS, runNode } from './spawn.js';

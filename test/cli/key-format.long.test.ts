@@ -11,7 +11,7 @@ import {
   parseKey,
   parseText,
   type KeyFormat,
-} from '../../src/cli/key-format.js';
+} from '../../src/cli/format/key-format.js';
 
 const utf8 = (text: string): Uint8Array => new TextEncoder().encode(text);
 const BINARY = Uint8Array.of(0x00, 0x61, 0x0a, 0xff, 0x5c, 0x1b);

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { Output } from '../../src/cli/output.js';
+import { Output } from '../../src/cli/io/output.js';
 
 /** Takes `limit` writes, then answers EPIPE: a pipe whose reader has gone. */
 class Pipe extends Writable {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { toPlain } from '../../src/cli/plain.js';
+import { toPlain } from '../../src/cli/format/plain.js';
 
 describe('toPlain', () => {
   it('prints bytes as base64, with their text beside them when it is printable', () => {

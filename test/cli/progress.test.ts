@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
-import { formatCount } from '../../src/cli/format.js';
-import { startProgress, type Progress } from '../../src/cli/progress.js';
+import { formatCount } from '../../src/cli/format/units.js';
+import { startProgress, type Progress } from '../../src/cli/io/progress.js';
 
 interface Watched {
   progress: Progress;

@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { openSource, readWhole } from '../../src/cli/source.js';
+import { openSource, readWhole } from '../../src/cli/io/source.js';
 import { hasLinux } from '../requires.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-source-'));

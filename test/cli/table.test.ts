@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { TABLE_ROWS_MAX, tableLines, type Column, type Row } from '../../src/cli/table.js';
+import { TABLE_ROWS_MAX, tableLines, type Column, type Row } from '../../src/cli/format/table.js';
 
 const COLUMNS: Column[] = [{ name: 'LEVEL' }, { name: 'FILES', align: 'right' }, { name: 'NOTE' }];
 

@@ -2,7 +2,7 @@ import { lookup } from 'node:dns/promises';
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { fetchExpvar } from '../../src/cli/expvar.js';
+import { fetchExpvar } from '../../src/cli/io/expvar.js';
 import { connect } from '../../src/client/index.js';
 import { usedSecrets } from '../../src/env/shared-secret.js';
 import { isOwnHost, profileAccess } from '../../src/metrics/http-access.js';

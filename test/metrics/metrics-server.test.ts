@@ -1,7 +1,7 @@
 import { createServer, get } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { fetchExpvar } from '../../src/cli/expvar.js';
+import { fetchExpvar } from '../../src/cli/io/expvar.js';
 import type { Db } from '../../src/engine/db.js';
 import { readFileSync } from 'node:fs';
 import { get as getSecurely } from 'node:https';

@@ -1,7 +1,7 @@
 /** The findings of a cluster. All regions with the same trouble are one finding, which explains the first of them. Pure. */
 import { shellWord } from '../../base/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../../base/survey.js';
-import { formatCountOf, formatDuration } from '../format.js';
+import { formatCountOf, formatDuration } from '../format/units.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 

@@ -1,8 +1,8 @@
 /** A diagnosis as lines for people. Commands are never folded: they are there to be copied. */
 import chalk from 'chalk';
 import { harmless } from '../../base/harmless-text.js';
-import { fold, LINE_WIDTH } from '../fold.js';
-import { formatCountOf } from '../format.js';
+import { fold, LINE_WIDTH } from '../format/fold.js';
+import { formatCountOf } from '../format/units.js';
 import { type Diagnosis, type Finding, SEVERITIES } from './diagnosis.js';
 
 const LABEL_WIDTH = 9;

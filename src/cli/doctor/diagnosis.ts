@@ -1,6 +1,6 @@
 /** What `nokv doctor` reports, in the shape that --json prints. docs/operations/doctor.md lists the findings. */
 import { NokvError } from '../../base/errors.js';
-import { formatCount } from '../format.js';
+import { formatCount } from '../format/units.js';
 
 /** The worst first. A note does not change the exit status. */
 export const SEVERITIES = ['error', 'warning', 'note'] as const;

@@ -1,6 +1,6 @@
 /** The check for free space, with the limits of the alert rules. Workdirs, processes and stores share it. */
 import type { DiskSurvey } from '../../base/survey.js';
-import { formatBytes } from '../format.js';
+import { formatBytes } from '../format/units.js';
 import type { Finding } from './diagnosis.js';
 
 const LOW_RESERVES = 8;

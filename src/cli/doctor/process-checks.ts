@@ -1,8 +1,8 @@
 /** The findings of a running process, from its stats object. The limits are those of monitoring/nokv-rules.yml. Pure. */
 import { shellWord } from '../../base/shell-word.js';
-import { formatCountOf, formatDuration } from '../format.js';
-import { p99Ms, syncHistograms } from '../latency.js';
-import { numberAt, type ShownStats, textAt, valueAt } from '../stats-text.js';
+import { formatCountOf, formatDuration } from '../format/units.js';
+import { p99Ms, syncHistograms } from '../reports/latency.js';
+import { numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 

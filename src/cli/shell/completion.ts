@@ -1,6 +1,6 @@
 /** What Tab adds to a line of the shell: commands, options, fixed words, and keys that are there. */
 import { readableKey } from '../../base/escaped-text.js';
-import { formatKey, type KeyFormat } from '../key-format.js';
+import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { SHELL_COMMANDS, shellCommand } from './help.js';
 import { keyOfWord } from './shell.js';
 import { wordsOf } from './words.js';

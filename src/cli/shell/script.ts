@@ -1,6 +1,6 @@
 /** Commands that nobody types: of `--exec`, or of standard input. The first error ends them, and says where. */
 import { NokvError } from '../../base/errors.js';
-import { failureOf } from '../failure.js';
+import { failureOf } from '../command/failure.js';
 import type { Shell } from './shell.js';
 
 /** `where`: of the first line, "line 1" or "--exec 1"; the number grows. @throws NokvError; the reason of the signal */

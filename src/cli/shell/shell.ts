@@ -5,11 +5,17 @@
 import { closestName } from '../../base/closest-name.js';
 import { unescapeText } from '../../base/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
-import { formatCountOf, formatDuration, formatTime, parseDuration } from '../format.js';
-import { checkJsonBytes } from '../json-limit.js';
-import { formatKey, formatPieces, type KeyFormat, parseKey, parseText } from '../key-format.js';
-import { jsonRowPieces } from '../row-json.js';
-import { shortened, tableLines } from '../table.js';
+import { formatCountOf, formatDuration, formatTime, parseDuration } from '../format/units.js';
+import { checkJsonBytes } from '../format/json-limit.js';
+import {
+  formatKey,
+  formatPieces,
+  type KeyFormat,
+  parseKey,
+  parseText,
+} from '../format/key-format.js';
+import { jsonRowPieces } from '../format/row-json.js';
+import { shortened, tableLines } from '../format/table.js';
 import { helpLines, SHELL_COMMANDS, shellCommand } from './help.js';
 import type {
   ShellRange,

@@ -1,8 +1,8 @@
 /** `nokv top` of a cluster: its stores, and the regions that are in trouble or busiest. */
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../base/survey.js';
-import { formatBytes, formatCountOf } from '../format.js';
-import { bytes } from '../stats-text.js';
-import { shortened } from '../table.js';
+import { formatBytes, formatCountOf } from '../format/units.js';
+import { bytes } from '../reports/stats-text.js';
+import { shortened } from '../format/table.js';
 import { type Figure, numberColumns, section, type View } from './view.js';
 
 const REGIONS_SHOWN = 20;

@@ -1,6 +1,6 @@
 /** What a process did between two readings of its stats. A figure that it does not have is null. Pure. */
-import { p99Ms, syncHistograms } from '../latency.js';
-import { listAt, numberAt, type ShownStats, textAt, valueAt } from '../stats-text.js';
+import { p99Ms, syncHistograms } from '../reports/latency.js';
+import { listAt, numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
 
 export type ProcessSample = ReturnType<typeof processSample>;
 

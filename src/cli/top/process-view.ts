@@ -1,7 +1,14 @@
 /** `nokv top` of one process: a database, a Redis gateway, or a node of a cluster. */
-import { formatBytes, formatDuration } from '../format.js';
-import { bytes, count, duration, numberAt, percent, type ShownStats } from '../stats-text.js';
-import { shortened } from '../table.js';
+import { formatBytes, formatDuration } from '../format/units.js';
+import {
+  bytes,
+  count,
+  duration,
+  numberAt,
+  percent,
+  type ShownStats,
+} from '../reports/stats-text.js';
+import { shortened } from '../format/table.js';
 import { type ProcessSample, processSample } from './process-sample.js';
 import { type Figure, numberColumns, section, type View } from './view.js';
 

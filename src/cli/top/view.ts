@@ -1,5 +1,5 @@
 /** What `nokv top` needs of the thing that it watches, and the two forms of its main figures: a line, and graphs. */
-import { type Column, type Row, tableLines } from '../table.js';
+import { type Column, type Row, tableLines } from '../format/table.js';
 
 export interface Figure<Sample> {
   /** One word: the head of a column. */

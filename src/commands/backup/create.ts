@@ -1,9 +1,9 @@
 import { boolean, string } from '@oclif/core/flags';
-import { type ReportedBackup, reportedBackup } from '../../cli/backup-text.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { workdirFlag } from '../../cli/flags.js';
-import { formatBytes, formatCountOf, formatDuration } from '../../cli/format.js';
-import { startProgress } from '../../cli/progress.js';
+import { type ReportedBackup, reportedBackup } from '../../cli/reports/backup-text.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
 import { backupWorkdir } from '../../api/backups.js';
 
 /** The result, as --json prints it. */

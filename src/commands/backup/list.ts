@@ -4,9 +4,9 @@ import {
   fromFlag,
   type ListedBackupReport,
   reportedBackup,
-} from '../../cli/backup-text.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { tableLines } from '../../cli/table.js';
+} from '../../cli/reports/backup-text.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { tableLines } from '../../cli/format/table.js';
 import { listBackups } from '../../api/backups.js';
 
 interface Report {

@@ -1,7 +1,7 @@
 import { boolean, integer } from '@oclif/core/flags';
-import { fromFlag } from '../../cli/backup-text.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { formatBytes, formatCountOf } from '../../cli/format.js';
+import { fromFlag } from '../../cli/reports/backup-text.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { pruneBackups } from '../../api/backups.js';
 
 interface Report {

@@ -1,8 +1,13 @@
 import { string } from '@oclif/core/flags';
-import { fromFlag, idFlag, type ReportedBackup, reportedBackup } from '../../cli/backup-text.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { formatBytes } from '../../cli/format.js';
-import { startProgress } from '../../cli/progress.js';
+import {
+  fromFlag,
+  idFlag,
+  type ReportedBackup,
+  reportedBackup,
+} from '../../cli/reports/backup-text.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { formatBytes } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
 import { restoreBackup } from '../../api/backups.js';
 
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {

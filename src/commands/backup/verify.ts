@@ -1,8 +1,8 @@
 import { NokvError } from '../../base/errors.js';
-import { fromFlag, idFlag } from '../../cli/backup-text.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { formatBytes, formatCountOf } from '../../cli/format.js';
-import { startProgress } from '../../cli/progress.js';
+import { fromFlag, idFlag } from '../../cli/reports/backup-text.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
 import { verifyBackups } from '../../api/backups.js';
 
 interface Report {

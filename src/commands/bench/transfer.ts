@@ -4,8 +4,8 @@ import { planReports, publish } from '../../bench/publish.js';
 import type { JsonReport } from '../../bench/report.js';
 import { runTransfers, type TransferCluster } from '../../bench/transfer.js';
 import { TRANSFER_DEFAULTS as DEFAULTS, transferSettings } from '../../bench/transfer-settings.js';
-import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags.js';
-import { formatDuration } from '../../cli/format.js';
+import { bytesFlag, clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
+import { formatDuration } from '../../cli/format/units.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -14,7 +14,7 @@ import {
   describeMachine,
   MeasuringCommand,
   readText,
-} from '../../cli/measuring-command.js';
+} from '../../cli/command/measuring-command.js';
 import { askCluster } from '../../client/admin/ask-node.js';
 import { reportRegions } from '../../tools/diagnose/region-report.js';
 import { connectTo, credentialsOf, nodesOf } from '../../client/connect-to.js';

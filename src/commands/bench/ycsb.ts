@@ -16,7 +16,7 @@ import type { BenchRow } from '../../bench/rows.js';
 import { DEFAULTS, type GivenSettings, resolveSettings } from '../../bench/settings.js';
 import { DISTRIBUTIONS } from '../../bench/workloads.js';
 import { runHere, runYcsb } from '../../bench/ycsb.js';
-import { bytesFlag, clusterFlags } from '../../cli/flags.js';
+import { bytesFlag, clusterFlags } from '../../cli/flags/common-flags.js';
 import {
   benchReportFlags,
   benchRunFlags,
@@ -25,7 +25,7 @@ import {
   describeMachine,
   MeasuringCommand,
   readText,
-} from '../../cli/measuring-command.js';
+} from '../../cli/command/measuring-command.js';
 import { connectTo } from '../../client/connect-to.js';
 import { loadOptions } from '../../api/open-workdir.js';
 

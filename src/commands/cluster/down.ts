@@ -1,7 +1,7 @@
 import { boolean } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { homeFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 const GRACE_MS = 5000;
 

@@ -1,6 +1,6 @@
-import { homeFlag } from '../../cli/cluster-flags.js';
-import { durationFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { durationFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
   static override summary =

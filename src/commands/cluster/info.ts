@@ -1,5 +1,5 @@
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and default isolation of a cluster.';

@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/args';
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterIsolation extends InspectingCommand<typeof ClusterIsolation> {
   static override summary = 'Show or change the default isolation of transactions on a cluster.';

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
 import { boolean, integer } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
-import { homeFlag } from '../../cli/cluster-flags.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
 
 export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   static override summary = 'Print what the nodes of a cluster have said.';

@@ -1,5 +1,5 @@
-import { homeFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { PlaygroundNode } from '../../tools/playground/playground.js';
 
 export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {

@@ -1,6 +1,6 @@
 import { Args } from '@oclif/core';
-import { homeFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 const READY_MS = 30_000;
 

@@ -1,7 +1,7 @@
 import { Args } from '@oclif/core';
-import { homeFlag } from '../../cli/cluster-flags.js';
-import { durationFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { homeFlag } from '../../cli/flags/cluster-flags.js';
+import { durationFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterStop extends InspectingCommand<typeof ClusterStop> {
   static override summary = 'Stop the nodes of a cluster, or one of them; data and ports are kept.';

@@ -1,14 +1,14 @@
 import { boolean, integer, option } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
 import {
   beginningFlags,
   cutsOf,
   DEFAULT_HOME,
   homeFlag,
   PD_COUNTS,
-} from '../../cli/cluster-flags.js';
-import { durationFlag } from '../../cli/flags.js';
-import { formatDuration } from '../../cli/format.js';
+} from '../../cli/flags/cluster-flags.js';
+import { durationFlag } from '../../cli/flags/common-flags.js';
+import { formatDuration } from '../../cli/format/units.js';
 import type { PlaygroundNode } from '../../tools/playground/playground.js';
 
 interface Result {

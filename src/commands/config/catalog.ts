@@ -1,7 +1,7 @@
 import { integer, option } from '@oclif/core/flags';
-import { configFlag } from '../../cli/cluster-flags.js';
-import { optionalWorkdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
+import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalog> {
   static override summary = 'Make an empty workdir a member of the cluster, without serving.';

@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { configFlag, scopeFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 interface Setting {
   readonly name: string;

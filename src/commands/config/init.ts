@@ -1,6 +1,6 @@
 import { integer, option, string } from '@oclif/core/flags';
-import { beginningFlags, configFlag, cutsOf, PD_COUNTS } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { beginningFlags, configFlag, cutsOf, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Topology } from '../../config/topology.js';
 
 /** The ports of PD begin so far behind those of the stores. */

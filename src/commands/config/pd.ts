@@ -1,7 +1,7 @@
 import { integer, option } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { configFlag, scopeFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
   static override summary = 'Print addresses or workdir of the control plane in a topology file.';

@@ -1,6 +1,6 @@
-import { configFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { regionBound } from '../../cli/region-bound.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { regionBound } from '../../cli/format/region-bound.js';
 import type { TopologyRegion } from '../../config/topology.js';
 
 export default class ConfigRegions extends InspectingCommand<typeof ConfigRegions> {

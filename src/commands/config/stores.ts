@@ -1,5 +1,5 @@
-import { configFlag } from '../../cli/cluster-flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { TopologyStore } from '../../config/topology.js';
 
 export default class ConfigStores extends InspectingCommand<typeof ConfigStores> {

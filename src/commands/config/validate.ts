@@ -1,6 +1,6 @@
-import { configFlag } from '../../cli/cluster-flags.js';
-import { formatCountOf } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { configFlag } from '../../cli/flags/cluster-flags.js';
+import { formatCountOf } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
   static override summary =

@@ -1,6 +1,6 @@
-import { formatBytes } from '../../cli/format.js';
-import { workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { formatBytes } from '../../cli/format/units.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkManifest } from '../../tools/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {

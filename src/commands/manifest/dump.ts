@@ -1,8 +1,8 @@
 import { integer } from '@oclif/core/flags';
-import { formatBytes, formatTime } from '../../cli/format.js';
-import { keyFormatFlag, workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { formatRange } from '../../cli/key-format.js';
+import { formatBytes, formatTime } from '../../cli/format/units.js';
+import { keyFormatFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { formatRange } from '../../cli/format/key-format.js';
 import { dumpManifest } from '../../tools/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpManifest>;

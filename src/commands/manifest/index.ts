@@ -1,6 +1,6 @@
-import { formatBytes } from '../../cli/format.js';
-import { workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { formatBytes } from '../../cli/format/units.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { readManifestState } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readManifestState>;

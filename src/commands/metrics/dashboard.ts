@@ -1,4 +1,4 @@
-import { FilePrintingCommand, type PackagedFile } from '../../cli/packaged-file.js';
+import { FilePrintingCommand, type PackagedFile } from '../../cli/io/packaged-file.js';
 
 export default class MetricsDashboard extends FilePrintingCommand {
   static override summary = 'Print a dashboard for Grafana.';

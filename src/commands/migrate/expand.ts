@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/flags';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { membersFlags } from '../../cli/migrate-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { membersFlags } from '../../cli/flags/migrate-flags.js';
 import type { ExpandedTarget } from '../../migrate/replicas.js';
 
 export default class MigrateExpand extends InspectingCommand<typeof MigrateExpand> {

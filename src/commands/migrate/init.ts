@@ -1,6 +1,6 @@
 import { boolean, integer, string } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
-import { optionsFlag, workdirFlag } from '../../cli/flags.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { optionsFlag, workdirFlag } from '../../cli/flags/common-flags.js';
 
 interface Result {
   readonly workdir: string;

@@ -1,7 +1,7 @@
 import { boolean } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {

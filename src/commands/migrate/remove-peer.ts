@@ -1,5 +1,5 @@
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { memberFlags, membersFlags } from '../../cli/migrate-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
 
 export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateRemovePeer> {
   static override summary = 'Take a replica out of a cluster.';

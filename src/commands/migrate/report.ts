@@ -1,6 +1,6 @@
-import { workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { statusFlags } from '../../cli/migrate-flags.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { statusFlags } from '../../cli/flags/migrate-flags.js';
 import type { MigrationReport } from '../../migrate/status.js';
 
 export default class MigrateReport extends InspectingCommand<typeof MigrateReport> {

@@ -1,6 +1,6 @@
-import { BaseCommand } from '../../cli/base-command.js';
-import { workdirFlag } from '../../cli/flags.js';
-import { formatDuration } from '../../cli/format.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatDuration } from '../../cli/format/units.js';
 
 export default class MigrateRollback extends BaseCommand<typeof MigrateRollback> {
   static override summary = 'Make a migrated directory an ordinary database again.';

@@ -1,11 +1,11 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/shell-word.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { homeFlag, PD_COUNTS } from '../../cli/cluster-flags.js';
-import { durationFlag, workdirFlag } from '../../cli/flags.js';
-import { formatDuration } from '../../cli/format.js';
-import { credentialFlags } from '../../cli/migrate-flags.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { homeFlag, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
+import { durationFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatDuration } from '../../cli/format/units.js';
+import { credentialFlags } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
 
 const HERE = 'ONTO THIS MACHINE';

@@ -1,5 +1,5 @@
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { memberFlags, membersFlags } from '../../cli/migrate-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
 
 export default class MigrateTransferLeader extends InspectingCommand<typeof MigrateTransferLeader> {
   static override summary = 'Let another replica lead.';

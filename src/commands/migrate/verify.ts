@@ -1,10 +1,10 @@
 import { NokvError } from '../../base/errors.js';
-import { placeFlags } from '../../cli/flags.js';
-import { formatBytes, formatCount, formatTime } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { formatKey } from '../../cli/key-format.js';
-import { momentFlag } from '../../cli/moment.js';
-import { type Progress, startProgress } from '../../cli/progress.js';
+import { placeFlags } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { formatKey } from '../../cli/format/key-format.js';
+import { momentFlag } from '../../cli/flags/time-flag.js';
+import { type Progress, startProgress } from '../../cli/io/progress.js';
 import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';

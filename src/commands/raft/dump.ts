@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { workdirFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { workdirFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { DumpedPart } from '../../tools/inspect/raft-dump.js';
 
 export default class RaftDump extends InspectingCommand<typeof RaftDump> {

@@ -1,5 +1,5 @@
-import { formatCountOf } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { formatCountOf } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
   static override summary = 'List every command of Redis 7 and whether the gateway has it.';

@@ -1,9 +1,14 @@
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
-import { BaseCommand } from '../../cli/base-command.js';
-import { amongFilesFlag, clusterFlags, keyspaceEventsFlag, optionsFlag } from '../../cli/flags.js';
-import { formatCountOf, formatDuration } from '../../cli/format.js';
-import { inlineMore } from '../../cli/inlining.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import {
+  amongFilesFlag,
+  clusterFlags,
+  keyspaceEventsFlag,
+  optionsFlag,
+} from '../../cli/flags/common-flags.js';
+import { formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { inlineMore } from '../../cli/command/inlining.js';
 import type { HostPort, RedisNode, RedisNodeOptions } from '../../node/redis/redis-node.js';
 
 const LISTENING = 'LISTENING';

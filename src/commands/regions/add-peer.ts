@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/flags';
-import { memberFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { memberFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddPeer> {
   static override summary = 'Give a region a replica on another store.';

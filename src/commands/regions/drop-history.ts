@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsDropHistory extends InspectingCommand<typeof RegionsDropHistory> {
   static override summary = 'Let old versions go that an application wrote before its migration.';

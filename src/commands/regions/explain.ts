@@ -1,7 +1,7 @@
 import { integer } from '@oclif/core/args';
-import { clusterFlags } from '../../cli/flags.js';
-import { fold, LINE_WIDTH } from '../../cli/fold.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Explanation } from '../../tools/diagnose/explain-region.js';
 
 /** Of the words at the left. */

@@ -1,7 +1,7 @@
 import { integer as integerArg } from '@oclif/core/args';
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge> {
   static override summary = 'Make one region of two neighbours: the other one gets all keys.';

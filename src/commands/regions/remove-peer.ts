@@ -1,5 +1,5 @@
-import { memberFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { memberFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsRemovePeer extends InspectingCommand<typeof RegionsRemovePeer> {
   static override summary = 'Take the replica of a store out of a region.';

@@ -1,6 +1,6 @@
 import { integer, string } from '@oclif/core/flags';
-import { memberFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { memberFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsReplacePeer extends InspectingCommand<typeof RegionsReplacePeer> {
   static override summary = 'Let another store take the place of one in a region.';

@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
-import { clusterFlags, keyFormatFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { parseKey } from '../../cli/key-format.js';
+import { clusterFlags, keyFormatFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { parseKey } from '../../cli/format/key-format.js';
 
 export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit> {
   static override summary = 'Make two regions of one: the new one begins with the key.';

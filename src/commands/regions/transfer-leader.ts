@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/flags';
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsTransferLeader extends InspectingCommand<typeof RegionsTransferLeader> {
   static override summary =

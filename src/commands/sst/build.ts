@@ -2,18 +2,18 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { string as stringArg } from '@oclif/core/args';
 import { boolean, option, string } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
 import {
   BUILT_COLUMNS,
   builtRow,
   reportedBuild,
   type ReportedBuild,
-} from '../../cli/built-tables.js';
-import { bytesFlag, columnFamilyFlag, keyFormatFlag } from '../../cli/flags.js';
-import { formatBytes, formatCount, formatCountOf } from '../../cli/format.js';
-import { type Progress, startProgress } from '../../cli/progress.js';
-import { tableLines } from '../../cli/table.js';
-import { openSource, type Source } from '../../cli/source.js';
+} from '../../cli/reports/built-tables.js';
+import { bytesFlag, columnFamilyFlag, keyFormatFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatCountOf } from '../../cli/format/units.js';
+import { type Progress, startProgress } from '../../cli/io/progress.js';
+import { tableLines } from '../../cli/format/table.js';
+import { openSource, type Source } from '../../cli/io/source.js';
 import { openDb } from '../../engine/db.js';
 import {
   type BuiltTable,

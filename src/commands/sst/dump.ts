@@ -1,10 +1,10 @@
 import { string as stringArg } from '@oclif/core/args';
 import { boolean, integer, string } from '@oclif/core/flags';
-import { entryPieces, jsonBytesOf } from '../../cli/dumped-entry.js';
-import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { checkJsonBytes } from '../../cli/json-limit.js';
-import { parseBound, parseKey } from '../../cli/key-format.js';
+import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
+import { columnFamilyFlag, keyFormatFlag, valueFormatFlag } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { checkJsonBytes } from '../../cli/format/json-limit.js';
+import { parseBound, parseKey } from '../../cli/format/key-format.js';
 import { dumpTable } from '../../tools/inspect/workdir.js';
 
 const JSON_HINT = 'Leave out --json, or give --keys-only';

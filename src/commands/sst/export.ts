@@ -1,16 +1,16 @@
 import { boolean, string } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
 import {
   BUILT_COLUMNS,
   builtRow,
   reportedBuild,
   type ReportedBuild,
-} from '../../cli/built-tables.js';
-import { bytesFlag, workdirFlag } from '../../cli/flags.js';
-import { formatBytes, formatCountOf } from '../../cli/format.js';
-import { startProgress } from '../../cli/progress.js';
-import { keyRangeOf, rangeFlags } from '../../cli/range-flags.js';
-import { tableLines } from '../../cli/table.js';
+} from '../../cli/reports/built-tables.js';
+import { bytesFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCountOf } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
+import { keyRangeOf, rangeFlags } from '../../cli/flags/range-flags.js';
+import { tableLines } from '../../cli/format/table.js';
 import { type BuiltTable, open } from '../../index.js';
 
 /** The result, as --json prints it. */

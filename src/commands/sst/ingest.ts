@@ -1,11 +1,11 @@
 import { string as stringArg } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
-import { BaseCommand } from '../../cli/base-command.js';
-import { amongFilesFlag, optionsFlag, workdirFlag } from '../../cli/flags.js';
-import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../cli/format.js';
-import { startProgress } from '../../cli/progress.js';
-import { mustBeFiles } from '../../cli/source.js';
-import { type Column, tableLines } from '../../cli/table.js';
+import { BaseCommand } from '../../cli/command/base-command.js';
+import { amongFilesFlag, optionsFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../cli/format/units.js';
+import { startProgress } from '../../cli/io/progress.js';
+import { mustBeFiles } from '../../cli/io/source.js';
+import { type Column, tableLines } from '../../cli/format/table.js';
 import type { Db } from '../../engine/db.js';
 import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';

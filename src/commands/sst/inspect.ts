@@ -1,9 +1,9 @@
 import { string } from '@oclif/core/args';
-import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags.js';
-import { formatBytes, formatCount, formatTime } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { formatRange } from '../../cli/key-format.js';
-import { mustGiveOne } from '../../cli/one-of.js';
+import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { formatRange } from '../../cli/format/key-format.js';
+import { mustGiveOne } from '../../cli/flags/one-of.js';
 import { readTableFile, readTables } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readTables>;

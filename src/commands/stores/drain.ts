@@ -1,9 +1,9 @@
 import { integer } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
-import { clusterFlags, durationFlag } from '../../cli/flags.js';
-import { formatCountOf } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { storeJson } from '../../cli/store-report.js';
+import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
+import { formatCountOf } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { storeJson } from '../../cli/reports/store-report.js';
 
 export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   static override summary = 'Empty a store before it goes, while clients go on.';

@@ -1,6 +1,6 @@
-import { clusterFlags } from '../../cli/flags.js';
-import { formatDuration } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { formatDuration } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class StoresRealignTime extends InspectingCommand<typeof StoresRealignTime> {
   static override summary = 'Make expiresAt and asOf work again after the cluster time has leaped.';

@@ -1,6 +1,6 @@
 import { integer } from '@oclif/core/args';
-import { clusterFlags } from '../../cli/flags.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {
   static override summary = 'Forget a store that is empty, and whose node was stopped.';

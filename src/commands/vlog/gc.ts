@@ -1,8 +1,8 @@
 import { boolean } from '@oclif/core/flags';
-import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags.js';
-import { formatBytes } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { SEGMENT_COLUMNS, segmentRow } from '../../cli/segment-table.js';
+import { optionsFlag, ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { collectValueLog, planCollection } from '../../tools/inspect/workdir.js';
 
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;

@@ -1,7 +1,7 @@
-import { ratioFlag, workdirFlag } from '../../cli/flags.js';
-import { formatBytes } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { SEGMENT_COLUMNS, segmentRow } from '../../cli/segment-table.js';
+import { ratioFlag, workdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { SEGMENT_COLUMNS, segmentRow } from '../../cli/reports/segment-table.js';
 import { readValueLog } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readValueLog>;

@@ -1,8 +1,8 @@
 import { string } from '@oclif/core/args';
-import { optionalWorkdirFlag } from '../../cli/flags.js';
-import { formatBytes, formatCount } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { mustGiveOne } from '../../cli/one-of.js';
+import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { formatBytes, formatCount } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { mustGiveOne } from '../../cli/flags/one-of.js';
 import { checkLogFile, checkLogs } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;

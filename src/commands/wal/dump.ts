@@ -1,11 +1,15 @@
 import { string } from '@oclif/core/args';
 import { boolean, integer } from '@oclif/core/flags';
-import { entryPieces, jsonBytesOf } from '../../cli/dumped-entry.js';
-import { keyFormatFlag, optionalWorkdirFlag, valueFormatFlag } from '../../cli/flags.js';
-import { formatCountOf } from '../../cli/format.js';
-import { InspectingCommand } from '../../cli/inspecting-command.js';
-import { checkJsonBytes } from '../../cli/json-limit.js';
-import { mustGiveOne } from '../../cli/one-of.js';
+import { entryPieces, jsonBytesOf } from '../../cli/reports/dumped-entry.js';
+import {
+  keyFormatFlag,
+  optionalWorkdirFlag,
+  valueFormatFlag,
+} from '../../cli/flags/common-flags.js';
+import { formatCountOf } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { checkJsonBytes } from '../../cli/format/json-limit.js';
+import { mustGiveOne } from '../../cli/flags/one-of.js';
 import { dumpLogFile, dumpLogs } from '../../tools/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;

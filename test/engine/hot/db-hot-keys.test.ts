@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { BusyError } from '../../../src/base/errors.js';
 import type { Db } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/engine/requests.js';
-import { statsLines } from '../../../src/cli/stats-text.js';
+import { statsLines } from '../../../src/cli/reports/stats-text.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 

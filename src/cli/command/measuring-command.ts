@@ -1,0 +1,134 @@
+/**
+ * The base of benchmarks: flags of the reports that they write, progress of phases, and what there is to say of the machine. Where the
+ * results go is checked before anything is measured.
+ */
+import { readFileSync } from 'node:fs';
+import { availableParallelism, cpus, totalmem } from 'node:os';
+import { resolve, sep } from 'node:path';
+import type { Command } from '@oclif/core/command';
+import { integer, string } from '@oclif/core/flags';
+import type { NokvError } from '../../base/errors.js';
+import { decodeText } from '../../base/text.js';
+import { BaseCommand } from './base-command.js';
+import { formatCount } from '../format/units.js';
+import { Progress, type ProgressOptions } from '../io/progress.js';
+import { mustBeWritable, writeReport } from '../io/report-file.js';
+
+const RUN = 'RUN';
+const REPORT = 'REPORT';
+
+const DEFAULT_WORKDIR = 'benchmark_data';
+
+/** Where it works, and how often. */
+export const benchRunFlags = {
+  workdir: string({
+    char: 'w',
+    description: 'directory of the nokv database; only one that a benchmark made is replaced',
+    env: 'NOKV_BENCH_WORKDIR',
+    helpValue: 'DIR',
+    helpGroup: RUN,
+    default: DEFAULT_WORKDIR,
+  }),
+  rounds: integer({
+    description: 'runs of every engine, alternating; figures are medians (default 1)',
+    env: 'NOKV_BENCH_ROUNDS',
+    helpGroup: RUN,
+    min: 1,
+    max: 1000,
+    default: 1,
+  }),
+};
+
+export const benchReportFlags = {
+  csv: string({
+    description: 'write the rows of every round to this file as CSV (default none)',
+    env: 'NOKV_BENCH_CSV',
+    helpValue: 'FILE',
+    helpGroup: REPORT,
+  }),
+  html: string({
+    description: 'write a report with charts to this file as HTML (default none)',
+    env: 'NOKV_BENCH_HTML',
+    helpValue: 'FILE',
+    helpGroup: REPORT,
+  }),
+  compare: string({
+    description: 'JSON of an earlier run to compare with (default none)',
+    env: 'NOKV_BENCH_COMPARE',
+    helpValue: 'FILE',
+    helpGroup: REPORT,
+  }),
+  'fail-over': string({
+    description:
+      'with --compare: exit with status 4 when a row is slower by more than this (default 10%)',
+    env: 'NOKV_BENCH_FAIL_OVER',
+    helpValue: 'SHARE',
+    helpGroup: REPORT,
+    default: '10%',
+  }),
+};
+
+export abstract class MeasuringCommand<T extends typeof Command> extends BaseCommand<T> {
+  /** Progress of one phase after the other. */
+  protected async phases(): Promise<{
+    start(label: string, total: number): void;
+    advance(done: number): void;
+    end(): void;
+  }> {
+    const isQuiet = this.flags.quiet;
+    const isShown = !isQuiet && process.stderr.isTTY;
+    const ora = isShown ? (await import('ora')).default : undefined;
+    let current: Progress | undefined;
+    return {
+      start: (label, total) => {
+        const options: ProgressOptions = { label, total, format: formatCount, isQuiet };
+        current = new Progress(options, ora?.({ text: label, stream: process.stderr }).start());
+      },
+      advance: (done) => current?.update(done),
+      end: () => current?.stop(),
+    };
+  }
+
+  /** Where the results go. */
+  protected get reported(): {
+    log(text: string): void;
+    note(text: string): void;
+    failWith(error: NokvError): void;
+    write(path: string, text: string): NokvError | undefined;
+  } {
+    return {
+      log: (text) => this.log(text),
+      note: (text) => this.note(text),
+      failWith: (error) => this.failWith(error),
+      write: writeReport,
+    };
+  }
+}
+
+/** Absolute. A variable that names one beside --cluster leaves the flag undefined: nothing is done there then. */
+export function benchWorkdir(given: string | undefined): string {
+  return resolve(given ?? DEFAULT_WORKDIR);
+}
+
+/** @throws the error of the system when a report cannot be written; one in the workdir is made or emptied with it */
+export function checkReports(workdir: string, paths: readonly (string | undefined)[]): void {
+  for (const path of paths) {
+    if (path !== undefined && !resolve(path).startsWith(workdir + sep)) mustBeWritable(path);
+  }
+}
+
+/** Properties, as Java has them, are ISO 8859-1. @throws the error of the system; NokvError NOKV_INVALID */
+export function readText(path: string): string {
+  return decodeText(readFileSync(path), path, true);
+}
+
+export function describeMachine(): Record<string, string | number> {
+  return {
+    measured_at: new Date().toISOString(),
+    node: process.version,
+    platform: `${process.platform} ${process.arch}`,
+    cpu: cpus()[0]?.model.trim() ?? '',
+    cpus: availableParallelism(),
+    memory_bytes: totalmem(),
+  };
+}

@@ -1,0 +1,93 @@
+/** Flags that the commands of clusters share. */
+import { custom, integer, option, string } from '@oclif/core/flags';
+import { parseBytes } from '../../base/byte-size.js';
+import { NokvError } from '../../base/errors.js';
+import { readableKey } from '../../base/escaped-text.js';
+import { REGION_BYTES_MIN } from '../../base/limits.js';
+import { keyFormatFlag } from './common-flags.js';
+import { type KeyFormat, parseBound } from '../format/key-format.js';
+
+/** What commands mean that are given no folder. */
+export const DEFAULT_HOME = './nokv-cluster';
+
+export const homeFlag = string({
+  description: 'folder of the cluster',
+  env: 'NOKV_HOME',
+  helpValue: 'DIR',
+  default: DEFAULT_HOME,
+});
+
+/** `--config` of commands that read a topology. */
+export const configFlag = string({
+  description: 'topology file',
+  env: 'NOKV_CONFIG',
+  helpValue: 'FILE',
+  default: 'raft_config.json',
+});
+
+export const scopeFlag = option({
+  description: 'which addresses and directories of the file to use',
+  env: 'NOKV_SCOPE',
+  options: ['host', 'docker'] as const,
+  default: 'host' as const,
+});
+
+/** Its value is bytes. */
+export const regionSizeFlag = custom<number>({
+  description: 'split regions that grow larger, where there is a control plane (default 96MiB)',
+  env: 'NOKV_REGION_SIZE',
+  helpValue: 'SIZE',
+  parse: (text) => {
+    const bytes = parseBytes(text);
+    if (bytes >= REGION_BYTES_MIN) return Promise.resolve(bytes);
+    throw new NokvError('NOKV_INVALID', `Regions of ${text} are too small: 1MiB is the least`);
+  },
+})();
+
+/** Regions of a new cluster. */
+export const beginningFlags = {
+  regions: integer({
+    description:
+      'regions of a new cluster: each gets an even share of the keys that begin with 0 to 9 and a to z (default 1)',
+    env: 'NOKV_REGIONS',
+    min: 1,
+    max: 10_000,
+    exclusive: ['split'],
+  }),
+  split: string({
+    description:
+      'key with which another region of a new cluster begins, repeatable: where you know your keys (default none)',
+    env: 'NOKV_SPLIT',
+    helpValue: 'KEY',
+    multiple: true,
+  }),
+  'region-size': regionSizeFlag,
+  'key-format': keyFormatFlag(),
+};
+
+export const PD_COUNTS = ['1', '3'] as const;
+
+/** Where regions of a new cluster begin, as newTopology takes it. */
+interface Cuts {
+  readonly regions: number | undefined;
+  readonly splitKeys: readonly Uint8Array[] | undefined;
+  readonly regionBytes: number | undefined;
+}
+
+/** @throws NokvError NOKV_INVALID for what is no key, or is there twice */
+export function cutsOf(flags: {
+  readonly regions: number | undefined;
+  readonly split: readonly string[] | undefined;
+  readonly 'region-size': number | undefined;
+  readonly 'key-format': KeyFormat;
+}): Cuts {
+  const splitKeys = flags.split?.map((text) => parseBound(text, flags['key-format']));
+  const names = splitKeys?.map(readableKey) ?? [];
+  const twice = names.find((name, i) => names.indexOf(name) < i);
+  if (twice === undefined) {
+    return { regions: flags.regions, splitKeys, regionBytes: flags['region-size'] };
+  }
+  throw new NokvError('NOKV_INVALID', `Cannot begin two regions with "${twice}"`, {
+    hint: 'Give each key of --split once',
+  });
+}

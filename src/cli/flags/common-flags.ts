@@ -1,0 +1,194 @@
+/**
+ * Flags that commands share. Every flag of every command has a NOKV_* environment name, and says its
+ * unit and default in its description (a test reads the manifest).
+ */
+import { boolean, custom, integer, option, string } from '@oclif/core/flags';
+import { parseBytes } from '../../base/byte-size.js';
+import { NokvError } from '../../base/errors.js';
+import { formatBytes, formatDuration, parseDuration } from '../format/units.js';
+import { KEY_FORMATS } from '../format/key-format.js';
+
+/** `--workdir DIR`, required: the directory of a database. */
+export const workdirFlag = string({
+  char: 'w',
+  description: 'directory of the database',
+  env: 'NOKV_WORKDIR',
+  helpValue: 'DIR',
+  required: true,
+});
+
+/** `--workdir DIR` of commands that also take a file, or an address. */
+export const optionalWorkdirFlag = string({
+  char: 'w',
+  description: 'directory of the database',
+  env: 'NOKV_WORKDIR',
+  helpValue: 'DIR',
+});
+
+/** `--expvar` of commands that also take a cluster. */
+export const expvarFlag = string({
+  description: 'address of the metrics server of a running process (default none)',
+  env: 'NOKV_EXPVAR',
+  helpValue: 'URL',
+});
+
+const CLUSTER = 'CLUSTER';
+
+/** `--cluster`, in the place of `--workdir`, and what its nodes may ask for. */
+export const clusterFlags = {
+  cluster: string({
+    description: 'addresses of nodes of a cluster, in the place of --workdir (default none)',
+    env: 'NOKV_CLUSTER',
+    helpValue: 'HOST:PORT[,...]',
+    helpGroup: CLUSTER,
+  }),
+  secret: string({
+    description:
+      'the shared secret of the cluster (default none); others on the machine see arguments: prefer the variable, or the file',
+    env: 'NOKV_SECRET',
+    helpValue: 'TEXT',
+    helpGroup: CLUSTER,
+    noCacheDefault: true,
+  }),
+  'secret-file': string({
+    description: 'file with the shared secret, in the place of --secret (default none)',
+    env: 'NOKV_SECRET_FILE',
+    helpValue: 'FILE',
+    helpGroup: CLUSTER,
+  }),
+  'tls-ca': string({
+    description:
+      'speak TLS; the authority that signed the certificates of the nodes, PEM (default none)',
+    env: 'NOKV_TLS_CA',
+    helpValue: 'FILE',
+    helpGroup: CLUSTER,
+  }),
+  'tls-cert': string({
+    description: 'certificate of this client, where nodes ask for one, PEM (default none)',
+    env: 'NOKV_TLS_CERT',
+    helpValue: 'FILE',
+    helpGroup: CLUSTER,
+  }),
+  'tls-key': string({
+    description: 'its key, PEM (default none)',
+    env: 'NOKV_TLS_KEY',
+    helpValue: 'FILE',
+    helpGroup: CLUSTER,
+  }),
+};
+
+/** Where the commands of rows find them: what they give to server/open-rows.ts. */
+export const placeFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
+
+/** `--ratio`: the share of garbage at which a value-log segment is collected. */
+export const ratioFlag = custom<number>({
+  description: 'share of garbage at which a segment is collected, between 0 and 1',
+  env: 'NOKV_RATIO',
+  helpValue: 'SHARE',
+  default: 0.5,
+  parse: (text) => Promise.resolve(parseShare(text)),
+});
+
+/** `--key-format`: how keys are read from the arguments and printed. */
+export const keyFormatFlag = option({
+  description: 'how keys are given and printed',
+  env: 'NOKV_KEY_FORMAT',
+  options: KEY_FORMATS,
+  default: 'auto' as const,
+});
+
+/** `--value-format`: the same for values. */
+export const valueFormatFlag = option({
+  description: 'how values are given and printed',
+  env: 'NOKV_VALUE_FORMAT',
+  options: KEY_FORMATS,
+  default: 'auto' as const,
+});
+
+/** `--column-family`. */
+export const columnFamilyFlag = option({
+  description: 'column family',
+  env: 'NOKV_COLUMN_FAMILY',
+  options: ['default', 'lock', 'write'] as const,
+  default: 'default' as const,
+});
+
+/** `--options FILE` of commands that open a workdir for writing. */
+export const optionsFlag = string({
+  description: 'TOML file with options of the database (default none)',
+  env: 'NOKV_OPTIONS',
+  helpValue: 'FILE',
+});
+
+/** `--among-files` of commands that may begin a database. */
+export const amongFilesFlag = boolean({
+  description: 'begin a database also in a directory that holds other files',
+  env: 'NOKV_AMONG_FILES',
+  default: false,
+});
+
+/** `--keep-doubtful` of commands that read damaged workdirs. */
+export const keepDoubtfulFlag = boolean({
+  description: 'keep rows in whose place a newer value, or a delete, may be lost',
+  env: 'NOKV_KEEP_DOUBTFUL',
+  default: false,
+});
+
+/** `--durability`: when a write counts as done. Wins over the file of options. */
+export const durabilityFlag = option({
+  description: 'what an acknowledged write survives: os = kill -9, disk = power loss (default os)',
+  env: 'NOKV_DURABILITY',
+  options: ['os', 'disk'] as const,
+});
+
+/** What the flag adds to the options of an opening: nothing when it was not given. */
+export function durabilityOption(durability: 'os' | 'disk' | undefined): {
+  durability?: 'os' | 'disk';
+} {
+  return durability === undefined ? {} : { durability };
+}
+
+/** A size flag: "64MiB"; its value is bytes. */
+export const bytesFlag = custom<number>({
+  helpValue: 'SIZE',
+  parse: (text) => Promise.resolve(parseBytes(text)),
+  defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, formatBytes)),
+});
+
+/** A duration flag: "250ms"; its value is milliseconds. */
+export const durationFlag = custom<number>({
+  helpValue: 'DURATION',
+  parse: (text) => Promise.resolve(parseDuration(text)),
+  defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, formatDuration)),
+});
+
+/** Of the commands that change the members of a region. */
+export const memberFlags = {
+  store: integer({ description: 'id of the store', env: 'NOKV_STORE', required: true, min: 1 }),
+  region: integer({ description: 'which region', env: 'NOKV_REGION', default: 1, min: 1 }),
+  wait: durationFlag({
+    description: 'how long to wait until it is so',
+    env: 'NOKV_WAIT',
+    default: 60_000,
+  }),
+  ...clusterFlags,
+};
+
+function defaultText(value: unknown, format: (value: number) => string): string {
+  return typeof value === 'number' ? format(value) : '';
+}
+
+function parseShare(text: string): number {
+  const share = Number(text);
+  if (text.trim() !== '' && share > 0 && share < 1) return share;
+  throw new NokvError('NOKV_INVALID', `Cannot read share "${text}": write it like 0.5`, {
+    hint: 'It is between 0 and 1, both excluded',
+  });
+}
+
+export const keyspaceEventsFlag = string({
+  description:
+    'keyspace events that Redis clients can subscribe to, in the letters of Redis: Ex, KEA (default none)',
+  env: 'NOKV_REDIS_NOTIFY_KEYSPACE_EVENTS',
+  helpValue: 'LETTERS',
+});

@@ -1,0 +1,51 @@
+/** A moment as people write it: a date, milliseconds since 1970, or how long from now. */
+import { custom } from '@oclif/core/flags';
+import { NokvError } from '../../base/errors.js';
+import { parseDuration } from '../format/units.js';
+
+/** Without a zone a time would be another one on every machine. */
+const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
+
+/**
+ * Wall milliseconds of "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago).
+ * @throws NokvError NOKV_INVALID
+ */
+export function parseMoment(text: string, nowMs: number): number {
+  const ms = ISO.test(text)
+    ? Date.parse(text)
+    : /^\d+$/.test(text)
+      ? Number(text)
+      : Math.round(nowMs + (text.startsWith('-') ? -1 : 1) * durationIn(text));
+  if (Number.isSafeInteger(ms) && ms > 0) return ms;
+  throw invalid(text);
+}
+
+function durationIn(text: string): number {
+  try {
+    return parseDuration(text.replace(/^[+-]/, ''));
+  } catch {
+    throw invalid(text);
+  }
+}
+
+function invalid(text: string): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot read time "${text}"`, {
+    details: { text },
+    hint: 'Write it like 2026-12-24T18:00Z, as milliseconds since 1970, or from now on: 1h, -10m',
+  });
+}
+
+/** Its value is wall milliseconds. */
+export const momentFlag = custom<number>({
+  helpValue: 'TIME',
+  parse: (text) => Promise.resolve(parseMoment(text, Date.now())),
+});
+
+/** `--as-of` of the commands that read rows of a cluster. */
+export const pastFlag = custom<number>({
+  description:
+    'with --cluster: what there was at this time, up to ten minutes ago: -5m, a date, milliseconds since 1970 (default: now)',
+  env: 'NOKV_READ_AS_OF',
+  helpValue: 'TIME',
+  parse: (text) => Promise.resolve(parseMoment(text, Date.now())),
+});

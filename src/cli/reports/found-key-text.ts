@@ -1,0 +1,140 @@
+/** What `nokv find` tells of a key, as text. The data comes from the engine, as plain data. */
+import { formatBytes, formatTime } from '../format/units.js';
+import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
+import type { Column, Row } from '../format/table.js';
+
+/** See engine/inspect/key-history.ts. */
+export interface ShownVersion {
+  readonly state: string;
+  readonly hidden_by: number | null;
+  readonly kind: string;
+  readonly seq: number;
+  readonly version: number;
+  readonly written_at_ms: number | null;
+  readonly expires_at_ms: number | null;
+  readonly value_bytes: number | null;
+  readonly key_range: ShownRange | null;
+  readonly file: string;
+  readonly offset: number | null;
+  readonly is_in_memory: boolean;
+  readonly level: number | null;
+  readonly block: number | null;
+  readonly origin: {
+    readonly how: string;
+    readonly at_ms: number;
+    readonly from_tables: readonly number[];
+  } | null;
+  readonly value_log: {
+    readonly file: string;
+    readonly offset: number;
+    readonly bytes: number;
+    readonly is_sound: boolean;
+  } | null;
+}
+
+const ANSWERS: Readonly<Record<string, string>> = {
+  value: 'a reader sees the visible one',
+  nothing: 'a reader sees nothing',
+  unknown: 'what a reader sees is in doubt: something cannot be read',
+};
+
+export function familyLine(
+  { family, reader_sees: sees }: { readonly family: string; readonly reader_sees: string },
+  key: string,
+): string {
+  return `${key} in ${family}: ${ANSWERS[sees] ?? sees}`;
+}
+
+export const VERSION_COLUMNS: readonly Column[] = [
+  { name: 'SEQ', align: 'right' },
+  { name: 'WHAT' },
+  { name: 'STATE' },
+  { name: 'WHERE' },
+];
+
+export function versionCells(one: ShownVersion, format: KeyFormat): Row {
+  const { kind, state, hidden_by: hiddenBy, seq, value_bytes: bytes } = one;
+  const what = bytes === null ? kind : `${kind} ${formatBytes(bytes)}`;
+  const why = hiddenBy === null ? state : `${state} by ${hiddenBy}`;
+  return [seq, what, why, placeText(one, format)];
+}
+
+function placeText(one: ShownVersion, format: KeyFormat): string {
+  const { file, offset, level, block, origin, value_log: value } = one;
+  const parts: string[] = [];
+  if (level === null) {
+    parts.push(`${file} at ${offset ?? 0}`);
+    if (one.is_in_memory) parts.push('in memory after an open');
+  } else {
+    parts.push(`L${level} ${file}${block === null ? '' : ` block ${block}`}`);
+    if (origin !== null) parts.push(originText(origin));
+  }
+  if (value !== null) {
+    parts.push(`value ${value.file} at ${value.offset}${value.is_sound ? '' : ', DAMAGED'}`);
+  }
+  if (one.key_range !== null) {
+    parts.push(`keys ${formatRange(one.key_range, format, process.stdout.isTTY)}`);
+  }
+  if (one.written_at_ms !== null) parts.push(`written ${formatTime(one.written_at_ms)}`);
+  else if (one.version !== one.seq) parts.push(`version ${one.version}`);
+  if (one.expires_at_ms !== null) parts.push(`expires ${formatTime(one.expires_at_ms)}`);
+  return parts.join('; ');
+}
+
+/** Tables that are named as what one was made from. */
+const TABLES_NAMED_MAX = 4;
+
+function originText({
+  how,
+  at_ms: at,
+  from_tables: from,
+}: NonNullable<ShownVersion['origin']>): string {
+  const named = from.slice(0, TABLES_NAMED_MAX).map((one) => String(one).padStart(5, '0'));
+  const more = from.length > TABLES_NAMED_MAX ? ` and ${from.length - TABLES_NAMED_MAX} more` : '';
+  const source = from.length === 0 ? '' : ` from ${named.join(', ')}${more}`;
+  return `${how} ${formatTime(at)}${source}`;
+}
+
+/** See server/cluster/key-in-cluster.ts. */
+export interface ShownInCluster {
+  readonly store_id: number;
+  readonly region: { readonly id: number; readonly applied_index: number } | null;
+  readonly locks: readonly {
+    readonly family: string;
+    readonly start: number;
+    readonly kind: string;
+    readonly primary_key: Uint8Array;
+    readonly overdue_at_ms: number;
+    readonly outcome: string;
+  }[];
+  readonly raft_log: readonly {
+    readonly family: string;
+    readonly kind: string;
+    readonly index: number;
+    readonly file: string;
+    readonly offset: number;
+    readonly is_applied: boolean;
+  }[];
+}
+
+export function clusterLines(cluster: ShownInCluster, format: KeyFormat): string[] {
+  const { region, locks, raft_log: changes, store_id: store } = cluster;
+  const where =
+    region === null
+      ? `store ${store} has no region with the key`
+      : `region   ${region.id} on store ${store}, applied up to entry ${region.applied_index}`;
+  return [
+    where,
+    ...locks.map((lock) => {
+      const primary = formatKey(lock.primary_key, format, process.stdout.isTTY);
+      const until = formatTime(lock.overdue_at_ms);
+      const transaction = `transaction ${lock.start}, ${lock.outcome}; primary ${primary}`;
+      return `lock     ${lock.family}: ${lock.kind} of ${transaction}, overdue from ${until}`;
+    }),
+    ...(locks.length === 0 ? ['lock     none'] : []),
+    ...changes.map(({ family, kind, index, file, offset, is_applied: isApplied }) => {
+      const state = isApplied ? '' : ', not applied yet';
+      return `raft log ${family}: ${kind} in entry ${index}, ${file} at ${offset}${state}`;
+    }),
+  ];
+}

@@ -1,0 +1,47 @@
+/** What a damaged workdir did not give, as lines for people. */
+import { NokvError } from '../../base/errors.js';
+import { formatCountOf } from '../format/units.js';
+import { findingLines, type ShownFinding } from './findings-text.js';
+import type { KeyFormat } from '../format/key-format.js';
+
+interface ShownSalvage {
+  readonly doubtful_rows: number;
+  readonly lost_values: number;
+  readonly findings: readonly ShownFinding[];
+}
+
+/** What a command that read past damage ends with; undefined when nothing is missing. */
+export function salvageError({ lost_values, findings }: ShownSalvage): NokvError | undefined {
+  const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
+  if (bad.length === 0 && lost_values === 0) return undefined;
+  return new NokvError('NOKV_CORRUPTION', 'Not everything could be read: the workdir is damaged', {
+    hint: 'Take what is missing from a backup, if there is one',
+    details: { findings: bad.length, lost_values },
+  });
+}
+
+/** Findings that are named; the rest are counted. */
+const NAMED_MAX = 20;
+
+/** Nothing when everything could be read. */
+export function salvageLines(
+  { doubtful_rows, lost_values, findings }: ShownSalvage,
+  isKeepingDoubtful: boolean,
+  keyFormat: KeyFormat,
+): string[] {
+  const lines = findingLines(findings.slice(0, NAMED_MAX), keyFormat, true);
+  if (findings.length > NAMED_MAX) {
+    lines.push(`and ${formatCountOf(findings.length - NAMED_MAX, 'more finding')}: see --json`);
+  }
+  if (findings.some(({ kind, file }) => kind === 'damage' && /\.wal$/.test(file))) {
+    lines.push('a log is damaged: the last writes are lost, whatever their keys');
+  }
+  if (lost_values > 0) lines.push(`${formatCountOf(lost_values, 'value')} cannot be read`);
+  if (doubtful_rows > 0) {
+    const done = isKeepingDoubtful ? 'kept' : 'left out (--keep-doubtful keeps them)';
+    lines.push(
+      `${formatCountOf(doubtful_rows, 'row')} ${done}: a newer value, or a delete, may be lost`,
+    );
+  }
+  return lines;
+}

@@ -1,0 +1,47 @@
+/** A store as the commands that look after stores print it. */
+import { formatBytes } from '../format/units.js';
+import type { Row } from '../format/table.js';
+
+export interface ShownStore {
+  readonly storeId: number;
+  readonly address: string;
+  readonly host: string;
+  readonly state: string;
+  readonly replicas: number;
+  readonly leaders: number;
+  readonly bytes: number;
+  readonly freeBytes: number;
+}
+
+export const STORE_COLUMNS = [
+  { name: 'STORE' },
+  { name: 'ADDRESS' },
+  { name: 'HOST' },
+  { name: 'STATE' },
+  { name: 'REGIONS', align: 'right' },
+  { name: 'LEADERS', align: 'right' },
+  { name: 'SIZE', align: 'right' },
+  { name: 'FREE', align: 'right' },
+] as const;
+
+export const storeCells = (store: ShownStore): Row => [
+  store.storeId,
+  store.address,
+  store.host || '-',
+  store.state,
+  store.replicas,
+  store.leaders,
+  formatBytes(store.bytes),
+  store.freeBytes === 0 ? '-' : formatBytes(store.freeBytes),
+];
+
+export const storeJson = (store: ShownStore): object => ({
+  id: store.storeId,
+  address: store.address,
+  host: store.host,
+  state: store.state,
+  regions: store.replicas,
+  leaders: store.leaders,
+  bytes: store.bytes,
+  free_bytes: store.freeBytes === 0 ? null : store.freeBytes,
+});
