@@ -21,7 +21,8 @@ function hex(bytes: Uint8Array): string {
 /** The bytes of the first dump on a page that starts like this; `*` stands for lines like the one before. */
 function dumpOn(text: string, firstBytes: string): string {
   const block =
-    text.split(/```(?:text)?/).find((part) => part.trimStart().startsWith(`0  ${firstBytes}`)) ?? '';
+    text.split(/```(?:text)?/).find((part) => part.trimStart().startsWith(`0  ${firstBytes}`)) ??
+    '';
   const bytes: string[] = [];
   for (const line of block.trim().split('\n')) {
     const match = /^\s*(\d+)  ((?:[0-9a-f]{2} ?)+)/.exec(line);
