@@ -11,27 +11,30 @@ const PD_HOST = '10.0.1.1';
 const hostOf = (storeId: number): string => `10.0.0.${storeId}`;
 const addressOf = (host: string): string => `${host}:${PORT}`;
 
-type SplitAbove = Pick<NodeOptions, 'regionBytes' | 'regionRows'>;
+type Overrides = Pick<NodeOptions, 'regionBytes' | 'regionRows' | 'regions'>;
 
 export class SplitWorld extends SimulatedWorld {
   readonly nodes = new Map<number, ClusterNode>();
   pd: PdMember | undefined;
   readonly #cuts: readonly string[];
-  readonly #splitAbove: SplitAbove;
+  readonly #overrides: Overrides;
+  readonly #ids: readonly number[];
 
   /** `cuts`: the first keys of all regions but the first, ascending. */
   constructor(
     seed: number,
     cuts: readonly string[] = ['g', 'n', 't'],
-    splitAbove: SplitAbove = {},
+    overrides: Overrides = {},
+    storeIds: readonly number[] = IDS,
   ) {
     super(seed);
-    this.#splitAbove = splitAbove;
+    this.#overrides = overrides;
     this.#cuts = cuts;
+    this.#ids = storeIds;
   }
 
   async start(): Promise<this> {
-    const starts = IDS.map((id) => this.startStore(id, true));
+    const starts = this.#ids.map((id) => this.startStore(id, true));
     await this.settled(Promise.all([this.startPd(true), ...starts]));
     return this;
   }
@@ -56,10 +59,10 @@ export class SplitWorld extends SimulatedWorld {
       clusterId: 'c-1',
       storeId,
       listen: { host: hostOf(storeId), port: PORT },
-      stores: IDS.map((id) => ({ storeId: id, address: addressOf(hostOf(id)) })),
-      regions: regionsCutAt(this.#cuts, IDS),
+      stores: this.#ids.map((id) => ({ storeId: id, address: addressOf(hostOf(id)) })),
+      regions: regionsCutAt(this.#cuts, this.#ids),
       pd: [addressOf(PD_HOST)],
-      ...this.#splitAbove,
+      ...this.#overrides,
       isFirstStart,
       allowEverybody: true,
       times: TIMES,
@@ -78,7 +81,7 @@ export class SplitWorld extends SimulatedWorld {
   }
 
   get addresses(): string[] {
-    return IDS.map((id) => addressOf(hostOf(id)));
+    return this.#ids.map((id) => addressOf(hostOf(id)));
   }
 
   /** When the oldest transaction began that has locks anywhere; 0: there are none. */

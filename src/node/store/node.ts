@@ -12,7 +12,8 @@ import { addressOf } from '../../rpc/address.js';
 import { reachAs } from '../../client/routing/reach-cluster.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
-import { REGION_BYTES, REGION_ROWS, RegionSplitter } from './region-splitter.js';
+import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
+import { callOnce } from '../../rpc/net/call-once.js';
 import type { StoreAddress } from '../../rpc/messages/calls.js';
 import {
   type ClusterRecord,
@@ -89,7 +90,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       ? undefined
       : new PdLink(env, { addresses, identity, records, onReported });
   let janitor: LockJanitor | undefined;
-  let splitter: RegionSplitter | undefined;
+  let splitter: AutoSplitter | undefined;
   const close = (): void => {
     service?.close();
     janitor?.close();
@@ -111,7 +112,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     provide(service);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
-    if (pd !== undefined) ({ janitor, splitter } = startChores(env, options, opened));
+    if (pd !== undefined) ({ janitor, splitter } = startChores(env, options, opened, pd));
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {
       // It reads the database, which closes before the links do.
@@ -131,20 +132,27 @@ function startChores(
   env: Env,
   options: NodeOptions,
   { store, db, cluster }: OpenedStore,
-): { readonly janitor: LockJanitor; readonly splitter: RegionSplitter } {
-  const { secret, peerTls: tls } = options;
+  pd: PdLink,
+): { readonly janitor: LockJanitor; readonly splitter: AutoSplitter } {
+  const { storeId, secret, peerTls: tls } = options;
   const records = pinnedTo(cluster);
   const client = { storeId: 0, wantedStoreId: 0, secret, tls, records };
   const addresses = options.stores.map(({ address }) => address);
   const connect = () =>
     reachAs(env, addresses, { ...client, clusterId: store.clusterId }, CLIENT_MS);
   const janitor = new LockJanitor({ env, store, connect });
-  const splitter = new RegionSplitter({
+  const splitter = new AutoSplitter({
     env,
+    storeId,
     store,
     db,
-    addresses,
-    credentials: { env, sharedSecret: secret, records, ...(tls === undefined ? {} : { tls }) },
+    pd,
+    isReachable: (id) => id === storeId || store.book.isConnected(id),
+    call: (id, request) => {
+      if (id === storeId) return store.handle(request, () => false);
+      const identity = { ...client, clusterId: store.clusterId, wantedStoreId: id };
+      return callOnce(env, store.book.addressOf(id), identity, request);
+    },
     regionBytes: options.regionBytes ?? REGION_BYTES,
     regionRows: options.regionRows ?? REGION_ROWS,
   });

@@ -12,7 +12,7 @@ import { LATE } from '../../raftstore/region/first-start.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import type { StoresReport } from '../../rpc/messages/stores-report.js';
-import { REGION_BYTES } from '../../node/store/region-splitter.js';
+import { REGION_BYTES } from '../../raftstore/admin/split.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';
 import { COPIES_WANTED } from './explain-replicas.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';

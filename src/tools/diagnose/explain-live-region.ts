@@ -2,7 +2,7 @@
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
-import { REGION_BYTES } from '../../node/store/region-splitter.js';
+import { REGION_BYTES } from '../../raftstore/admin/split.js';
 import { askCluster } from '../../client/admin/ask-node.js';
 import { askStores, LOOK } from '../../client/admin/stores.js';
 import { type Explanation, explainRegion } from './explain-region.js';

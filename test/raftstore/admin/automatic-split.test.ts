@@ -1,7 +1,9 @@
 import { expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
-import type { Store } from '../../../src/raftstore/store.js';
-import { RegionSplitter } from '../../../src/node/store/region-splitter.js';
+import { AutoSplitter, type AutoSplitterHost } from '../../../src/raftstore/admin/split.js';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
+import type { NodeStatus } from '../../../src/rpc/messages/calls.js';
 import { SplitWorld } from '../../client/split-world.js';
 import { SimulatedWorld } from '../../simulated-world.js';
 
@@ -15,26 +17,104 @@ it('a node that is slow to stop does not ask its closed database for sizes', asy
   expect(sizes).not.toHaveBeenCalled();
 });
 
-it('RegionSplitter goes on with other regions when one cannot be split', async () => {
+/** Runs one check on store 1, which leads three large regions on stores 1 and 2. Returns the requests and the log events. */
+async function checkOnce(
+  host: Partial<AutoSplitterHost>,
+  refuses: (storeId: number, kind: string) => boolean = () => false,
+): Promise<{ requests: string[]; events: string[] }> {
   const world = new SimulatedWorld(1);
-  const env = world.clientEnv();
-  const told: string[] = [];
-  const log = { write: (_: string, event: string) => void told.push(event) };
+  const [requests, events]: [string[], string[]] = [[], []];
+  const log = { write: (_: string, event: string) => void events.push(event) };
   const traffic = { rates: () => ({ reads: 0, writes: 0 }) };
-  const peers = [1, 2, 3].map((regionId) => ({ row: {}, isLeader: true, regionId, traffic }));
-  const splitter = new RegionSplitter({
-    env: { ...env, log },
-    store: { peers } as unknown as Store,
+  const row = {
+    rangeVersion: 1,
+    stores: new Map([
+      [11, 1],
+      [12, 2],
+    ]),
+  };
+  const peers = [1, 2, 3].map((regionId) => ({ row, isLeader: true, regionId, traffic }));
+  let lastId = 100;
+  const splitter = new AutoSplitter({
+    env: { ...world.clientEnv(), log },
+    storeId: 1,
+    store: { clusterId: 'c-1', peers: peers as unknown as Peer[] },
     db: {
       sizes: () => ({ bytesIn: () => 100, middleOf: () => Buffer.from('m') }),
     } as unknown as ClusterDb,
-    // Nobody is there.
-    addresses: ['10.0.0.1:20170'],
-    credentials: { env, sharedSecret: undefined },
+    pd: { ids: () => Promise.resolve(++lastId) },
+    isReachable: () => true,
+    call: (storeId, { call, regionId }) => {
+      requests.push(`${call.kind} ${regionId} on ${storeId}`);
+      const status = { regions: [{ regionId, peerId: 20 + storeId }] } as unknown as NodeStatus;
+      const reply = refuses(storeId, call.kind) ? OVERLOADED : found({ kind: 'status', status });
+      return Promise.resolve({ ...reply, clockMs: 0, leaderStore: 0, term: 0 });
+    },
     regionBytes: 10,
     regionRows: Infinity,
+    ...host,
   });
   await world.world.run(15_000);
   splitter.close();
-  expect(told).toEqual(peers.map(() => 'a region is not split yet'));
+  return { requests, events };
+}
+
+const THREE_FAILURES = [1, 2, 3].map(() => 'automatic split failed and will be retried');
+
+it.each<[string, Partial<AutoSplitterHost>]>([
+  ['a store is unreachable', { isReachable: (storeId) => storeId === 1 }],
+  ['PD is down', { pd: { ids: () => Promise.reject(new Error('no PD')) } }],
+])('creates no replica and goes on with the other regions when %s', async (_, host) => {
+  expect(await checkOnce(host)).toEqual({ requests: [], events: THREE_FAILURES });
+});
+
+it.each([
+  ['join', 2, ['forget 101 on 1']],
+  ['split', 1, ['split 1 on 1', 'forget 101 on 1', 'forget 101 on 2']],
+])('destroys the new replicas when %s is refused', async (refused, refuser, rest) => {
+  const { requests, events } = await checkOnce(
+    {},
+    (id, kind) => id === refuser && kind === refused,
+  );
+  const expected = ['join 101 on 1', 'join 101 on 2', ...rest, 'join 102 on 1'];
+  expect(requests.slice(0, expected.length)).toEqual(expected);
+  expect(events).toEqual(THREE_FAILURES);
+});
+
+/** Region 1 lives on stores 1 to 3 and exceeds the size limit. Store 4 holds only region 2. */
+async function clusterWithLargeRegion(): Promise<SplitWorld> {
+  const cut = Buffer.from('x');
+  const regions = [
+    { regionId: 1, start: undefined, end: cut, members: [1, 2, 3] },
+    { regionId: 2, start: cut, end: undefined, members: [4] },
+  ];
+  const world = new SplitWorld(5, [], { regionBytes: 200_000, regions }, [1, 2, 3, 4]);
+  const db = await (await world.start()).connect();
+  const value = 'x'.repeat(1000);
+  for (let i = 0; i < 6; i++) {
+    const keys = Array.from({ length: 50 }, (_, j) => `k${i * 50 + j}`);
+    await world.settled(db.batch(keys.map((key) => ({ type: 'put', key, value }))));
+  }
+  await world.settled(db.close());
+  expect(world.regions()).toBe(2);
+  return world;
+}
+
+it('an automatic split contacts no store outside its region', async () => {
+  const world = await clusterWithLargeRegion();
+  const { counters } = world.nodes.get(4)!.store;
+  const before = counters.requests;
+  await world.until(() => world.regions() === 3, 30_000);
+  await world.world.run(1000);
+  expect(counters.requests).toBe(before);
+});
+
+it('an automatic split finishes while an unrelated store hangs', async () => {
+  const world = await clusterWithLargeRegion();
+  world.machineAt('10.0.0.4').process!.stall(600_000_000);
+  // The stores check their regions 10 s after their start.
+  await world.until(() => world.regions() === 3, 11_000 - world.world.nowUs / 1000);
+  const db = await world.connect();
+  await world.settled(db.batch(['k0', 'k99'].map((key) => ({ type: 'put', key, value: '' }))));
+  await world.settled(db.close());
 });

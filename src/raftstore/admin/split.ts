@@ -1,0 +1,182 @@
+/**
+ * Region split. The parent region keeps the keys below the split key, and a new region takes the rest. No row moves, because all
+ * replicas of a store share one engine.
+ *
+ * 1. Trigger. In a cluster with PD, each store periodically checks the regions that it leads, and splits those that are too large or too
+ *    busy (`AutoSplitter`). For `nokv regions split`, the client's admin code performs steps 2 and 3 instead and sends a `split` request.
+ * 2. The leader gets the id of the new region from PD, which never gives out an id twice.
+ * 3. The leader sends `join` to every store of the parent. Each store draws the peer id of its future replica and persists an
+ *    uninitialized replica, so all of these stores must be up. No other store takes part.
+ * 4. The leader checks the request and proposes the split entry. It proposes nothing else until that entry is applied or lost.
+ * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes them in one batch.
+ *    The store then starts the new replica, which campaigns at once on the store that leads the parent.
+ *
+ * If step 3 or 4 fails, the leader sends `forget`, and the stores destroy the uninitialized replicas. A store that gets neither the split
+ * entry nor `forget` destroys its replica when the parent's epoch version has advanced, because the split can then never be applied.
+ * After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
+ */
+import type { Env, Timer } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { Answer, Call, NodeStatus, Pd, Request, SplitCall } from '../../rpc/messages/calls.js';
+import type { Peer } from '../peer.js';
+
+/** The default size above which a region is split. Sending a Raft snapshot of a region should take seconds, not minutes. */
+export const REGION_BYTES = 96 * MIB;
+/** The default load above which a region is split, in rows read and written per second. It is high, as commits across regions cost more. */
+export const REGION_ROWS = 20_000;
+const CHECK_MS = 10_000;
+/** A region is split for its load only if this many consecutive checks find it busy. */
+const BUSY_CHECKS = 3;
+/** How long the leader waits for the response of a store. */
+const RESPONSE_MS = 3_000;
+
+export interface AutoSplitterHost {
+  readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
+  readonly storeId: number;
+  readonly store: { readonly clusterId: string; readonly peers: Iterable<Peer> };
+  readonly db: Pick<ClusterDb, 'sizes'>;
+  readonly pd: Pick<Pd, 'ids'>;
+  /** True for this store, and for another store to which it has a connection. */
+  readonly isReachable: (storeId: number) => boolean;
+  /** Sends a request to a store, which may be this one. Rejects if no response arrives in time. */
+  readonly call: (storeId: number, request: Request) => Promise<Answer>;
+  /** The size above which a region is split. */
+  readonly regionBytes: number;
+  /** The load, in rows per second, above which a region is split. Infinity disables splits by load. */
+  readonly regionRows: number;
+}
+
+/** A split that a check has found necessary. It is valid only for the region's epoch at the time of the check. */
+interface PlannedSplit {
+  readonly regionId: number;
+  readonly rangeVersion: number;
+  readonly storeIds: readonly number[];
+  readonly key: Uint8Array;
+}
+
+/** Splits the regions that this store leads at the middle of their data or of their traffic, one region at a time. */
+export class AutoSplitter {
+  readonly #host: AutoSplitterHost;
+  #timer: Timer | undefined;
+  #isClosed: boolean;
+  /** The number of consecutive checks that found a region busy, by region id. */
+  #busyChecks: ReadonlyMap<number, number>;
+
+  /** Starts the periodic checks, which run until `close`. */
+  constructor(host: AutoSplitterHost) {
+    this.#host = host;
+    this.#isClosed = false;
+    this.#busyChecks = new Map();
+    this.#scheduleCheck();
+  }
+
+  #scheduleCheck(): void {
+    this.#timer = this.#host.env.clock.setTimer(CHECK_MS, () => {
+      void this.#check().finally(() => {
+        if (!this.#isClosed) this.#scheduleCheck();
+      });
+    });
+  }
+
+  async #check(): Promise<void> {
+    for (const planned of this.#plan()) {
+      if (this.#isClosed) return;
+      try {
+        await this.#split(planned);
+      } catch (error) {
+        // A later check tries again. The remaining regions may live on other stores, so they can still succeed.
+        const fields = { region: planned.regionId, message: String(error) };
+        this.#host.env.log.write('warn', 'automatic split failed and will be retried', fields);
+      }
+    }
+  }
+
+  #plan(): readonly PlannedSplit[] {
+    const { env, store, db, regionBytes, regionRows } = this.#host;
+    const sizes = db.sizes();
+    const nowMs = env.clock.monotonicMs();
+    const busyChecks = new Map<number, number>();
+    const splits: PlannedSplit[] = [];
+    for (const { row, isLeader, regionId, traffic } of store.peers) {
+      if (!isLeader) continue;
+      const { reads, writes } = traffic.rates(nowMs);
+      const checks = reads + writes > regionRows ? (this.#busyChecks.get(regionId) ?? 0) + 1 : 0;
+      let key: Uint8Array | undefined;
+      if (sizes.bytesIn(row.start, row.end) > regionBytes) key = sizes.middleOf(row.start, row.end);
+      else if (checks >= BUSY_CHECKS) key = traffic.keys.middle();
+      if (key !== undefined) {
+        const storeIds = [...row.stores.values()];
+        splits.push({ regionId, rangeVersion: row.rangeVersion, storeIds, key });
+      } else if (checks > 0) busyChecks.set(regionId, checks);
+    }
+    this.#busyChecks = busyChecks;
+    return splits;
+  }
+
+  /** Performs steps 2 to 4, and resolves when the leader has accepted the split. */
+  async #split(planned: PlannedSplit): Promise<void> {
+    const { regionId, rangeVersion, storeIds, key } = planned;
+    const unreachable = storeIds.find((storeId) => !this.#host.isReachable(storeId));
+    if (unreachable !== undefined) {
+      throw new NokvError('NOKV_IO', `Cannot split: store ${unreachable} does not answer`);
+    }
+    const newRegionId = await this.#host.pd.ids(1);
+    const joins = await Promise.allSettled(
+      storeIds.map((storeId) => this.#join(storeId, newRegionId, planned)),
+    );
+    const peers = joins.flatMap((join) => (join.status === 'fulfilled' ? [join.value] : []));
+    try {
+      for (const join of joins) if (join.status === 'rejected') throw join.reason;
+      const call = { kind: 'split', key, regionId: newRegionId, peers } as const;
+      await this.#send(this.#host.storeId, call, regionId, rangeVersion);
+    } catch (error) {
+      // The request went to this store, so its failure is never in doubt: no split entry names these replicas.
+      const forget = ({ storeId, peerId }: SplitCall['peers'][number]): Promise<NodeStatus> =>
+        this.#send(storeId, { kind: 'forget', peerId }, newRegionId);
+      await Promise.allSettled(peers.map(forget));
+      throw error;
+    }
+  }
+
+  /** Creates the uninitialized replica of the new region on one store, and returns the peer id that the store drew. */
+  async #join(
+    storeId: number,
+    newRegionId: number,
+    { regionId, rangeVersion }: PlannedSplit,
+  ): Promise<SplitCall['peers'][number]> {
+    const { clusterId } = this.#host.store;
+    const call = { kind: 'join', clusterId, from: { regionId, rangeVersion } } as const;
+    const { regions } = await this.#send(storeId, call, newRegionId);
+    return { storeId, peerId: regions.find((one) => one.regionId === newRegionId)?.peerId ?? 0 };
+  }
+
+  /** Sends an admin command. A store that accepts it responds with its status. */
+  async #send(
+    storeId: number,
+    call: Call,
+    regionId: number,
+    rangeVersion = 0,
+  ): Promise<NodeStatus> {
+    if (this.#isClosed) throw new NokvError('NOKV_CLOSED', 'Cannot split: the store is stopping');
+    const request = {
+      leftMs: RESPONSE_MS,
+      regionId,
+      rangeVersion,
+      term: 0,
+      command: undefined,
+      call,
+    };
+    const { result, failure } = await this.#host.call(storeId, request);
+    if (result?.kind === 'status') return result.status;
+    const message = failure?.message ?? 'Cannot split: unexpected response';
+    throw new NokvError(failure?.code ?? 'NOKV_REFUSED', `${message} (store ${storeId})`);
+  }
+
+  /** Stops the checks, and abandons a split in progress. Idempotent. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+}
