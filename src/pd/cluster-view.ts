@@ -1,20 +1,26 @@
-/** The cluster as the control plane has heard of it, drawn for the schedulers, and for people. */
+/**
+ * Builds PD's view of the cluster from the reports of stores: the snapshot that the schedulers work on, and the list of stores
+ * that operators see.
+ */
 import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
 import type { RegionStatus } from '../rpc/messages/calls.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
 import { type Picture, type PicturedRegion, SILENT_MS } from './schedule/snapshot.js';
 
-/** Work is averaged over so long: it comes in bursts, and a new leader knows nothing yet of what clients do there. */
+/**
+ * The load of a region is averaged over this period, because traffic comes in bursts and a new region leader starts without
+ * statistics.
+ */
 const AVERAGE_MS = 30_000;
 
 interface SeenRegion {
   readonly memberVersion: number;
-  /** Monotonic, as the next ones. */
+  /** When PD first saw this set of members. All times here are monotonic milliseconds. */
   readonly sinceMs: number;
   readonly rangeVersion: number;
   readonly unsplitMs: number;
-  /** Rows a second, on average; and when it was last told. */
+  /** The average load in rows per second, last updated at `loadMs`. */
   readonly load: number;
   readonly loadMs: number;
 }
@@ -28,7 +34,7 @@ const NEVER: SeenRegion = {
   loadMs: 0,
 };
 
-/** What the regions were like before now: since when their members are as they are, and how much they had to do. */
+/** Remembers for each region how long its members and its range have been unchanged, and its average load. */
 export class PastRegions {
   #seen: ReadonlyMap<number, SeenRegion>;
 
@@ -36,7 +42,7 @@ export class PastRegions {
     this.#seen = new Map();
   }
 
-  /** Monotonic milliseconds. */
+  /** Updates the history from the current routes, and drops regions that no longer exist. `nowMs` is monotonic. */
   look(routes: readonly KnownRoute[], nowMs: number): void {
     this.#seen = new Map(
       routes.map(({ route, status }) => {
@@ -76,7 +82,7 @@ function recentFacts(registry: Registry, storeId: number, nowMs: number): StoreF
   return facts !== undefined && nowMs - facts.reportedMs <= SILENT_MS ? facts : undefined;
 }
 
-/** Of regions whose leaders have reported. */
+/** Builds the snapshot for the schedulers. It includes only regions whose leader has reported during this PD term. */
 export function pictureOf(
   registry: Registry,
   drained: ReadonlySet<number>,
@@ -127,7 +133,10 @@ export function pictureOf(
   return { stores, regions };
 }
 
-/** Entries that one may be behind which is to lead: until it has them nobody can write. */
+/**
+ * A follower may lag by this many entries and still be the target of a leader transfer. The region takes no writes until it
+ * catches up.
+ */
 const READY_WITHIN = 1_000;
 
 function readyOf({ members, progress, committed }: RegionStatus): readonly number[] {
@@ -137,7 +146,7 @@ function readyOf({ members, progress, committed }: RegionStatus): readonly numbe
   });
 }
 
-/** By their ids. What they have is as the leaders of regions say it. */
+/** Lists the stores in order of id. Replica counts and sizes come from the reports of region leaders. */
 export function reportStores(
   registry: Registry,
   drained: ReadonlySet<number>,

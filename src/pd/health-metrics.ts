@@ -1,17 +1,17 @@
-/** How many stores and regions are in trouble, as the control plane has heard of them: for metrics. */
+/** Computes PD's health metrics: the number of stores in each state, and the number of degraded regions. */
 import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
 import type { KnownRoute } from './routes.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 
 interface HealthFigures {
   readonly stores_by_state: Readonly<Record<StoreState, number>>;
-  /** Nobody has reported as their leader for some seconds. */
+  /** Regions for which no leader has reported recently. */
   readonly regions_without_leader: number;
-  /** Their leaders do not hear one of the others. */
+  /** Regions whose leader cannot reach at least one peer. */
   readonly regions_missing_member: number;
 }
 
-/** `nowMs`: monotonic. */
+/** `nowMs` is monotonic. */
 export function healthFigures(
   stores: readonly ReportedStore[],
   routes: readonly KnownRoute[],

@@ -1,6 +1,7 @@
 /**
- * What the leader of the control plane knows in one term. It begins with the rows that earlier leaders left, and changes them under its
- * term only: when another one leads, every change is refused.
+ * The state of the PD leader during one Raft term: the registry, the timestamp and id allocators, the safe points and the
+ * operator controller. It is loaded from the rows that earlier leaders wrote. Every write names the term, so the writes of a
+ * deposed leader are refused.
  */
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
@@ -20,14 +21,14 @@ import { StoreOrders } from './store-commands.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
 import { CLUSTER_VIEW, clusterView, trafficView } from './dashboard/views.js';
 
-/** Between two looks at what has changed, and at how far history may go. */
-const LOOK_MS = 500;
-/** Each store reports every few seconds. */
+/** The minimum interval between two rounds of scheduling and of persisting the registry and the safe points. */
+const ROUND_MS = 500;
+/** Stores report every few seconds. If no report at all arrives for this long, PD assumes that it was paused or cut off itself. */
 const AWAY_MS = 10_000;
-/** Of one write; what is left waits for the next look. */
+/** The size limit of one write of registry changes. The remaining changes wait for the next round. */
 const CHANGED_BYTES_MAX = 4 * MIB;
 
-/** What a control plane needs to move regions; without it they stay where they are. */
+/** What PD needs to move replicas and leaders. Without it, PD schedules nothing. */
 export interface Scheduling {
   readonly caller: StoreCaller;
   readonly options: ScheduleOptions;
@@ -43,19 +44,19 @@ export class Leadership {
   readonly term: number;
   readonly registry: Registry;
   readonly numbers: Numbers;
-  /** As they are durable: nobody hears of others. */
+  /** The persisted safe points. Stores never learn of a safe point that is not durable. */
   safePoints: SafePoints;
   readonly #env: Env;
   readonly #region: OwnRegion;
   readonly #reads: OldestReads;
   readonly #historyMs: number;
-  readonly #orders: StoreOrders;
+  readonly #storeCommands: StoreOrders;
   readonly #traffic: TrafficHistory;
-  readonly #conductor: Conductor | undefined;
-  /** When the last store reported. */
-  #heardMs: number;
-  #lookedMs: number;
-  #isLooking: boolean;
+  readonly #controller: Conductor | undefined;
+  /** When the latest report from any store arrived. */
+  #reportedMs: number;
+  #roundMs: number;
+  #isPersisting: boolean;
 
   private constructor(
     env: Env,
@@ -77,21 +78,21 @@ export class Leadership {
     this.#reads = new OldestReads(nowMs, this.#historyMs / HISTORY_STEPS);
     const { deadMs } = scheduling?.options ?? DEFAULT_SCHEDULE;
     const write = (some: readonly PdRow[]): Promise<void> => region.write(term, some);
-    this.#orders = new StoreOrders(this.registry, rows, deadMs, write);
-    this.#conductor =
+    this.#storeCommands = new StoreOrders(this.registry, rows, deadMs, write);
+    this.#controller =
       scheduling &&
       new Conductor({
         ...scheduling,
         env,
         clusterId: region.clusterId,
         registry: this.registry,
-        drained: this.#orders.drained,
+        drained: this.#storeCommands.drained,
         confirm: () => region.confirm(term),
       });
     this.#traffic = new TrafficHistory();
-    this.#heardMs = nowMs;
-    this.#lookedMs = Number.NEGATIVE_INFINITY;
-    this.#isLooking = false;
+    this.#reportedMs = nowMs;
+    this.#roundMs = Number.NEGATIVE_INFINITY;
+    this.#isPersisting = false;
   }
 
   /** @throws (rejects) as OwnRegion.confirm; FormatError, CorruptionError */
@@ -101,61 +102,64 @@ export class Leadership {
     term: number,
     options: PdOptions,
   ): Promise<Leadership> {
-    // What was committed before is applied here then.
+    // After the confirmation, this member has applied everything that earlier leaders committed.
     await region.confirm(term);
     return new Leadership(env, region, term, region.rows(), options);
   }
 
-  /** The first one. @throws (rejects) as Numbers.timestamps */
+  /** Allocates timestamps and returns the first one. @throws (rejects) as TsoAllocator.timestamps */
   timestamps({ count, above, oldest }: TimestampCall): Promise<number> {
     this.#reads.note(this.#env.clock.monotonicMs(), oldest);
     return this.numbers.timestamps({ count, above });
   }
 
-  /** A store says how it is doing, and hears how far history may go. */
+  /** Processes the periodic report of a store, and returns the current safe points. */
   report({ status, oldest }: ReportCall): SafePoints {
     const nowMs = this.#env.clock.monotonicMs();
     this.#reads.note(nowMs, oldest);
-    // This process stood still, or all stores were away: that says nothing of any of them.
-    if (nowMs - this.#heardMs > AWAY_MS) this.registry.pardon(nowMs);
-    this.#heardMs = nowMs;
+    // Either this process was paused or all stores were unreachable. Neither is evidence that a particular store has died.
+    if (nowMs - this.#reportedMs > AWAY_MS) this.registry.pardon(nowMs);
+    this.#reportedMs = nowMs;
     this.registry.hear(status, nowMs);
     this.#traffic.look(this.registry.routes, nowMs, this.#env.clock.nowMs());
     this.numbers.hear(status);
-    if (nowMs - this.#lookedMs >= LOOK_MS && !this.#isLooking) {
-      this.#conductor?.tick(nowMs);
-      void this.#look(nowMs);
+    if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) {
+      this.#controller?.tick(nowMs);
+      void this.#persist(nowMs);
     }
     return this.safePoints;
   }
 
-  /** For metrics. */
+  /** The metrics of the PD leader. */
   get figures(): object {
     const nowMs = this.#env.clock.monotonicMs();
     return {
-      ...this.#conductor?.figures,
-      ...healthFigures(this.#orders.report(nowMs), this.registry.routes, nowMs),
+      ...this.#controller?.figures,
+      ...healthFigures(this.#storeCommands.report(nowMs), this.registry.routes, nowMs),
     };
   }
 
-  /** @throws (rejects) NokvError, as StoreOrders.take */
+  /**
+   * Runs a command on a store (drain, undrain, remove or list) and returns all stores and operators.
+   * @throws (rejects) NokvError, as StoreCommands.run
+   */
   async stores(call: StoresCall): Promise<StoresReport> {
     const nowMs = this.#env.clock.monotonicMs();
-    await this.#orders.take(call, nowMs);
+    await this.#storeCommands.take(call, nowMs);
     return {
-      stores: this.#orders.report(nowMs),
-      operators: this.#conductor?.report(nowMs) ?? [],
+      stores: this.#storeCommands.report(nowMs),
+      operators: this.#controller?.report(nowMs) ?? [],
     };
   }
 
-  /** As JSON. @throws NokvError NOKV_NOT_FOUND for a name that is none */
+  /** Returns the named dashboard view as JSON. @throws NokvError NOKV_NOT_FOUND for an unknown name */
   view(name: string): string {
     if (name === MEMBERS_VIEW) return JSON.stringify(this.#region.members());
     const { clock } = this.#env;
     const nowMs = clock.monotonicMs();
     if (name === CLUSTER_VIEW) {
-      const stores = this.#orders.report(nowMs);
-      const operators = this.#conductor?.report(nowMs) ?? [];
+      const stores = this.#storeCommands.report(nowMs);
+      const operators = this.#controller?.report(nowMs) ?? [];
       return JSON.stringify(
         clusterView(this.#region.clusterId, this.registry, { stores, operators }, nowMs),
       );
@@ -163,10 +167,10 @@ export class Leadership {
     return JSON.stringify(trafficView(this.#traffic, name));
   }
 
-  /** Makes durable what has changed. What fails is done by the next look. */
-  async #look(nowMs: number): Promise<void> {
-    this.#isLooking = true;
-    this.#lookedMs = nowMs;
+  /** Persists the changes of the registry and the next safe points. If the write fails, the next round retries it. */
+  async #persist(nowMs: number): Promise<void> {
+    this.#isPersisting = true;
+    this.#roundMs = nowMs;
     this.numbers.refresh();
     this.registry.forgetOld(nowMs);
     const changes = firstOf(this.registry.changes());
@@ -180,7 +184,7 @@ export class Leadership {
     } catch (error) {
       this.#env.log.write('warn', 'control plane cannot write', { message: String(error) });
     }
-    this.#isLooking = false;
+    this.#isPersisting = false;
   }
 
   #nextSafePoints(nowMs: number): SafePoints {
@@ -194,7 +198,7 @@ export class Leadership {
   }
 }
 
-/** As many as go into one write. */
+/** Returns the leading changes that fit into one write. */
 function firstOf(changes: readonly Change[]): readonly Change[] {
   let bytes = 0;
   const end = changes.findIndex(({ row }) => {

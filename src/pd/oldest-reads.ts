@@ -1,22 +1,25 @@
-/** The oldest timestamp at which somebody has said within the last minute that he reads. What he can read then stays for so long. */
+/**
+ * Tracks the oldest read timestamp that clients have reported during the last minute. The safe point must stay below it, so that
+ * running transactions keep the versions that they read.
+ */
 
 const KEPT_MS = 60_000;
 const STEP_MS = 1_000;
 
 export class OldestReads {
-  /** Of one second each, oldest first. */
+  /** The minimum reported in each second, oldest second first. */
   #marks: { readonly ms: number; oldest: number }[];
   readonly #sinceMs: number;
   readonly #keptMs: number;
 
-  /** Monotonic milliseconds, as in all calls. */
+  /** `nowMs` is monotonic, here and in all methods. */
   constructor(nowMs: number, keptMs = KEPT_MS) {
     this.#keptMs = keptMs;
     this.#marks = [];
     this.#sinceMs = nowMs;
   }
 
-  /** `oldest` 0: he reads at none. */
+  /** Records a report. `oldest` is 0 if the reporter has no running read. */
   note(nowMs: number, oldest: number): void {
     if (oldest === 0) return;
     const last = this.#marks.at(-1);
@@ -28,7 +31,10 @@ export class OldestReads {
     this.#marks.push({ ms: nowMs, oldest });
   }
 
-  /** 0: nobody reads; undefined: what was said to an earlier leader may still hold. */
+  /**
+   * Returns the oldest read timestamp, or 0 if there is none. Returns undefined during the first minute of a term, because a read
+   * that was reported only to the previous leader may still be running.
+   */
   at(nowMs: number): number | undefined {
     if (nowMs - this.#sinceMs <= this.#keptMs + STEP_MS) return undefined;
     const recent = this.#marks.filter(({ ms }) => nowMs - ms <= this.#keptMs + STEP_MS);

@@ -1,7 +1,9 @@
 /**
- * Has the stores do what the schedulers decide, for one leadership of the control plane. A leader of a region is asked once; what it has
- * begun ends by itself, whoever leads the region or the control plane then. So nothing of this is kept: the next leadership plans anew,
- * from what there is.
+ * The operator controller of one PD term. It runs the schedulers, sends the resulting operators to the region leaders, and
+ * follows each operator until it is done, fails or times out.
+ *
+ * Nothing here is persisted. Once a region leader has accepted an operator, the region completes the change by itself, even if
+ * its leader or PD's leader changes. The next PD leader plans again from the reported state.
  */
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
@@ -21,7 +23,7 @@ import { isCopy, type Operator, placeText, type Refusal } from './schedule/opera
 import type { ScheduleOptions } from './schedule/snapshot.js';
 import { schedule } from './schedule/schedule.js';
 
-/** How stores are asked; who knows the secrets hands it in. */
+/** Sends admin commands to stores. The node that runs PD provides it, because the node holds the credentials. */
 export interface StoreCaller {
   /** @throws (rejects) NokvError */
   ask(
@@ -29,7 +31,10 @@ export interface StoreCaller {
     call: LeadCall | MembersCall | JoinCall | ForgetCall,
     regionId: number,
   ): Promise<NodeStatus>;
-  /** Resolves when one region is part of the other. `addresses`: where to begin. @throws (rejects) NokvError */
+  /**
+   * Resolves when `region` has been merged into `into`. `addresses` are the first stores to contact.
+   * @throws (rejects) NokvError
+   */
   merge(addresses: readonly string[], region: number, into: number): Promise<void>;
 }
 
@@ -37,22 +42,22 @@ export interface ConductorHost {
   readonly env: Pick<Env, 'clock' | 'log'>;
   readonly clusterId: string;
   readonly registry: Registry;
-  /** Store ids. */
+  /** Ids of the stores that are being drained. */
   readonly drained: ReadonlySet<number>;
   readonly options: ScheduleOptions;
   readonly caller: StoreCaller;
-  /** Rejects when this leadership is over. */
+  /** Confirms with a quorum that this member still leads PD, and rejects otherwise. */
   confirm(): Promise<void>;
 }
 
 interface Running {
   readonly operator: Operator;
   readonly beganMs: number;
-  askedMs: number;
-  isAsking: boolean;
-  /** The leader has taken it. */
-  isTaken: boolean;
-  /** Of the new replica, once its store has drawn it. */
+  sentMs: number;
+  isSending: boolean;
+  /** True once the region leader has accepted the operator. */
+  isAccepted: boolean;
+  /** The peer id of the new replica, or 0 until the target store has chosen it. */
   peerId: number;
   /** The replica on the store `from` when the operator was planned. A later replica on that store is not meant. */
   readonly removedPeerId: number;
@@ -67,58 +72,58 @@ interface Ended {
   readonly endedMs: number;
 }
 
-/** Between two questions to the leader of the region, and until it must have taken the operator. */
-const ASK_MS = 2_000;
-const TAKEN_MS = 30_000;
+/** The interval between requests to the region leader. The leader must accept the operator within the next limit. */
+const RESEND_MS = 2_000;
+const ACCEPT_MS = 30_000;
 const LEAD_MS = 5_000;
-/** For a copy, and as long as it takes at 1 MiB a second. */
-const COPY_MS = 300_000;
-/** A region with which something was done is left alone for a while; longer when it failed. */
-const REST_MS = 5_000;
-const FAILED_REST_MS = 30_000;
+/** The base timeout of an operator that needs a Raft snapshot. One second is added per MiB of the region. */
+const SNAPSHOT_MS = 300_000;
+/** After an operator ends, its region gets no other operator for this long. The pause is longer after a failure. */
+const COOLDOWN_MS = 5_000;
+const FAILED_COOLDOWN_MS = 30_000;
 const ENDED_MAX = 100;
 
 export class Conductor {
   readonly #host: ConductorHost;
   readonly #past: PastRegions;
-  /** By region id. */
+  /** The running operators, by region id. */
   readonly #running: Map<number, Running>;
-  /** Until when, monotonic, by region id. */
-  readonly #resting: Map<number, number>;
+  /** The end of each region's cooldown in monotonic milliseconds, by region id. */
+  readonly #cooldowns: Map<number, number>;
   readonly #counts = { done: 0, failed: 0 };
   #planned: readonly Operator[];
   #refused: readonly Refusal[];
-  /** The latest first. */
+  /** Finished operators, newest first. */
   #ended: readonly Ended[];
 
   constructor(host: ConductorHost) {
     this.#host = host;
     this.#past = new PastRegions();
     this.#running = new Map();
-    this.#resting = new Map();
+    this.#cooldowns = new Map();
     this.#planned = [];
     this.#refused = [];
     this.#ended = [];
   }
 
-  /** About once a second, when stores have reported. Monotonic milliseconds. */
+  /** Advances the running operators and starts new ones. Store reports trigger it about once a second. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
     const { routes } = registry;
     this.#past.look(routes, nowMs);
     const byId = new Map(routes.map(({ route }) => [route.regionId, route]));
     for (const running of [...this.#running.values()]) {
-      this.#follow(running, byId.get(running.operator.regionId), nowMs);
+      this.#advance(running, byId.get(running.operator.regionId), nowMs);
     }
-    for (const [regionId, untilMs] of this.#resting) {
-      if (untilMs <= nowMs) this.#resting.delete(regionId);
+    for (const [regionId, untilMs] of this.#cooldowns) {
+      if (untilMs <= nowMs) this.#cooldowns.delete(regionId);
     }
     const plan = schedule(
       pictureOf(registry, drained, this.#past, nowMs),
-      // Who has not heard of all regions takes full stores for empty ones.
+      // Balancing waits until all regions have reported. Before that, a full store could look empty.
       { ...options, isBalancing: options.isBalancing && coverAll(routes) },
       [...this.#running.values()].map(({ operator }) => operator),
-      new Set(this.#resting.keys()),
+      new Set(this.#cooldowns.keys()),
     );
     this.#planned = plan.later;
     this.#refused = plan.refused;
@@ -131,22 +136,27 @@ export class Conductor {
     const running = {
       operator,
       beganMs: nowMs,
-      askedMs: nowMs,
-      isAsking: false,
-      isTaken: false,
+      sentMs: nowMs,
+      isSending: false,
+      isAccepted: false,
       peerId: 0,
       removedPeerId: route.members.find(({ storeId }) => storeId === operator.from)?.peerId ?? 0,
       problem: '',
     };
     this.#running.set(operator.regionId, running);
-    void this.#ask(running, route);
+    void this.#send(running, route);
   }
 
-  #follow(running: Running, route: Route | undefined, nowMs: number): void {
-    const { operator, beganMs, askedMs, isAsking, isTaken } = running;
+  #advance(running: Running, route: Route | undefined, nowMs: number): void {
+    const { operator, beganMs, sentMs, isSending, isAccepted } = running;
     if (route === undefined) {
       const isMerged = operator.kind === 'merge';
-      this.#end(running, isMerged ? 'done' : 'failed', isMerged ? '' : 'it is no more', nowMs);
+      this.#end(
+        running,
+        isMerged ? 'done' : 'failed',
+        isMerged ? '' : 'the region no longer exists',
+        nowMs,
+      );
       return;
     }
     if (isDone(operator, route)) {
@@ -155,50 +165,53 @@ export class Conductor {
     }
     const tookMs = nowMs - beganMs;
     const { problem } = running;
-    if (!isTaken && tookMs > TAKEN_MS) {
-      this.#fail(running, route, problem || 'the leader has not taken it', nowMs);
-    } else if (tookMs > this.#patienceMs(operator)) {
-      this.#fail(running, route, problem || 'it took too long', nowMs);
-    } else if (!isAsking && !isBegun(operator, route) && nowMs - askedMs >= ASK_MS) {
-      running.askedMs = nowMs;
-      void this.#ask(running, route);
+    if (!isAccepted && tookMs > ACCEPT_MS) {
+      this.#fail(running, route, problem || 'the leader did not accept the operator', nowMs);
+    } else if (tookMs > this.#timeoutMs(operator)) {
+      this.#fail(running, route, problem || 'the operator timed out', nowMs);
+    } else if (!isSending && !isBegun(operator, route) && nowMs - sentMs >= RESEND_MS) {
+      running.sentMs = nowMs;
+      void this.#send(running, route);
     }
   }
 
-  #patienceMs(operator: Operator): number {
-    if (!isCopy(operator)) return operator.kind === 'lead' ? LEAD_MS : COPY_MS;
+  #timeoutMs(operator: Operator): number {
+    if (!isCopy(operator)) return operator.kind === 'lead' ? LEAD_MS : SNAPSHOT_MS;
     const { regions } = this.#host.registry;
     const bytes = regions.find(({ regionId }) => regionId === operator.regionId)?.bytes ?? 0;
-    return COPY_MS + (bytes / MIB) * 1000;
+    return SNAPSHOT_MS + (bytes / MIB) * 1000;
   }
 
-  /** Also again: a change that comes while another one is under way is passed over. */
-  async #ask(running: Running, route: Route): Promise<void> {
-    running.isAsking = true;
+  /**
+   * Sends the operator to the region leader. The request is repeated, because a leader ignores a change while another one is
+   * pending.
+   */
+  async #send(running: Running, route: Route): Promise<void> {
+    running.isSending = true;
     try {
       await this.#host.confirm();
       if (running.operator.kind === 'merge') {
-        // Once ordered the stores bring it to an end by themselves.
+        // Once the merge has been ordered, the stores complete it without PD.
         const addresses = [this.#addressOf(route.leaderStore)];
         await this.#host.caller.merge(addresses, route.regionId, running.operator.to);
-        running.isTaken = true;
-        running.isAsking = false;
+        running.isAccepted = true;
+        running.isSending = false;
         return;
       }
       const call = await this.#callOf(running);
       await this.#host.caller.ask(this.#addressOf(route.leaderStore), call, route.regionId);
-      running.isTaken = true;
+      running.isAccepted = true;
       running.problem = '';
     } catch (error) {
       running.problem = error instanceof Error ? error.message : String(error);
       // The leader may cancel a move that it has taken, and then refuses the repeated order as unsafe.
-      const isRefused = !running.isTaken || hasCode(error, 'NOKV_REFUSED');
+      const isRefused = !running.isAccepted || hasCode(error, 'NOKV_REFUSED');
       const isFinal = isRefused && !(error instanceof NokvError && error.retryable);
       if (isFinal && this.#running.get(route.regionId) === running) {
         this.#fail(running, route, running.problem, this.#host.env.clock.monotonicMs());
       }
     }
-    running.isAsking = false;
+    running.isSending = false;
   }
 
   async #callOf(running: Running): Promise<LeadCall | MembersCall> {
@@ -207,7 +220,7 @@ export class Conductor {
     if (kind === 'remove') return removalOf(from, running.removedPeerId);
     const { caller, clusterId } = this.#host;
     const address = this.#addressOf(to);
-    // The new store draws the id of its replica, which waits from then on.
+    // The target store creates an uninitialized peer and chooses its id. The peer then waits for a snapshot.
     const { regions } = await caller.ask(address, { kind: 'join', clusterId }, regionId);
     const found = regions.find((region) => region.regionId === regionId);
     running.peerId = found?.peerId ?? 0;
@@ -222,7 +235,7 @@ export class Conductor {
 
   #fail(running: Running, route: Route, problem: string, nowMs: number): void {
     this.#end(running, 'failed', problem, nowMs);
-    void this.#takeBack(running, route);
+    void this.#cleanUp(running, route);
   }
 
   #end(running: Running, state: 'done' | 'failed', problem: string, nowMs: number): void {
@@ -230,7 +243,7 @@ export class Conductor {
     const { regionId, kind, reason } = operator;
     this.#running.delete(regionId);
     this.#counts[state]++;
-    this.#resting.set(regionId, nowMs + (state === 'done' ? REST_MS : FAILED_REST_MS));
+    this.#cooldowns.set(regionId, nowMs + (state === 'done' ? COOLDOWN_MS : FAILED_COOLDOWN_MS));
     const ended = { state, operator, problem, tookMs: nowMs - beganMs, endedMs: nowMs };
     this.#ended = [ended, ...this.#ended].slice(0, ENDED_MAX);
     const level = state === 'done' ? 'info' : 'warn';
@@ -238,8 +251,11 @@ export class Conductor {
     this.#host.env.log.write(level, `operator ${state}`, { message, problem });
   }
 
-  /** A replica that waits for a copy, or gets one that never ends, is given up. What is not heard of this harms nobody. */
-  async #takeBack({ operator, peerId }: Running, route: Route): Promise<void> {
+  /**
+   * Removes the learner or uninitialized peer that a failed operator left on the target store. This is best effort: such a peer
+   * does not vote.
+   */
+  async #cleanUp({ operator, peerId }: Running, route: Route): Promise<void> {
     const { to, regionId } = operator;
     if (!isCopy(operator) || peerId === 0) return;
     const { caller } = this.#host;
@@ -252,7 +268,7 @@ export class Conductor {
     await asking.catch(() => undefined);
   }
 
-  /** For metrics: of this leadership. */
+  /** The operator counts of this PD term, for metrics. */
   get figures(): object {
     return {
       operators_running: this.#running.size,
@@ -263,7 +279,7 @@ export class Conductor {
     };
   }
 
-  /** What is planned or under way, what cannot be, and what has ended, the latest first. */
+  /** Lists the running, planned, refused and finished operators. Finished ones come newest first. */
   report(nowMs: number): readonly ReportedOperator[] {
     const running = [...this.#running.values()].map(({ operator, beganMs, problem }) =>
       reported('running', operator, { problem, agoMs: nowMs - beganMs, tookMs: nowMs - beganMs }),
@@ -285,7 +301,7 @@ function reported(
   return { regions: 1, ...operator, state, problem: '', agoMs: 0, tookMs: 0, ...times };
 }
 
-/** An order that names the replica tells the leader that no operator asked for the removal. */
+/** Builds a removal that names the peer id. The id tells the region leader that PD, and not a person, requested the removal. */
 const removalOf = (storeId: number, peerId: number): MembersCall => {
   return { kind: 'members', isAdded: false, storeId, peerId, address: '' };
 };
@@ -300,7 +316,7 @@ function isDone({ kind, from, to }: Operator, route: Route): boolean {
   return isGone && (to === 0 || roleOn(route, to) === 'voter');
 }
 
-/** Does the region do it by itself from now on? */
+/** True if the region has started the change and will complete it without further requests. */
 function isBegun({ kind, from, to }: Operator, route: Route): boolean {
   if (kind === 'lead') return false;
   if (kind === 'merge') return true;

@@ -1,6 +1,6 @@
 /**
- * The region of the control plane on this member: who leads it, its rows, and how a leader changes them. What is asked of it names the term
- * of a leadership, so that one that was overruled changes nothing.
+ * PD keeps its state in one Raft region of its own. This class is a member's access to that region: who leads it, reading its
+ * rows, and writing them as the leader. Every request names the term of the caller, so a deposed leader changes nothing.
  */
 import { unreachable } from '../base/assert.js';
 import type { Env } from '../base/env.js';
@@ -17,7 +17,7 @@ import type { FirstRegion } from '../raftstore/region/first-region.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
-/** A quorum that takes longer is none. */
+/** A request fails if it does not reach a quorum within this time. */
 const QUORUM_MS = 2000;
 
 const ALL_ROWS = {
@@ -36,7 +36,7 @@ export class OwnRegion {
   readonly #env: Env;
   readonly #opened: OpenedStore;
   readonly #reader: RegionReader;
-  /** Names its writes. */
+  /** The client id in the request ids of this member's writes. */
   readonly #client: number;
   #lastNumber: number;
 
@@ -44,7 +44,7 @@ export class OwnRegion {
     this.#env = env;
     this.#opened = opened;
     this.#reader = new RegionReader(opened.db, PD_REGION);
-    // A name that was used before would make a write look done.
+    // The id is random, because the deduplication table would treat a write with a reused id as already applied.
     this.#client = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#lastNumber = 0;
   }
@@ -54,23 +54,23 @@ export class OwnRegion {
     return undefined;
   }
 
-  /** Which it serves. */
+  /** The name of the cluster that this PD serves. */
   get clusterId(): string {
     return this.#opened.store.clusterId;
   }
 
-  /** Not before its first start has come to an end. */
+  /** False until the members have bootstrapped the region. */
   get isThere(): boolean {
     return this.#peer !== undefined;
   }
 
-  /** In which this member leads, and knows what earlier leaders did; 0: it does not. */
+  /** The current term if this member leads and has applied an entry of that term, and therefore all earlier entries. Otherwise 0. */
   get term(): number {
     const peer = this.#peer;
     return peer?.isLeader === true && peer.row.appliedTerm === peer.term ? peer.term : 0;
   }
 
-  /** Store id, or 0. */
+  /** The store id of the leading member, or 0 if it is unknown. */
   get leaderStore(): number {
     const peer = this.#peer;
     return peer?.row.stores.get(peer.leader) ?? 0;
@@ -96,12 +96,18 @@ export class OwnRegion {
     }));
   }
 
-  /** This member leads in that term, after this call. @throws (rejects) NokvError when it does not, or no quorum says so */
+  /**
+   * Confirms through ReadIndex that this member still led in `term` at some time after the call.
+   * @throws (rejects) NokvError if it does not lead, or no quorum responds
+   */
   confirm(term: number): Promise<void> {
-    return this.#ask(term, NO_ROWS);
+    return this.#request(term, NO_ROWS);
   }
 
-  /** When it resolves they are durable. When it rejects they may be so later. @throws NokvError likewise */
+  /**
+   * Writes the rows atomically, and resolves when they are durable. After a rejection the write may still commit.
+   * @throws (rejects) as `confirm`
+   */
   write(term: number, rows: readonly PdRow[]): Promise<void> {
     const operations = rows.map(({ name, value }): RowOperation => {
       const row = { family: FAMILY_DEFAULT, key: keyOf(name) };
@@ -114,10 +120,10 @@ export class OwnRegion {
       sentMs: this.#env.clock.monotonicMs(),
       isRepeated: false,
     };
-    return this.#ask(term, { kind: 'write', conditions: [], operations }, name);
+    return this.#request(term, { kind: 'write', conditions: [], operations }, name);
   }
 
-  async #ask(term: number, call: Call, command?: CommandId): Promise<void> {
+  async #request(term: number, call: Call, command?: CommandId): Promise<void> {
     const request = {
       leftMs: QUORUM_MS,
       regionId: PD_REGION,
@@ -135,10 +141,10 @@ export class OwnRegion {
     throw new NokvError(code, message, { hint, retryable, details });
   }
 
-  /** As this member has them: those of the leader may be newer. @throws NokvError when it has no replica */
+  /** Returns the rows of the local replica, which may lag behind the leader. @throws NokvError if this member has no replica */
   rows(): readonly PdRow[] {
     const peer = this.#peer;
-    // No rows are something else: whoever leads begins anew then.
+    // An empty list would be wrong here: a leader takes it for a new PD and starts from scratch.
     if (peer === undefined) throw this.notLeader();
     const times = { regionMs: peer.row.nowMs, leaderMs: 0 };
     const found = this.#reader.scan(ALL_ROWS, times, peer.row.maxVersion);
@@ -147,7 +153,7 @@ export class OwnRegion {
     return found.rows.map(({ key, value }) => ({ name: text.decode(key), value }));
   }
 
-  /** Who asked goes on to the leader. */
+  /** Returns the error that redirects a caller to the leader. */
   notLeader(): NokvError {
     const { leaderStore } = this;
     return new NokvError('NOKV_NOT_LEADER', `Cannot answer: ${this.#whyNot(leaderStore)}`, {

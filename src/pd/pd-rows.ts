@@ -1,7 +1,6 @@
 /**
- * What the control plane knows, as rows of its region: docs/internals/formats/cluster-rows.md. They lie in the default
- * family, under names that
- * people can read.
+ * The encoding of PD's persistent state as rows of its region. The rows are in the default column family and have readable keys.
+ * See docs/internals/formats/cluster-rows.md.
  */
 import { ByteReader } from '../base/byte-reader.js';
 import { ByteWriter } from '../base/byte-writer.js';
@@ -12,7 +11,7 @@ import type { Route } from './routes.js';
 
 const utf8 = new TextEncoder();
 
-/** Numbers below may have been given out. */
+/** These two rows hold upper bounds: any timestamp or id below the bound may have been allocated. */
 export const TIMESTAMPS_ROW = 'timestamps';
 export const IDS_ROW = 'ids';
 export const SAFE_POINTS_ROW = 'safe-points';
@@ -33,7 +32,7 @@ const FORMAT = 1;
 
 export interface PdRow {
   readonly name: string;
-  /** undefined: it is to be deleted. */
+  /** Undefined deletes the row. */
   readonly value: Uint8Array | undefined;
 }
 
@@ -59,7 +58,7 @@ function readRow<T>({ name, value }: PdRow, read: (reader: ByteReader) => T): T 
 export const numberRow = (name: string, number: number): PdRow =>
   rowOf(name, (writer) => writer.varint(number));
 
-/** 0 when there is no such row. @throws as all that read rows: FormatError, CorruptionError */
+/** Returns 0 if the row is absent. @throws FormatError, CorruptionError, like all readers in this file */
 export const readNumber = (row: PdRow | undefined): number =>
   row === undefined ? 0 : readRow(row, (reader) => reader.read());
 
@@ -86,7 +85,7 @@ export const readStore = (row: PdRow): StoreAddress =>
     return { storeId, address: new TextDecoder().decode(reader.sized()) };
   });
 
-/** An operator empties the store; or does not any more, then the row goes. */
+/** Returns the row that marks a store as drained, or the deletion of that row. */
 export const drainedRow = (storeId: number, isSo: boolean): PdRow =>
   isSo ? numberRow(drainedName(storeId), storeId) : deletedRow(drainedName(storeId));
 
@@ -125,8 +124,8 @@ export const readRoute = (row: PdRow): Route =>
     })),
   }));
 
-/** Of a region; more are none. */
+/** Bounds the allocation when a corrupt row claims more members than any region has. */
 const MEMBERS_MAX = 1000;
 
-/** Of a region that is no more, or a store that is forgotten. */
+/** Returns the deletion of a row, for example that of a merged region or a removed store. */
 export const deletedRow = (name: string): PdRow => ({ name, value: undefined });

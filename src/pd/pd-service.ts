@@ -1,6 +1,7 @@
 /**
- * A member of the control plane as its callers see it. Raft notes and what operators ask go to the store below; timestamps and the like are
- * answered by the member that leads. Data is elsewhere: who asks for some is sent on to the stores.
+ * The RPC service of a PD member. Raft messages and admin commands for PD's own region go to the underlying store. Only the PD
+ * leader serves timestamps, ids, store reports and views. PD holds no user data, so it redirects key-value requests to the
+ * stores.
  */
 import type { Env } from '../base/env.js';
 import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
@@ -18,7 +19,7 @@ import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { Registry } from './registry.js';
 
-/** Between two looks of a follower at its rows. */
+/** A follower reloads the registry from its rows at most this often. */
 const READ_MS = 500;
 
 const NO_DATA = refused('NOKV_NOT_LEADER', 'Cannot answer: the control plane has no data', {
@@ -34,12 +35,12 @@ export class PdService implements StoreService {
   readonly #region: OwnRegion;
   readonly #options: PdOptions;
   #leadership: { readonly term: number; readonly begun: Promise<Leadership> } | undefined;
-  /** As the last leadership that has begun here. */
+  /** The most recent leadership that this member has loaded. Its term may be over. */
   #latest: Leadership | undefined;
-  /** What a member that does not lead has read from its rows, and when. */
+  /** The registry as a follower last loaded it from its rows, and the time of that load. */
   #read: { readonly registry: Registry; readonly ms: number } | undefined;
 
-  /** Given out here. */
+  /** The number of timestamps that this member has allocated. */
   #timestamps: number;
 
   constructor(env: Env, opened: OpenedStore, options: PdOptions = {}) {
@@ -59,7 +60,7 @@ export class PdService implements StoreService {
     return this.#store.clusterId;
   }
 
-  /** Stores of data call, too: they are none of its raft group. */
+  /** Data stores connect to PD too, but only other PD members belong in the address book of its Raft group. */
   greeted(storeId: number, address: string): void {
     if (isPdStore(storeId)) this.#store.greeted(storeId, address);
   }
@@ -72,16 +73,16 @@ export class PdService implements StoreService {
     const { call, regionId, term } = request;
     switch (call.kind) {
       case 'timestamp':
-        return this.#numbers(async (leadership) => {
+        return this.#allocate(async (leadership) => {
           const first = await leadership.timestamps(call);
           this.#timestamps += call.count;
           return first;
         });
       case 'ids':
-        return this.#numbers((leadership) => leadership.numbers.ids(call.count));
+        return this.#allocate((leadership) => leadership.numbers.ids(call.count));
       case 'report':
-        return this.#answer(async () => {
-          const leadership = await this.#lead();
+        return this.#serve(async () => {
+          const leadership = await this.#loadedLeadership();
           if (caller !== undefined && caller.storeId !== 0) {
             const routes = () => leadership.registry.routes;
             await this.records.admit(leadership.term, caller, call.status, routes);
@@ -91,18 +92,18 @@ export class PdService implements StoreService {
       case 'record':
         return answerRecordCall(this.#cluster, this.#env.clock, call);
       case 'stores':
-        return this.#answer(async () => {
-          return { kind: 'stores', ...(await (await this.#lead()).stores(call)) };
+        return this.#serve(async () => {
+          return { kind: 'stores', ...(await (await this.#loadedLeadership()).stores(call)) };
         });
       case 'view':
-        return this.#answer(async () => {
-          return { kind: 'view', json: (await this.#lead()).view(call.name) };
+        return this.#serve(async () => {
+          return { kind: 'view', json: (await this.#loadedLeadership()).view(call.name) };
         });
       case 'status':
         if (regionId === PD_REGION) break;
-        // Who asks for the leader of a region must not take this member for it.
-        if (term !== 0) return this.#said(NO_DATA);
-        return this.#answer(() => ({ kind: 'status', status: this.status() }));
+        // A request with a term is looking for the leader of a data region, and must not mistake this member for it.
+        if (term !== 0) return this.#respond(NO_DATA);
+        return this.#serve(() => ({ kind: 'status', status: this.status() }));
       case 'lead':
       case 'members':
       case 'join':
@@ -111,32 +112,35 @@ export class PdService implements StoreService {
       case 'drop-history':
         break;
       default:
-        return this.#said(NO_DATA);
+        return this.#respond(NO_DATA);
     }
     return this.#store.handle({ ...request, regionId: regionId || PD_REGION }, isGone);
   }
 
-  #numbers(first: (leadership: Leadership) => Promise<number>): Promise<Answer> {
-    return this.#answer(async () => {
-      return { kind: 'numbers', first: await first(await this.#lead()) };
+  #allocate(first: (leadership: Leadership) => Promise<number>): Promise<Answer> {
+    return this.#serve(async () => {
+      return { kind: 'numbers', first: await first(await this.#loadedLeadership()) };
     });
   }
 
-  async #answer(work: () => Result | Promise<Result>): Promise<Answer> {
+  async #serve(work: () => Result | Promise<Result>): Promise<Answer> {
     try {
-      return this.#said(found(await work()));
+      return this.#respond(found(await work()));
     } catch (error) {
-      return this.#said(refusedFor(error));
+      return this.#respond(refusedFor(error));
     }
   }
 
-  /** The leader of a region of data is not known here: what a client knows of it must not change. */
-  #said(reply: Reply): Answer {
+  /**
+   * Completes a response without a leader hint. PD's own leader and term must not replace what a client knows about a data
+   * region.
+   */
+  #respond(reply: Reply): Answer {
     return { ...reply, clockMs: this.#env.clock.monotonicMs(), leaderStore: 0, term: 0 };
   }
 
-  /** What this member knows as the leader. @throws (rejects) NokvError NOKV_NOT_LEADER */
-  #lead(): Promise<Leadership> {
+  /** Returns the state of the current term, and loads it on first use. @throws (rejects) NokvError NOKV_NOT_LEADER */
+  #loadedLeadership(): Promise<Leadership> {
     const { term } = this.#region;
     if (term === 0) return Promise.reject(this.#region.notLeader());
     if (this.#leadership?.term !== term) {
@@ -157,19 +161,22 @@ export class PdService implements StoreService {
     }
   }
 
-  /** The leadership of now, if this member has one. */
+  /** The state of the current term, if this member leads and has loaded it. */
   get leadership(): Leadership | undefined {
     return this.#latest?.term === this.#region.term ? this.#latest : undefined;
   }
 
-  /** Of the cluster, for whoever has to find its way in it: each member knows it, the leader most recently. */
+  /**
+   * Returns the stores and regions of the cluster, which clients use for routing. Any member can serve them; the leader's are the
+   * newest.
+   */
   status(): NodeStatus {
     const { stores, regions } = this.leadership?.registry ?? this.#registry();
     const { storeId, host = '' } = this.#store.options;
     return { clusterId: this.clusterId, storeId, host, freeBytes: 0, stores, regions };
   }
 
-  /** For metrics. */
+  /** The metrics of this member. */
   figures(): object {
     const { leadership } = this;
     const registry = leadership?.registry ?? (this.#region.isThere ? this.#registry() : undefined);

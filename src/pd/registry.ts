@@ -1,6 +1,7 @@
 /**
- * The stores and regions of a cluster, as they tell of themselves. What others need to find them is kept in rows, which change when a store
- * moves, or when a region gets another range, other members or another leader; the rest is known again a second after a change of leaders.
+ * The registry of stores and regions, built from store reports. PD persists only what routing needs: the address of each store,
+ * and the range, members and leader of each region. A new PD leader learns everything else from the next reports, within about a
+ * second.
  */
 import { isAddress, isEverywhere } from '../rpc/address.js';
 import {
@@ -23,21 +24,21 @@ import {
 } from './pd-rows.js';
 import { type KnownRoute, type Route, Routes } from './routes.js';
 
-/** A store without replicas that is silent for so long has gone for good. */
+/** A store without replicas is removed from the registry after it has been silent for this long. */
 const FORGET_MS = 3_600_000;
 
 export interface KnownStore {
   readonly address: string;
-  /** When it reported last, or this began; monotonic. */
+  /** When the store last reported, or when its silence timer was last reset, in monotonic milliseconds. */
   readonly heardMs: number;
-  /** undefined: it has not reported since this began. */
+  /** Undefined if the store has not reported during this PD term. */
   readonly facts: StoreFacts | undefined;
 }
 
 export interface ReportedPeers {
-  /** Of all replicas, those that have not begun included. */
+  /** The peer ids of all replicas on the store, including uninitialized ones. */
   readonly peerIds: ReadonlySet<number>;
-  /** When the store reported them; monotonic. Unlike `heardMs`, a pardon does not move it. */
+  /** When the store reported them, in monotonic milliseconds. Unlike `heardMs`, it is not moved by `resetSilence`. */
   readonly reportedMs: number;
 }
 
@@ -49,10 +50,10 @@ export interface StoreFacts extends Pick<NodeStatus, 'host' | 'freeBytes'>, Repo
 export class Registry {
   readonly #stores: Map<number, KnownStore>;
   readonly #routes: Routes;
-  /** By the names of their rows, what these say in short. */
+  /** A short digest of each persisted row, by row name. `changes` compares against it. */
   readonly #written: Map<string, string>;
 
-  /** `nowMs`: monotonic, as in all calls. @throws FormatError, CorruptionError */
+  /** `nowMs` is monotonic, here and in all methods. @throws FormatError, CorruptionError */
   constructor(rows: readonly PdRow[], nowMs: number) {
     const stores = rows.filter(isStore).map(readStore);
     const routes = rows.filter(isRegion).map(readRoute);
@@ -78,18 +79,18 @@ export class Registry {
     return stores.sort((a, b) => a.storeId - b.storeId);
   }
 
-  /** By store id. */
+  /** The stores by id. */
   get known(): ReadonlyMap<number, KnownStore> {
     return this.#stores;
   }
 
   get regions(): readonly RegionStatus[] {
-    // Of some the leader has not reported yet.
+    // A region whose leader has not reported yet is described by its persisted route.
     const unheard = { ...NO_REPLICA, role: 'leader' } as const;
     return this.#routes.all.map(({ route, status }) => status ?? { ...unheard, ...route });
   }
 
-  /** Of all stores and regions that have told of themselves. */
+  /** Applies the report of a store: its address and facts, and the regions that it leads. */
   hear(status: NodeStatus, nowMs: number): void {
     const { storeId, stores, regions } = status;
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
@@ -103,14 +104,14 @@ export class Registry {
     for (const region of regions) if (isLed(region, storeId)) this.#routes.hear(region, nowMs);
   }
 
-  /** Nobody could tell of himself for a while: the silence of the stores begins anew. */
+  /** Restarts the silence timers of all stores, after a period in which PD could not receive reports. */
   pardon(nowMs: number): void {
     for (const [storeId, known] of this.#stores) {
       this.#stores.set(storeId, { ...known, heardMs: nowMs });
     }
   }
 
-  /** Stores that were taken out of the cluster. */
+  /** Removes stores that hold no replicas and have been silent for a long time. */
   forgetOld(nowMs: number): void {
     const used = new Set(this.#routes.all.flatMap(({ route }) => route.members.map(storeIdOf)));
     for (const [storeId, { heardMs }] of this.#stores) {
@@ -118,12 +119,12 @@ export class Registry {
     }
   }
 
-  /** It is silent, and has no replicas. */
+  /** Removes a store. The caller has checked that the store is stopped and has no replicas. */
   forget(storeId: number): void {
     this.#stores.delete(storeId);
   }
 
-  /** Rows that do not say any more what there is. */
+  /** Returns the row updates that bring the persisted registry up to date. */
   changes(): readonly Change[] {
     const changes: Change[] = [];
     const present = new Set<string>();
@@ -143,7 +144,7 @@ export class Registry {
     return changes;
   }
 
-  /** They are durable. */
+  /** Records that these changes are durable. */
   wrote(changes: readonly Change[]): void {
     for (const { digest, row } of changes) {
       if (row.value === undefined) this.#written.delete(row.name);
@@ -169,6 +170,6 @@ function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | unde
 
 const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;
 
-/** Range and members change with their versions. */
+/** The epoch stands for the range and the members, because it changes whenever they do. */
 const digestOf = ({ rangeVersion, memberVersion, term, leaderStore }: Route): string =>
   `${rangeVersion} ${memberVersion} ${term} ${leaderStore}`;

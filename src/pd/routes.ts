@@ -1,12 +1,13 @@
 /**
- * Which region has which keys, and who leads it: as the leaders say it, never as somebody plans it. There are gaps until all leaders have
- * spoken. Of two that speak of one region the one with the greater term counts.
+ * PD's routing table: the key range, the members and the leader of each region. It holds only what region leaders have reported,
+ * never what PD plans, so it has gaps until every leader has reported. If two leaders report the same region, the one with the
+ * higher term wins.
  */
 import { compareArrays } from '../base/bytes.js';
 import type { RegionStatus } from '../rpc/messages/calls.js';
 import { RegionMap } from '../rpc/region-map.js';
 
-/** What is kept of a region when the control plane changes its leader. */
+/** The part of a region's report that PD persists, and that therefore survives a change of PD's leader. */
 export type Route = Pick<
   RegionStatus,
   | 'regionId'
@@ -19,11 +20,11 @@ export type Route = Pick<
   | 'members'
 >;
 
-/** `status` undefined: nobody has reported since this leadership began. */
+/** A route with its latest report. `status` is undefined if the region's leader has not reported during this PD term. */
 export interface KnownRoute {
   readonly route: Route;
   readonly status: RegionStatus | undefined;
-  /** When; monotonic, 0 while nobody has. */
+  /** When the report arrived, in monotonic milliseconds; 0 if there was none. */
   readonly heardMs: number;
 }
 
@@ -38,12 +39,12 @@ export class Routes {
     for (const route of routes) this.#regions.place({ route, status: undefined, heardMs: 0 });
   }
 
-  /** In the order of their keys. */
+  /** All routes in key order. */
   get all(): readonly KnownRoute[] {
     return this.#regions.all;
   }
 
-  /** A leader says this. Others may know it better: then nothing changes. */
+  /** Applies the report of a region leader, unless a higher term or a newer epoch is already known. */
   hear(status: RegionStatus, heardMs = 0): void {
     const { term = 0, rangeVersion = 0 } = this.#regions.byId(status.regionId)?.route ?? {};
     const isOld = status.term === term && status.rangeVersion < rangeVersion;
@@ -51,7 +52,7 @@ export class Routes {
   }
 }
 
-/** Has every key a region whose leader has reported? Then these are all regions. */
+/** True if the regions whose leaders have reported cover the whole key space. In that case no other region exists. */
 export function coverAll(routes: readonly KnownRoute[]): boolean {
   let end: Uint8Array | undefined = NO_KEY;
   for (const { route, status } of routes) {

@@ -1,22 +1,23 @@
 /**
- * How far history may go, of all regions together. Pure.
+ * Computes the cluster-wide safe points for MVCC garbage collection. The functions are pure.
  *
- *   1. Ten minutes after its time a timestamp is nobody's any more, but for transactions that still read: the safe point rises to there.
- *   2. Each region takes it into its row. From then on no transaction that began at or below it writes there.
- *   3. Their locks go, one after the other. When none is left in any region the safe point is released, and versions are dropped.
+ *   1. The safe point follows the present at a distance of ten minutes, but stays below the startTs of every running transaction.
+ *   2. Each region records the safe point in its metadata. From then on it refuses prewrites with a startTs at or below it.
+ *   3. The remaining locks of such transactions are resolved. When no region has one left, PD releases the safe point, and compaction
+ *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
  */
 import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
 import type { SafePoints } from '../rpc/messages/calls.js';
 import { coverAll, type KnownRoute } from './routes.js';
 
 export const HISTORY_MS = 600_000;
-/** The safe point moves in so many steps during that time. Each step is an entry in the log of every region. */
+/** The safe point advances in this many steps per history period, because each step costs one Raft entry in every region. */
 export const HISTORY_STEPS = 10;
 
 export interface HistoryFacts {
-  /** Of the control plane, wall milliseconds. */
+  /** PD's time, in milliseconds since 1970. */
   readonly nowMs: number;
-  /** The oldest timestamp at which somebody may still read; 0: there is none. */
+  /** The oldest timestamp at which a client may still read, or 0 if there is none. */
   readonly oldestRead: number;
   readonly routes: readonly KnownRoute[];
   /** Default: HISTORY_MS. */
@@ -26,9 +27,9 @@ export interface HistoryFacts {
 const stepOf = ({ historyMs = HISTORY_MS }: HistoryFacts): number =>
   timestampOf(EPOCH_MS + historyMs / HISTORY_STEPS);
 
-/** Never less than `present`. */
+/** Returns the next safe points. They are never lower than `present`. */
 export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePoints {
-  // Whose leader is silent may have locks, or keep what an application wrote.
+  // A region that has not reported may hold locks, or history that must be kept after a migration.
   if (!coverAll(facts.routes)) return present;
   const safePoint = nextSafePoint(present, facts);
   const released = releasedBy(facts.routes);
@@ -41,14 +42,14 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
 }
 
 function nextSafePoint({ safePoint }: SafePoints, facts: HistoryFacts): number {
-  // An operator has to agree first that old versions go.
+  // A migrated region keeps the application's old versions until an operator runs `nokv regions drop-history`.
   if (facts.routes.some(({ status }) => status?.keepsHistory === true)) return safePoint;
   const old = timestampOf(facts.nowMs - (facts.historyMs ?? HISTORY_MS));
   const next = facts.oldestRead === 0 ? old : Math.min(old, facts.oldestRead - 1);
   return next >= safePoint + stepOf(facts) ? next : safePoint;
 }
 
-/** No region has a lock of a transaction that began at or below, and none will get one. */
+/** Returns the highest timestamp such that no region holds, or can still accept, a lock with a startTs at or below it. */
 function releasedBy(routes: readonly KnownRoute[]): number {
   let released = Number.POSITIVE_INFINITY;
   for (const { status } of routes) {

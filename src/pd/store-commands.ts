@@ -1,4 +1,4 @@
-/** What operators want of whole stores: that one gives away all it has, takes replicas again, or is forgotten. */
+/** Operator commands on whole stores: drain a store, cancel the drain, and remove an empty store from the registry. */
 import { NokvError } from '../base/errors.js';
 import type { ReportedStore, StoresCall } from '../rpc/messages/stores-report.js';
 import { reportStores } from './cluster-view.js';
@@ -11,10 +11,10 @@ export class StoreOrders {
   readonly #registry: Registry;
   readonly #write: (rows: readonly PdRow[]) => Promise<void>;
   readonly #deadMs: number;
-  /** Store ids, as they are durable. */
+  /** The ids of the drained stores, as persisted. */
   readonly #drained: Set<number>;
 
-  /** `write` rejects when this member leads no more. @throws FormatError, CorruptionError */
+  /** `write` rejects once this member has lost the leadership. @throws FormatError, CorruptionError */
   constructor(
     registry: Registry,
     rows: readonly PdRow[],
@@ -35,7 +35,7 @@ export class StoreOrders {
     return reportStores(this.#registry, this.#drained, this.#deadMs, nowMs);
   }
 
-  /** Resolves when it is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; as `write` */
+  /** Runs a command, and resolves when its effect is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; as `write` */
   async take({ step, storeId }: StoresCall, nowMs: number): Promise<void> {
     if (step === 'look') return;
     const store = this.report(nowMs).find((one) => one.storeId === storeId);
@@ -53,7 +53,10 @@ export class StoreOrders {
   }
 }
 
-/** `isComplete`: the leaders of all regions have reported. @throws NokvError NOKV_INVALID */
+/**
+ * Checks that a store may be removed. `isComplete` says that the leaders of all regions have reported.
+ * @throws NokvError NOKV_INVALID
+ */
 function mustBeEmpty({ storeId, replicas, silentMs }: ReportedStore, isComplete: boolean): void {
   if (replicas > 0) {
     const some = replicas === 1 ? '1 replica' : `${replicas} replicas`;

@@ -30,7 +30,7 @@ describe('Ids', () => {
   });
 
   it.each([0, -1, 0.5, 1e9])('are not %d', (count) => {
-    expect(() => new Ids(0).take(count)).toThrow(/so many ids, or so few/);
+    expect(() => new Ids(0).take(count)).toThrow(/count is out of range/);
   });
 });
 

@@ -101,6 +101,6 @@ describe('Timestamps', () => {
   });
 
   it.each([0, -1, 1.5, TIMESTAMPS_MAX + 1, Number.NaN])('are not %d', (count) => {
-    expect(() => begin().take({ count, above: 0 })).toThrow(/so many timestamps, or so few/);
+    expect(() => begin().take({ count, above: 0 })).toThrow(/count is out of range/);
   });
 });

@@ -1,9 +1,10 @@
 /**
- * What was read and written where, for some hours: a bounded memory of the control plane's leader, which begins anew with the next one.
+ * The history of reads and writes by key range, for the heat map of the dashboard. The PD leader keeps six hours in memory, and a
+ * new leader starts with an empty history.
  *
- * A span is a minute. Its rows are pieces of the keys: one for each region, or for several neighbours where there are more than ROWS_MAX.
- * So it has at most SPANS_MAX * ROWS_MAX * (16 + KEY_BYTES_MAX and some) bytes, 15 MB; usually the rows of most spans begin with the same
- * keys, which they share: 2 MB.
+ * Time is divided into spans of one minute. A span has one row per region, or per group of adjacent regions if there are more
+ * than ROWS_MAX. The history therefore takes at most about SPANS_MAX * ROWS_MAX * (16 + KEY_BYTES_MAX) bytes plus overhead, or 15
+ * MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Traffic } from '../../rpc/messages/calls.js';
@@ -13,47 +14,47 @@ export const SPAN_MS = 60_000;
 /** Six hours. */
 const SPANS_MAX = 360;
 export const ROWS_MAX = 256;
-/** The beginning of a key is enough to say where a row begins. */
+/** A row boundary keeps only this prefix of its key. */
 const KEY_BYTES_MAX = 64;
-/** Stores tell averages of ten seconds. */
-const LOOK_MS = 10_000;
+/** The sampling interval. Stores report traffic as averages over ten seconds. */
+const SAMPLE_MS = 10_000;
 
 export const MEASURES = ['writtenBytes', 'readBytes', 'writes', 'reads'] as const;
 export type Measure = (typeof MEASURES)[number];
 
 interface Span {
-  /** Wall time. */
+  /** The start of the span, in milliseconds since 1970. */
   readonly fromMs: number;
-  /** Where the rows begin, in order; the first one has all keys before the second. */
+  /** The start key of each row, in order. The first row includes all keys before the second. */
   readonly starts: readonly Uint8Array[];
-  /** Sums, row by row, each with its measures. */
+  /** The sums of the samples: for each row, one number per measure. */
   readonly sums: Float32Array;
-  looks: number;
+  samples: number;
 }
 
-/** A second, of each measure, on rows that all spans have in common. */
+/** The rates per second of one measure, resampled to rows that all spans share. */
 export interface History {
   readonly starts: readonly Uint8Array[];
   readonly spans: readonly { readonly fromMs: number; readonly values: Float32Array }[];
 }
 
 export class TrafficHistory {
-  /** The oldest one first. */
+  /** Oldest first. */
   #spans: Span[];
-  #lookedMs: number;
+  #sampledMs: number;
 
   constructor() {
     this.#spans = [];
-    this.#lookedMs = Number.NEGATIVE_INFINITY;
+    this.#sampledMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Whenever somebody has reported. `nowMs`: monotonic; `wallMs`: the same moment. */
+  /** Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock. */
   look(routes: readonly KnownRoute[], nowMs: number, wallMs: number): void {
-    if (nowMs - this.#lookedMs < LOOK_MS || routes.length === 0) return;
-    this.#lookedMs = nowMs;
+    if (nowMs - this.#sampledMs < SAMPLE_MS || routes.length === 0) return;
+    this.#sampledMs = nowMs;
     const fromMs = wallMs - (wallMs % SPAN_MS);
     let span = this.#spans.at(-1);
-    // A clock that was set back goes on in the span that there is.
+    // If the clock was set back, sampling continues in the latest span.
     if (span === undefined || fromMs > span.fromMs) {
       span = newSpan(fromMs, routes, span?.starts);
       this.#spans.push(span);
@@ -81,19 +82,19 @@ function newSpan(
 ): Span {
   const step = Math.ceil(routes.length / ROWS_MAX);
   const firsts = routes.filter((_, i) => i % step === 0);
-  // Copies: a report lies in memory with others.
+  // The keys are copied, because they are views of a larger network buffer.
   const own = firsts.map(({ route }) => beginningOf(route.start ?? NO_KEY, KEY_BYTES_MAX).slice());
   const isSame =
     own.length === before.length &&
     own.every((key, i) => compareArrays(key, before[i] as Uint8Array) === 0);
   const starts = isSame ? before : own;
-  return { fromMs, starts, sums: new Float32Array(starts.length * MEASURES.length), looks: 0 };
+  return { fromMs, starts, sums: new Float32Array(starts.length * MEASURES.length), samples: 0 };
 }
 
-/** Regions that were split or merged meanwhile count where they begin. */
+/** Adds one sample. A region that was split or merged during the span counts for the row that contains its start key. */
 function add(span: Span, routes: readonly KnownRoute[]): void {
   const { starts, sums } = span;
-  span.looks++;
+  span.samples++;
   let row = 0;
   for (const { route, status } of routes) {
     const start = route.start ?? NO_KEY;
@@ -111,7 +112,7 @@ function addTraffic(sums: Float32Array, at: number, traffic: Traffic): void {
   });
 }
 
-/** Of all spans, as many as there may be rows. */
+/** Returns the row boundaries of all spans together, thinned to at most ROWS_MAX. */
 function commonStarts(spans: readonly Span[]): readonly Uint8Array[] {
   const lists = new Set(spans.map(({ starts }) => starts));
   const sorted = [...lists].flat().sort(compareArrays);
@@ -122,7 +123,7 @@ function commonStarts(spans: readonly Span[]): readonly Uint8Array[] {
   return all.filter((_, i) => i % step === 0);
 }
 
-/** What a row of the span had is shared by all that lie within it now. */
+/** Resamples a span to the common rows. The rate of each of its rows is divided evenly among the common rows inside it. */
 function spread(span: Span, measure: number, starts: readonly Uint8Array[]): Float32Array {
   const values = new Float32Array(starts.length);
   let from = 0;
@@ -131,10 +132,10 @@ function spread(span: Span, measure: number, starts: readonly Uint8Array[]): Flo
     let to = from;
     while (to < starts.length && (next === undefined || isBefore(starts[to], next))) to++;
     const sum = span.sums[row * MEASURES.length + measure] as number;
-    // Rows that were put together have one beginning.
+    // If the thinning removed every boundary inside this row, its rate goes to the common row that contains it.
     const [first, count] = to > from ? [from, to - from] : [Math.max(0, from - 1), 1];
     for (let i = first; i < first + count; i++) {
-      values[i] = (values[i] as number) + sum / span.looks / count;
+      values[i] = (values[i] as number) + sum / span.samples / count;
     }
     from = to;
   });
@@ -144,7 +145,7 @@ function spread(span: Span, measure: number, starts: readonly Uint8Array[]): Flo
 const isBefore = (a: Uint8Array | undefined, b: Uint8Array): boolean =>
   a !== undefined && compareArrays(a, b) < 0;
 
-/** At most so many bytes of the key, and no part of a character: what is text stays text. */
+/** Returns a prefix of at most `bytesMax` bytes that does not end inside a UTF-8 character. */
 export function beginningOf(key: Uint8Array, bytesMax: number): Uint8Array {
   if (key.length <= bytesMax) return key;
   let end = bytesMax;

@@ -1,4 +1,4 @@
-/** What the page of the control plane is told, as JSON: the page and views.ts share these types. Keys are text for people. */
+/** The JSON that PD sends to its dashboard page. The page and views.ts share these types. Keys are formatted for display. */
 import type {
   ReportedOperator,
   ReportedStore,
@@ -9,35 +9,35 @@ export type { ReportedOperator, ReportedStore };
 
 export interface ClusterView extends StoresReport {
   readonly clusterId: string;
-  /** In the order of their keys. Lists, for there may be ten thousand. */
+  /** The regions in key order. Each is a tuple, which keeps the response small for ten thousand regions. */
   readonly regions: readonly RegionView[];
 }
 
 export type RegionView = readonly [
   id: number,
-  /** '': no bound. */
+  /** An empty string means that the range is unbounded on that side. */
   start: string,
   end: string,
-  /** Store id; 0: none leads. */
+  /** The store id of the leader, or 0 if there is none. */
   leader: number,
   stores: readonly number[],
   bytes: number,
-  /** These four a second. */
+  /** This and the next three fields are rates per second. */
   writes: number,
   reads: number,
   writtenBytes: number,
   readBytes: number,
-  /** '': none. */
+  /** An empty string means that the region is healthy. */
   problem: string,
 ];
 
 export interface TrafficView {
   readonly spanMs: number;
-  /** Wall time at which each span begins. */
+  /** The start of each span, in milliseconds since 1970. */
   readonly from: readonly number[];
-  /** Where the rows begin; the first one has all keys before the second. */
+  /** The start key of each row. The first row includes all keys before the second. */
   readonly starts: readonly string[];
-  /** Span by span a byte for each row, in base64: b stands for about 2^(b / levelsPerDoubling) - 1 a second. */
+  /** One byte per row for each span, in base64. A byte b stands for a rate of about 2^(b / levelsPerDoubling) - 1 per second. */
   readonly levels: string;
   readonly levelsPerDoubling: number;
 }

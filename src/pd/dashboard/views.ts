@@ -1,4 +1,4 @@
-/** What the page of the control plane shows, as plain data that becomes JSON. Keys are text for people, and cut when they are long. */
+/** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
 import { readableKey } from '../../base/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
 import type { StoresReport } from '../../rpc/messages/stores-report.js';
@@ -14,13 +14,13 @@ import {
 } from './traffic-history.js';
 import type { ClusterView, RegionView, TrafficView } from './view-types.js';
 
-/** The name of the first one; those of the others are measures of traffic. */
+/** The name of the view of stores and regions. The other views are named after the traffic measures. */
 export const CLUSTER_VIEW = 'cluster';
 
-/** Of 255 levels that go up to 2^42. */
+/** With six levels per doubling, one byte covers rates up to 2^42. */
 const LEVELS_PER_DOUBLING = 6;
 const KEY_LENGTH_MAX = 120;
-/** Entries that a member may be behind while others write. */
+/** A follower is shown as lagging when it is more than this many entries behind its leader. */
 const LAG_MAX = 100;
 
 export function clusterView(
@@ -54,7 +54,7 @@ const NOTHING = [0, 0, 0, 0] as const;
 
 const inOrder = (a: number, b: number): number => a - b;
 
-/** As its leader sees it. */
+/** Describes what is wrong with a region according to its leader, or returns an empty string. */
 function problemOf({ route, status }: KnownRoute): string {
   const { progress = [], lastIndex = 0 } = status ?? {};
   const named = (some: readonly { readonly storeId: number }[]): string =>
@@ -78,7 +78,7 @@ function shown(key: Uint8Array | undefined): string {
   return beginning.length < key.length ? `${text}...` : text;
 }
 
-/** @throws NokvError NOKV_NOT_FOUND for a name that is no measure */
+/** Returns the heat map of one measure. @throws NokvError NOKV_NOT_FOUND for an unknown measure */
 export function trafficView(history: TrafficHistory, name: string): TrafficView {
   if (!isMeasure(name)) {
     throw new NokvError('NOKV_NOT_FOUND', `There is no view "${name}"`, {

@@ -1,4 +1,4 @@
-/** The way to one member of the control plane: a connection that is made again whenever it breaks. */
+/** A store's connection to one PD member. It reconnects with exponential backoff whenever it breaks. */
 import type { Env } from '../../base/env.js';
 import { addressOf } from '../../rpc/address.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
@@ -10,7 +10,7 @@ import {
 } from '../../rpc/messages/cluster-record.js';
 import type { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 
-/** Between two attempts to connect; each wait is twice as long as the one before. */
+/** The pause between connection attempts starts here and doubles up to the maximum. */
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
 
@@ -22,11 +22,14 @@ export class PdConnection {
   readonly #onOpen: () => void;
   readonly #records: Promise<RecordHolder> | undefined;
   #connection: ClientConnection | undefined;
-  /** Somebody gave up waiting then: until it says something it is as good as gone. Monotonic; -1: nobody did. */
+  /**
+   * When a request last timed out on this connection, in monotonic milliseconds, or -1. The connection is not used until data
+   * arrives.
+   */
   #silentMs: number;
   #backoffMs: number;
-  /** Each reason is told once. */
-  #toldReason: string;
+  /** The last failure that was logged. The same failure is not logged again. */
+  #loggedReason: string;
   #isClosed: boolean;
 
   constructor(
@@ -46,18 +49,18 @@ export class PdConnection {
     this.#connection = undefined;
     this.#silentMs = -1;
     this.#backoffMs = BACKOFF_MS_MIN;
-    this.#toldReason = '';
+    this.#loggedReason = '';
     this.#isClosed = false;
     void this.#connect();
   }
 
-  /** May it be asked, and is it likely to answer? */
+  /** True if the connection is open and the member has not been silent since a request timed out. */
   get isTalking(): boolean {
     const connection = this.#connection;
     return connection !== undefined && connection.caller.channel.heardMs > this.#silentMs;
   }
 
-  /** Of the member; 0: not known yet. */
+  /** The store id of the member, or 0 while there is no connection. */
   get storeId(): number {
     return this.#connection?.caller.node.storeId ?? 0;
   }
@@ -69,15 +72,15 @@ export class PdConnection {
 
   /** Why the last connection failed; '' while one is open. */
   get failure(): string {
-    return this.#toldReason;
+    return this.#loggedReason;
   }
 
-  /** Requires: isTalking. */
+  /** Sends a request. Requires `isResponsive`. */
   ask(asker: Asker): void {
     this.#connection?.ask(asker);
   }
 
-  /** Has it said anything since then? If not, it is not asked before it does. */
+  /** Returns true if the member has sent nothing since `sinceMs`. In that case it gets no more requests until it sends something. */
   doubt(sinceMs: number): boolean {
     const heardMs = this.#connection?.caller.channel.heardMs ?? sinceMs;
     if (heardMs <= sinceMs) this.#silentMs = this.#env.clock.monotonicMs();
@@ -104,18 +107,18 @@ export class PdConnection {
       this.#connection = connection;
       this.#silentMs = -1;
       this.#backoffMs = BACKOFF_MS_MIN;
-      this.#tell('info', '');
+      this.#logOnce('info', '');
       this.#onOpen();
     } catch (error) {
       this.#lost(error);
     }
   }
 
-  /** Half of the wait is drawn, so that stores do not call in step. */
+  /** Schedules a reconnect. Half of the pause is random, so that the stores do not all reconnect at once. */
   #lost(reason: unknown): void {
     this.#connection = undefined;
     if (this.#isClosed) return;
-    this.#tell('warn', reason instanceof Error ? reason.message : String(reason));
+    this.#logOnce('warn', reason instanceof Error ? reason.message : String(reason));
     const half = this.#backoffMs / 2;
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MS_MAX);
     this.#env.clock.setTimer(half + (half * this.#env.random.u32()) / 2 ** 32, () => {
@@ -123,14 +126,14 @@ export class PdConnection {
     });
   }
 
-  #tell(level: 'info' | 'warn', reason: string): void {
-    if (reason === this.#toldReason) return;
-    this.#toldReason = reason;
+  #logOnce(level: 'info' | 'warn', reason: string): void {
+    if (reason === this.#loggedReason) return;
+    this.#loggedReason = reason;
     const event = level === 'info' ? 'connected to' : 'no connection to';
     this.#env.log.write(level, `${event} the control plane`, { address: this.address, reason });
   }
 
-  /** Who waits for an answer hears that there will be none. Idempotent. */
+  /** Closes the connection and fails the pending requests. Idempotent. */
   close(): void {
     this.#isClosed = true;
     this.#connection?.caller.close();

@@ -1,9 +1,9 @@
 /**
- * How a store reaches the control plane, on the path of every write. It has a connection to each member, asks the one that leads, and finds
- * the next one when that is silent, or says that it leads no more.
+ * A store's client of PD, which is on the path of every write. It keeps a connection to each member and sends requests to the
+ * leader. It tries another member when the leader is silent or reports that it no longer leads.
  *
- * Timestamps that are wanted in one turn travel as one question. No stock is kept: a timestamp is later than everything that was given out
- * before the call, so the question has to leave after it.
+ * The timestamps that callers need in one turn of the event loop are fetched with one request. Timestamps are never prefetched: a
+ * timestamp must be later than everything that was allocated before the call, so the request must be sent after the call.
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
@@ -30,24 +30,27 @@ import {
 import { TIMESTAMPS_MAX } from '../tso/timestamps.js';
 
 export interface PdLinkOptions {
-  /** Of all members. */
+  /** The addresses of all PD members. */
   readonly addresses: readonly string[];
-  /** Who asks: of which cluster may change. */
+  /** Returns the identity and credentials of this store. It is a function because the cluster id can change after the start. */
   readonly identity: () => Omit<CallerIdentity, 'wantedStoreId' | 'address' | 'records'>;
   /** Checks the cluster record of each member. Connections wait for it. */
   readonly records?: Promise<RecordHolder>;
   /** Receives the cluster record of the PD leader whenever it has accepted a report. */
   readonly onReported?: (record: ClusterRecord) => void;
-  /** How long timestamps are waited for; default 500. */
+  /** The timeout of a timestamp request in milliseconds. Default: 500. */
   readonly timestampMs?: number;
 }
 
-/** Writes to single rows wait for it when nobody answers. Less, and a busy machine counts as a dead control plane. */
+/** A write waits this long for PD before its region continues without PD. With less, a busy machine would count as a PD outage. */
 const TIMESTAMP_MS = 500;
-/** After so long without a word another member is asked, if there is one; and nobody is waited for when none is connected. */
+/**
+ * After this long without a response, a request moves to another member. If no member is reachable, the request fails at that
+ * point.
+ */
 const SILENT_MS = 100;
 const REPORT_MS = 1_000;
-/** An election is under way, or a member has too much to do. */
+/** The pause before a retry while PD elects a leader or is busy. */
 const RETRY_MS = 10;
 const HOPS_MAX = 3;
 
@@ -59,16 +62,16 @@ export class PdLink implements Pd, QuestionOwner {
   /** Why PD refused the last report. Each reason is logged once. */
   #refusal: string;
   #leader: PdConnection | undefined;
-  /** Who is asked next while nobody is known to lead. */
+  /** The index of the member to try next while the leader is unknown. */
   #next: number;
-  /** It takes more until it leaves. */
-  #gathering: TimestampQuestion | undefined;
-  /** To be asked again when there is a connection, or later. */
+  /** The timestamp request that later callers can join until it is sent. */
+  #openBatch: TimestampQuestion | undefined;
+  /** Requests that wait for a connection or for the retry timer. */
   #idle: Question[];
   #isRetryDue: boolean;
   #isClosed: boolean;
 
-  /** Connects at once, and until `close`. Requires addresses that `addressOf` reads. */
+  /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */
   constructor(env: Env, options: PdLinkOptions) {
     const { addresses, identity, records, timestampMs = TIMESTAMP_MS } = options;
     this.#onReported = options.onReported;
@@ -77,14 +80,14 @@ export class PdLink implements Pd, QuestionOwner {
     this.#timestampMs = timestampMs;
     this.#leader = undefined;
     this.#next = 0;
-    this.#gathering = undefined;
+    this.#openBatch = undefined;
     this.#idle = [];
     this.#isRetryDue = false;
     this.#isClosed = false;
     const outbox = new TurnOutbox(env.clock);
     const caller = (): CallerIdentity => ({ ...identity(), wantedStoreId: 0 });
     const onOpen = (): void => {
-      this.#goOn();
+      this.#resendIdle();
     };
     this.#connections = addresses.map(
       (address) => new PdConnection(env, outbox, address, caller, onOpen, records),
@@ -94,29 +97,29 @@ export class PdLink implements Pd, QuestionOwner {
   timestamps(count: number, above: number): Promise<number> {
     return new Promise((resolve, reject) => {
       const waiter = { count, above, resolve, reject };
-      const gathering = this.#gathering;
-      const hasRoom = gathering !== undefined && gathering.count + count <= TIMESTAMPS_MAX;
-      if (hasRoom && !gathering.hasLeft && !gathering.isSettled) {
-        gathering.add(waiter);
+      const batch = this.#openBatch;
+      const hasRoom = batch !== undefined && batch.count + count <= TIMESTAMPS_MAX;
+      if (hasRoom && !batch.hasLeft && !batch.isSettled) {
+        batch.add(waiter);
         return;
       }
-      const question = new TimestampQuestion(this);
-      question.add(waiter);
-      this.#gathering = question;
-      this.#begin(question, this.#timestampMs);
+      const request = new TimestampQuestion(this);
+      request.add(waiter);
+      this.#openBatch = request;
+      this.#begin(request, this.#timestampMs);
     });
   }
 
-  /** The first of `count` numbers that were never given out before. @throws (rejects) as `report` */
+  /** Allocates `count` new ids and returns the first. @throws (rejects) if PD refuses or does not respond in time */
   async ids(count: number): Promise<number> {
-    const result = await this.#askFor(() => ({ kind: 'ids', count }));
+    const result = await this.#call(() => ({ kind: 'ids', count }));
     return result.kind === 'numbers' ? result.first : 0;
   }
 
   async report(status: NodeStatus, oldest: number): Promise<SafePoints> {
     const { clock } = this.#env;
     const takenMs = clock.monotonicMs();
-    const result = await this.#askFor(() => {
+    const result = await this.#call(() => {
       const waitedMs = Math.floor(clock.monotonicMs() - takenMs);
       return { kind: 'report', status: withClockAdvanced(status, waitedMs), oldest };
     });
@@ -124,67 +127,70 @@ export class PdLink implements Pd, QuestionOwner {
   }
 
   async stores(call: StoresCall): Promise<StoresReport> {
-    const result = await this.#askFor(() => call);
+    const result = await this.#call(() => call);
     return result.kind === 'stores' ? result : { stores: [], operators: [] };
   }
 
-  /** The text of a view. @throws (rejects) likewise */
+  /** Returns a dashboard view as JSON text. @throws (rejects) as `ids` */
   async view(name: string): Promise<string> {
-    const result = await this.#askFor(() => ({ kind: 'view', name }));
+    const result = await this.#call(() => ({ kind: 'view', name }));
     return result.kind === 'view' ? result.json : '';
   }
 
-  #askFor(call: () => Call): Promise<Result> {
+  #call(call: () => Call): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#begin(new SingleQuestion(this, call, resolve, reject), REPORT_MS);
     });
   }
 
-  #begin(question: Question, patienceMs: number): void {
+  #begin(request: Question, timeoutMs: number): void {
     if (this.#isClosed) {
-      question.reject(new ClosedError('ask the control plane', 'node'));
+      request.reject(new ClosedError('ask the control plane', 'node'));
       return;
     }
-    const firstMs = Math.min(patienceMs, SILENT_MS);
-    this.#waitFor(question, firstMs, () => {
-      if (question.isSettled) return;
-      if (patienceMs > firstMs && this.#hasHope(question)) {
-        this.#waitFor(question, patienceMs - firstMs, () => {
-          this.#expire(question);
+    const firstMs = Math.min(timeoutMs, SILENT_MS);
+    this.#waitFor(request, firstMs, () => {
+      if (request.isSettled) return;
+      if (timeoutMs > firstMs && this.#mayBeAnswered(request)) {
+        this.#waitFor(request, timeoutMs - firstMs, () => {
+          this.#expire(request);
         });
-      } else this.#expire(question);
+      } else this.#expire(request);
     });
-    this.#ask(question);
+    this.#send(request);
   }
 
-  /** In a process that stood still timers come first, and then what has arrived: the answer may be there. */
-  #waitFor(question: Question, ms: number, onEnd: () => void): void {
+  /**
+   * Runs `onEnd` one turn after the timer. After a pause of the process, timers fire before pending input is read, and that input
+   * may hold the response.
+   */
+  #waitFor(request: Question, ms: number, onEnd: () => void): void {
     const { clock } = this.#env;
-    question.timer = clock.setTimer(ms, () => {
+    request.timer = clock.setTimer(ms, () => {
       void clock.nextTurn().then(onEnd);
     });
   }
 
-  /** May somebody still answer it? From one that is silent it goes on to another one. */
-  #hasHope(question: Question): boolean {
-    const { connection, askedMs } = question;
+  /** True if a member may still respond to the request. If its current member is silent, the request is sent to another one. */
+  #mayBeAnswered(request: Question): boolean {
+    const { connection, askedMs } = request;
     const isOther = (one: PdConnection): boolean => one !== connection && one.isTalking;
     if (connection === undefined || !this.#connections.some(isOther)) {
       return this.#choose() !== undefined;
     }
     if (connection.doubt(askedMs)) {
-      this.#follow(connection, 0);
-      this.#ask(question);
+      this.#updateLeader(connection, 0);
+      this.#send(request);
     }
     return true;
   }
 
-  #ask(question: Question): void {
+  #send(request: Question): void {
     const connection = this.#choose();
-    question.connection = connection;
-    question.askedMs = this.#env.clock.monotonicMs();
-    if (connection === undefined) this.#idle.push(question);
-    else connection.ask(question);
+    request.connection = connection;
+    request.askedMs = this.#env.clock.monotonicMs();
+    if (connection === undefined) this.#idle.push(request);
+    else connection.ask(request);
   }
 
   #choose(): PdConnection | undefined {
@@ -197,62 +203,62 @@ export class PdLink implements Pd, QuestionOwner {
     return undefined;
   }
 
-  /** Those that have waited for a connection, or for an election, go on. */
-  #goOn(): void {
+  /** Resends the requests that waited for a connection or an election. */
+  #resendIdle(): void {
     const idle = this.#idle;
     this.#idle = [];
-    for (const question of idle) if (!question.isSettled) this.#ask(question);
+    for (const request of idle) if (!request.isSettled) this.#send(request);
   }
 
-  #askLater(question: Question): void {
-    question.hops = 0;
-    this.#idle.push(question);
+  #retryLater(request: Question): void {
+    request.hops = 0;
+    this.#idle.push(request);
     if (this.#isRetryDue) return;
     this.#isRetryDue = true;
     this.#env.clock.setTimer(RETRY_MS, () => {
       this.#isRetryDue = false;
-      this.#goOn();
+      this.#resendIdle();
     });
   }
 
-  answered(question: Question, { result, failure }: Answer): void {
-    const { connection } = question;
+  answered(request: Question, { result, failure }: Answer): void {
+    const { connection } = request;
     if (result !== undefined) {
       this.#leader = connection;
       if (result.kind === 'report' && connection !== undefined) {
         this.#onReported?.(connection.record);
       }
-      if (this.#settle(question)) question.resolve(result);
+      if (this.#finish(request)) request.resolve(result);
       return;
     }
-    if (question.isSettled || failure === undefined) return;
+    if (request.isSettled || failure === undefined) return;
     const error = errorOf(failure);
-    question.lastFailure = error;
+    request.lastFailure = error;
     if (failure.code === 'NOKV_REFUSED' && failure.message !== this.#refusal) {
       this.#refusal = failure.message;
       this.#env.log.write('error', 'refused by the control plane', { reason: failure.message });
     }
     if (failure.code === 'NOKV_BUSY') {
-      this.#askLater(question);
+      this.#retryLater(request);
     } else if (failure.isRetryable) {
-      this.#follow(connection, Number(failure.details['leaderStore'] ?? 0));
-      this.#askAgain(question);
-    } else if (question instanceof TimestampQuestion && question.waiters.length > 1) {
-      this.#askOneByOne(question);
-    } else if (this.#settle(question)) {
-      question.reject(error);
+      this.#updateLeader(connection, Number(failure.details['leaderStore'] ?? 0));
+      this.#retry(request);
+    } else if (request instanceof TimestampQuestion && request.waiters.length > 1) {
+      this.#sendSeparately(request);
+    } else if (this.#finish(request)) {
+      request.reject(error);
     }
   }
 
-  unanswered(question: Question, reason: Error): void {
-    if (question.isSettled) return;
-    question.lastFailure = reason;
-    this.#follow(question.connection, 0);
-    this.#askAgain(question);
+  unanswered(request: Question, reason: Error): void {
+    if (request.isSettled) return;
+    request.lastFailure = reason;
+    this.#updateLeader(request.connection, 0);
+    this.#retry(request);
   }
 
-  /** `asked` does not lead; `leaderStore` does, or nobody. */
-  #follow(asked: PdConnection | undefined, leaderStore: number): void {
+  /** Updates the presumed leader after `asked` turned out not to lead. `leaderStore` is that member's hint, or 0. */
+  #updateLeader(asked: PdConnection | undefined, leaderStore: number): void {
     const leader = this.#connections.find(
       ({ storeId }) => leaderStore > 0 && storeId === leaderStore,
     );
@@ -264,54 +270,54 @@ export class PdLink implements Pd, QuestionOwner {
     }
   }
 
-  #askAgain(question: Question): void {
+  #retry(request: Question): void {
     if (this.#isClosed) {
-      if (this.#settle(question)) question.reject(new ClosedError('ask the control plane', 'node'));
+      if (this.#finish(request)) request.reject(new ClosedError('ask the control plane', 'node'));
       return;
     }
-    const isNext = this.#choose() !== question.connection;
-    if (!isNext || ++question.hops > HOPS_MAX) this.#askLater(question);
-    else this.#ask(question);
+    const isNext = this.#choose() !== request.connection;
+    if (!isNext || ++request.hops > HOPS_MAX) this.#retryLater(request);
+    else this.#send(request);
   }
 
-  /** One of them wants what cannot be: the others need not suffer. */
-  #askOneByOne(question: TimestampQuestion): void {
-    if (!this.#settle(question)) return;
-    for (const waiter of question.waiters) {
+  /** PD refused a combined request because of one invalid part. Sends the parts separately, so that only that caller fails. */
+  #sendSeparately(request: TimestampQuestion): void {
+    if (!this.#finish(request)) return;
+    for (const waiter of request.waiters) {
       const own = new TimestampQuestion(this);
       own.add(waiter);
       this.#begin(own, this.#timestampMs);
     }
   }
 
-  #expire(question: Question): void {
-    if (!this.#settle(question)) return;
-    const { connection, askedMs, lastFailure } = question;
-    if (connection?.doubt(askedMs) === true) this.#follow(connection, 0);
+  #expire(request: Question): void {
+    if (!this.#finish(request)) return;
+    const { connection, askedMs, lastFailure } = request;
+    if (connection?.doubt(askedMs) === true) this.#updateLeader(connection, 0);
     const unreached = this.#connections.every(({ failure }) => failure !== '');
     const why =
       lastFailure?.message ??
       (unreached ? this.#connections[0]?.failure : undefined) ??
       'no answer in time';
     const hint =
-      'What needs no order between regions goes on; see that "nokv pd" runs, and its log';
+      'Check that "nokv pd" runs, and read its log. Requests that need no timestamp still work';
     const init = { hint, outcome: 'none', retryable: true, cause: lastFailure } as const;
-    question.reject(new TimeoutError(`Cannot ask the control plane: ${why}`, init));
+    request.reject(new TimeoutError(`Cannot ask the control plane: ${why}`, init));
   }
 
-  /** False: it was before. */
-  #settle(question: Question): boolean {
-    if (question.isSettled) return false;
-    question.isSettled = true;
-    question.timer?.cancel();
+  /** Marks a request as finished. Returns false if it had already finished. */
+  #finish(request: Question): boolean {
+    if (request.isSettled) return false;
+    request.isSettled = true;
+    request.timer?.cancel();
     return true;
   }
 
-  /** Who waits is told so. Idempotent. */
+  /** Closes the connections and rejects all pending requests. Idempotent. */
   close(): void {
     this.#isClosed = true;
     for (const connection of this.#connections) connection.close();
-    for (const question of this.#idle) this.#askAgain(question);
+    for (const request of this.#idle) this.#retry(request);
   }
 }
 

@@ -1,24 +1,24 @@
 /**
- * What is asked of the control plane until somebody answers, or its time is over. It may be asked again at any time: what a member did for
- * a question whose answer was lost does no harm.
+ * A request to PD, which is retried until a member responds or the timeout passes. Every such request is safe to repeat: a lost
+ * response at most wastes some timestamps or ids.
  */
 import type { Timer } from '../../base/env.js';
 import type { Answer, Call, Request, Result } from '../../rpc/messages/calls.js';
 import type { Asker } from '../../rpc/net/client-connection.js';
 import type { PdConnection } from './pd-connection.js';
 
-/** Who finds somebody to answer. */
+/** Receives the outcome of each attempt, and decides whether and where to retry. */
 export interface QuestionOwner {
-  answered(question: Question, answer: Answer): void;
-  unanswered(question: Question, reason: Error): void;
+  answered(request: Question, answer: Answer): void;
+  unanswered(request: Question, reason: Error): void;
 }
 
 export abstract class Question implements Asker {
   readonly #owner: QuestionOwner;
-  /** Who is asked now, and since when, monotonic milliseconds. */
+  /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
   connection: PdConnection | undefined;
   askedMs: number;
-  /** From one member to the next without a pause. */
+  /** The number of redirects that were followed without a pause. */
   hops: number;
   timer: Timer | undefined;
   isSettled: boolean;
@@ -34,7 +34,7 @@ export abstract class Question implements Asker {
     this.lastFailure = undefined;
   }
 
-  /** As it goes out. */
+  /** Builds the call for an attempt, at the time when it is sent. */
   protected abstract call(): Call;
   abstract resolve(result: Result): void;
   abstract reject(reason: Error): void;
@@ -53,7 +53,7 @@ export abstract class Question implements Asker {
   }
 }
 
-/** One that one caller waits for. */
+/** A request with a single caller. */
 export class SingleQuestion extends Question {
   /** Builds the call for each attempt. */
   readonly #call: () => Call;
@@ -84,12 +84,15 @@ interface Waiter {
   readonly reject: (reason: Error) => void;
 }
 
-/** All who want timestamps before the question leaves. */
+/** A timestamp request that combines all callers who arrive before it is sent. */
 export class TimestampQuestion extends Question {
   readonly waiters: Waiter[];
   count: number;
   #above: number;
-  /** Later ones have to ask anew: an answer may be older than they are. */
+  /**
+   * True once the request has been sent. Later callers need a new request, because PD may have served this one before they
+   * arrived.
+   */
   hasLeft: boolean;
 
   constructor(owner: QuestionOwner) {

@@ -1,6 +1,6 @@
 /**
- * Stores hold about the same. A replica goes from a store with more to one with less when they differ by more than a twentieth of what a
- * store has on average, and only if the first one still has at least as much as the other then: so nothing ever goes back and forth.
+ * Balances the data size of the stores. A replica moves from a larger store to a smaller one when they differ by more than 5 % of
+ * the average. The source must remain at least as large as the target, so that replicas never move back and forth.
  */
 import { hasRoom, hostOf, hostsOf } from './place.js';
 import { weightOf } from './snapshot.js';
@@ -18,7 +18,7 @@ export function evenSizes(plan: Plan): void {
   }
 }
 
-/** `stores`: the fullest first. */
+/** Proposes one move, and returns false if none is possible. `stores` is sorted largest first. */
 function moveOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number): boolean {
   for (const from of stores) {
     for (const to of [...stores].reverse()) {
@@ -41,7 +41,7 @@ function percent(from: PlannedStore, to: PlannedStore): string {
   return more > 1000 ? 'many times' : `${Math.round(more)} %`;
 }
 
-/** The largest one that fits; rather one that another store leads, whose clients notice nothing. */
+/** Picks the largest region that fits. A region that `from` leads counts half, because moving a follower does not disturb clients. */
 function bestRegion(
   plan: Plan,
   from: PlannedStore,
@@ -54,7 +54,7 @@ function bestRegion(
     const weight = weightOf(region);
     if (weight > weightMax || !plan.isSteady(region)) continue;
     const { voters, leader } = region;
-    // It is to have another one first.
+    // An under-replicated region is repaired first.
     if (voters.length < plan.options.replicas) continue;
     if (!voters.includes(from.storeId) || voters.includes(to.storeId)) continue;
     if ((plan.stores.get(leader)?.copies ?? 0) >= COPIES_MAX || !hasRoom(to, region)) continue;

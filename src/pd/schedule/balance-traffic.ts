@@ -1,13 +1,13 @@
 /**
- * Stores have about as much to do for clients. A store with more gives the lead of a busy region to one with less, and takes that of a
- * quiet one for it: so each goes on to lead as many as before.
+ * Balances client traffic across the stores. A busy store transfers the leadership of a hot region to a less busy store, and
+ * takes over a quiet region in return, so that the leader counts stay balanced.
  */
 import { LEADS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
 
-/** Of what a store has to do on average; and rows a second that are worth it. */
+/** Two stores must differ by this fraction of the average load, and by at least ROWS_MIN rows per second. */
 const TOLERANCE = 0.2;
 const ROWS_MIN = 500;
-/** Of the difference between two stores: with more they would only change places. */
+/** An exchange moves at most this fraction of the difference between two stores. With more, they would only swap roles. */
 const PART_MAX = 0.6;
 
 export function evenTraffic(plan: Plan): void {
@@ -21,7 +21,7 @@ export function evenTraffic(plan: Plan): void {
   }
 }
 
-/** `stores`: the busiest first. */
+/** Proposes one exchange, and returns false if none is possible. `stores` is sorted busiest first. */
 function exchangeOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number): boolean {
   for (const from of stores) {
     for (const to of [...stores].reverse()) {
@@ -30,7 +30,7 @@ function exchangeOne(plan: Plan, stores: readonly PlannedStore[], tolerance: num
       const quiet = from.leaders > to.leaders ? undefined : quietest(plan, to, from);
       if (quiet === undefined && from.leaders <= to.leaders) continue;
       const busy = busiest(plan, from, to, (quiet?.load ?? 0) + PART_MAX * gap);
-      // As much as nothing would change.
+      // The exchange would move too little load to be worthwhile.
       if (busy === undefined || busy.load - (quiet?.load ?? 0) < tolerance / 4) continue;
       const reason = `store ${from.storeId} serves ${rowsText(from)}, store ${to.storeId} ${rowsText(to)}`;
       plan.propose(busy, { kind: 'lead', from: from.storeId, to: to.storeId, reason });
@@ -44,8 +44,8 @@ function exchangeOne(plan: Plan, stores: readonly PlannedStore[], tolerance: num
 
 const rowsText = ({ load }: PlannedStore): string => `${Math.round(load)} rows/s`;
 
-/** Of those that the one could give to the other. */
-function given(plan: Plan, from: PlannedStore, to: PlannedStore): readonly PlannedRegion[] {
+/** Returns the regions whose leadership `from` could transfer to `to` now. */
+function transferable(plan: Plan, from: PlannedStore, to: PlannedStore): readonly PlannedRegion[] {
   return plan.regions.filter(
     (region) =>
       region.leader === from.storeId && region.ready.includes(to.storeId) && plan.isFree(region),
@@ -53,7 +53,7 @@ function given(plan: Plan, from: PlannedStore, to: PlannedStore): readonly Plann
 }
 
 function quietest(plan: Plan, from: PlannedStore, to: PlannedStore): PlannedRegion | undefined {
-  const [first, ...more] = given(plan, from, to);
+  const [first, ...more] = transferable(plan, from, to);
   return more.reduce((a, b) => (b.load < a?.load ? b : a), first as PlannedRegion);
 }
 
@@ -63,6 +63,6 @@ function busiest(
   to: PlannedStore,
   loadMax: number,
 ): PlannedRegion | undefined {
-  const [first, ...more] = given(plan, from, to).filter(({ load }) => load <= loadMax);
+  const [first, ...more] = transferable(plan, from, to).filter(({ load }) => load <= loadMax);
   return more.reduce((a, b) => (b.load > a?.load ? b : a), first as PlannedRegion);
 }

@@ -1,4 +1,4 @@
-/** Stores that an operator empties give away what they lead, and then their replicas. */
+/** Empties the stores that an operator drains. For each region, the leadership moves away first, and then the replica. */
 import { takeFrom } from './place.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 
@@ -15,16 +15,16 @@ export function drainStores(plan: Plan): void {
 
 function drain(plan: Plan, region: PlannedRegion, { storeId }: PlannedStore): void {
   const reason = `store ${storeId} is drained`;
-  const heir = region.leader === storeId ? heirOf(plan, region) : undefined;
-  if (heir !== undefined) {
-    plan.propose(region, { kind: 'lead', from: storeId, to: heir.storeId, reason });
+  const successor = region.leader === storeId ? successorOf(plan, region) : undefined;
+  if (successor !== undefined) {
+    plan.propose(region, { kind: 'lead', from: storeId, to: successor.storeId, reason });
     return;
   }
   takeFrom(plan, region, storeId, reason);
 }
 
-/** The voter with the least to lead. */
-function heirOf(plan: Plan, { ready }: PlannedRegion): PlannedStore | undefined {
+/** Picks the caught-up voter whose store has the fewest leaders. */
+function successorOf(plan: Plan, { ready }: PlannedRegion): PlannedStore | undefined {
   const open = ready.map((id) => plan.stores.get(id)).filter((one) => plan.isOpen(one));
   return open.reduce<PlannedStore | undefined>(
     (best, one) => (best === undefined || one.leaders < best.leaders ? one : best),

@@ -1,4 +1,7 @@
-/** Regions get back what they have lost: replicas on stores that died, that never got their copy, or that somebody took away. */
+/**
+ * Restores the replica count of regions. It replaces replicas on dead stores and on stores that lost their disk, adds missing
+ * replicas, and removes learners that can no longer receive their snapshot.
+ */
 import { placeFor, takeFrom } from './place.js';
 import { SILENT_MS } from './snapshot.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
@@ -8,8 +11,8 @@ import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
  * counts was sent after the members became what they are.
  */
 const SETTLED_MS = 20_000;
-/** A copy does not get to a store that is silent for longer. */
-const LOST_COPY_MS = 60_000;
+/** A learner is removed when its store has been silent for this long. */
+const LOST_LEARNER_MS = 60_000;
 
 export function repairRegions(plan: Plan): void {
   for (const region of plan.regions) {
@@ -43,7 +46,7 @@ function repair(plan: Plan, region: PlannedRegion): void {
   } else plan.propose(region, { kind: 'add', from: 0, to: place.storeId, reason });
 }
 
-/** It gets another one later, when no other store can take it now. */
+/** Moves a replica whose disk was lost. If no other store can take it, the replica is removed, and a later round adds a new one. */
 function replaceLost(plan: Plan, region: PlannedRegion, from: number): void {
   const reason = `store ${from} has lost its disk`;
   const place = placeFor(plan, region, from);
@@ -56,7 +59,7 @@ function replaceDead(plan: Plan, region: PlannedRegion, { storeId, silentMs }: P
   takeFrom(plan, region, storeId, reason);
 }
 
-/** Nothing is under way with it, and nothing can be. */
+/** Handles a region that cannot take an ordinary operator: reports a lost quorum, or removes a learner that is stuck. */
 function explain(plan: Plan, region: PlannedRegion): void {
   const silent = region.voters.filter((id) => (plan.stores.get(id)?.silentMs ?? 0) > SILENT_MS);
   if (2 * silent.length >= region.voters.length && silent.length > 0) {
@@ -72,7 +75,7 @@ function explain(plan: Plan, region: PlannedRegion): void {
       return;
     }
     const silentMs = plan.stores.get(id)?.silentMs ?? 0;
-    if (silentMs <= LOST_COPY_MS) continue;
+    if (silentMs <= LOST_LEARNER_MS) continue;
     const reason = `its copy cannot get there: silent for ${durationText(silentMs)}`;
     plan.propose(region, { kind: 'remove', from: id, to: 0, reason });
     return;

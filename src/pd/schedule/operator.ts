@@ -1,35 +1,40 @@
-/** One thing that the control plane has done for a region: small enough to end by itself, and to be left out when it fails. */
+/**
+ * An operator is one change that PD schedules for one region. The region completes it without further help, and a failed operator
+ * can simply be dropped.
+ */
 
 /**
- *   lead     another store leads
- *   move     a replica goes from one store to another; there are never fewer than before
- *   add      another store gets a replica
- *   remove   a store has none any more
- *   merge    the region becomes part of its neighbour
+ * The kinds of operator:
+ *
+ *   lead     transfers the leadership to another store
+ *   move     moves a replica to another store; the new replica is added before the old one is removed
+ *   add      adds a replica
+ *   remove   removes a replica
+ *   merge    merges the region into an adjacent region
  */
 export type OperatorKind = 'lead' | 'move' | 'add' | 'remove' | 'merge';
 
 export interface Operator {
   readonly kind: OperatorKind;
   readonly regionId: number;
-  /** Store ids; 0: there is none. With `merge` `to` is the other region. */
+  /** The source and target store ids, or 0 where the kind has none. For `merge`, `to` is the id of the target region. */
   readonly from: number;
   readonly to: number;
-  /** In words, for people. */
+  /** Why the operator was planned, for display. */
   readonly reason: string;
 }
 
-/** What should be done, and cannot be: for so many regions, of which this is one. `reason` says why. */
+/** An operator that is needed but impossible; `reason` says why. It stands for `regions` regions, and `regionId` is one of them. */
 export interface Refusal extends Operator {
   readonly regions: number;
 }
 
-/** `region 7 from store 1 to store 4` */
+/** Describes what an operator acts on, for example `region 7 from store 1 to store 4`. */
 export function placeText({ kind, regionId, from, to }: Operator): string {
   if (kind === 'merge') return `region ${regionId} into region ${to}`;
   const source = from === 0 ? '' : ` from store ${from}`;
   return `region ${regionId}${source}${to === 0 ? '' : ` to store ${to}`}`;
 }
 
-/** Does it copy a region to another store? */
+/** True if the operator sends a Raft snapshot to another store. */
 export const isCopy = ({ kind }: Operator): boolean => kind === 'move' || kind === 'add';

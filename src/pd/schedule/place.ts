@@ -1,15 +1,18 @@
-/** Where a replica goes: to another machine than the others, if there is one; and there to the store with the least. */
+/**
+ * Chooses the store for a new replica. It prefers a host that has no replica of the region yet, and then the store with the least
+ * data.
+ */
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
 import type { PicturedStore } from './snapshot.js';
 import { COPIES_MAX } from './plan.js';
 
-/** A store keeps so much of its disk free, beside twice the region. */
+/** A target store must have this much free disk space, plus twice the size of the region. */
 const RESERVE_BYTES = 256 * MIB;
 
 export const hostOf = ({ host, storeId }: PicturedStore): string => host || `store ${storeId}`;
 
-/** Those of all voters but one. */
+/** Returns the hosts of the region's voters, leaving out the voter on store `without`. */
 export function hostsOf(plan: Plan, { voters }: PlannedRegion, without = 0): ReadonlySet<string> {
   const hosts = voters.flatMap((id) => {
     const store = id === without ? undefined : plan.stores.get(id);
@@ -22,14 +25,17 @@ export function hasRoom({ freeBytes }: PicturedStore, { bytes }: PlannedRegion):
   return freeBytes === undefined || freeBytes >= RESERVE_BYTES + 2 * bytes;
 }
 
-/** `leaving`: the store whose replica goes; 0: none. undefined: no store can take one. */
+/**
+ * Returns the best store for a new replica, or undefined if none can take it. `leaving` is the store whose replica is replaced,
+ * or 0.
+ */
 export function placeFor(
   plan: Plan,
   region: PlannedRegion,
   leaving: number,
 ): PlannedStore | undefined {
   const taken = hostsOf(plan, region, leaving);
-  // One that has enough to do comes later: others need not wait for it.
+  // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
   const order = (store: PlannedStore): readonly number[] => [
     Number(taken.has(hostOf(store))),
     Number(store.copies >= COPIES_MAX),
@@ -45,7 +51,7 @@ export function placeFor(
   return best;
 }
 
-/** The first numbers that differ decide. */
+/** Compares two lists of numbers lexicographically. */
 function isLess(a: readonly number[], b: readonly number[]): boolean {
   const i = a.findIndex((number, at) => number !== b[at]);
   return i >= 0 && (a[i] as number) < (b[i] as number);

@@ -1,6 +1,6 @@
 /**
- * What the schedulers have decided so far, and the cluster as it will be then: the next decision counts with it. What is under way
- * already is part of it from the beginning. A plan is small, and made anew all the time.
+ * The result of one scheduling round: the operators chosen so far, and the cluster as it will be once they finish. Each decision
+ * sees the effect of the earlier ones and of the operators that are already running. PD builds a new plan in every round.
  */
 import { isCopy, type Operator, type Refusal } from './operator.js';
 import {
@@ -11,21 +11,21 @@ import {
   weightOf,
 } from './snapshot.js';
 
-/** Replicas that come to a store, or are sent by it, at a time. */
+/** The most snapshots that one store sends or receives at a time. */
 export const COPIES_MAX = 2;
-/** Leaderships that a store gives or takes at a time. */
+/** The most leader transfers that one store takes part in at a time. */
 export const LEADS_MAX = 4;
-/** Of each kind of list: the rest comes with a later plan. */
+/** The limit for each list of a plan. Further operators are left to a later round. */
 const LISTED_MAX = 100;
 
 export interface PlannedStore extends PicturedStore {
-  /** As it will be. */
+  /** The size, replica count and leader count that the store will have after the planned operators. */
   bytes: number;
   replicas: number;
   leaders: number;
-  /** Of the regions that it leads, rows a second. */
+  /** The load of the regions that the store will lead, in rows per second. */
   load: number;
-  /** Under way there. */
+  /** The snapshots and leader transfers that are running or planned on this store. */
   copies: number;
   leads: number;
 }
@@ -33,7 +33,7 @@ export interface PlannedStore extends PicturedStore {
 export interface PlannedRegion extends PicturedRegion {
   leader: number;
   voters: readonly number[];
-  /** Something is under way, or was a moment ago. */
+  /** True if the region has a running or planned operator, or is in its cooldown after one. */
   isBusy: boolean;
 }
 
@@ -41,30 +41,30 @@ export class Plan {
   readonly options: ScheduleOptions;
   readonly stores: ReadonlyMap<number, PlannedStore>;
   readonly regions: readonly PlannedRegion[];
-  /** To begin now, in this order. */
+  /** The operators to start now, in order. */
   readonly operators: Operator[];
-  /** When stores have less to do. */
+  /** Operators that must wait, because their stores are at a limit. */
   readonly later: Operator[];
-  /** By reason. */
+  /** The needed but impossible operators, by reason. */
   readonly #refused: Map<string, Refusal>;
 
-  /** `resting`: regions with which something was done a moment ago. */
+  /** `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
   constructor(
-    picture: Picture,
+    snapshot: Picture,
     options: ScheduleOptions,
     running: readonly Operator[],
-    resting: ReadonlySet<number>,
+    coolingDown: ReadonlySet<number>,
   ) {
     this.options = options;
     this.stores = new Map(
-      picture.stores.map((store) => [
+      snapshot.stores.map((store) => [
         store.storeId,
         { ...store, bytes: 0, replicas: 0, leaders: 0, load: 0, copies: 0, leads: 0 },
       ]),
     );
-    this.regions = picture.regions.map((region) => ({
+    this.regions = snapshot.regions.map((region) => ({
       ...region,
-      isBusy: resting.has(region.regionId),
+      isBusy: coolingDown.has(region.regionId),
     }));
     this.operators = [];
     this.later = [];
@@ -77,7 +77,7 @@ export class Plan {
       if (other !== undefined) other.isBusy = true;
       if (region === undefined) continue;
       if (operator.kind === 'merge') region.isBusy = true;
-      else this.#take(region, operator);
+      else this.#apply(region, operator);
     }
   }
 
@@ -89,7 +89,7 @@ export class Plan {
     return silentMs > this.options.deadMs;
   }
 
-  /** Do its members stay as they are, and does one of them lead, so that something can be done with it? */
+  /** True if the region can take an operator: it has a leader that reports, no learner, and no other operator. */
   isFree({ isBusy, learners, leader, isStale }: PlannedRegion): boolean {
     return !isBusy && learners.length === 0 && leader !== 0 && !isStale;
   }
@@ -106,12 +106,12 @@ export class Plan {
     return this.isFree(region) && region.voters.every(isSound);
   }
 
-  /** May something go there? */
+  /** True if the store may receive replicas and leaders. */
   isOpen(store: PlannedStore | undefined): store is PlannedStore {
     return store !== undefined && !store.isDrained && store.isReporting;
   }
 
-  /** Has the region this operator now? False: its stores have too much to do, or there is no room in the plan. */
+  /** Adds an operator to the plan. Returns false, and defers the operator, if its stores are at a limit or the plan is full. */
   propose(region: PlannedRegion, what: Omit<Operator, 'regionId'>): boolean {
     const operator = { ...what, regionId: region.regionId };
     if (this.operators.length >= LISTED_MAX || !this.#hasRoomFor(region, operator)) {
@@ -120,11 +120,11 @@ export class Plan {
       return false;
     }
     this.operators.push(operator);
-    this.#take(region, operator);
+    this.#apply(region, operator);
     return true;
   }
 
-  /** Both are on the same stores. */
+  /** Plans a merge. Both regions must have their replicas on the same stores. */
   merge(region: PlannedRegion, into: PlannedRegion, reason: string): void {
     if (this.operators.length >= LISTED_MAX) return;
     const { regionId } = region;
@@ -133,7 +133,7 @@ export class Plan {
     into.isBusy = true;
   }
 
-  /** It should be done, and cannot be. */
+  /** Records that an operator is needed but impossible. */
   refuse({ regionId }: PicturedRegion, what: Pick<Operator, 'kind' | 'from' | 'reason'>): void {
     const { reason } = what;
     const known = this.#refused.get(reason);
@@ -149,11 +149,11 @@ export class Plan {
       return isCopy(operator) ? store.copies < COPIES_MAX : store.leads < LEADS_MAX;
     };
     if (operator.kind === 'remove') return true;
-    // The leader sends the copy.
+    // The region's leader sends the snapshot, so the limit applies to its store.
     return isFree(operator.to) && isFree(isCopy(operator) ? leader : operator.from);
   }
 
-  #take(region: PlannedRegion, operator: Operator): void {
+  #apply(region: PlannedRegion, operator: Operator): void {
     const { kind, from, to } = operator;
     const busy = isCopy(operator) ? [region.leader, to] : [from, to];
     for (const id of busy) {
@@ -163,12 +163,12 @@ export class Plan {
       else store.leads++;
     }
     this.#count(region, -1);
-    const heir = region.voters.find((id) => id !== from) ?? 0;
+    const successor = region.voters.find((id) => id !== from) ?? 0;
     if (kind === 'lead') region.leader = to;
     else {
       const others = region.voters.filter((id) => id !== from && id !== to);
       region.voters = to === 0 ? others : [...others, to];
-      if (region.leader === from) region.leader = heir;
+      if (region.leader === from) region.leader = successor;
     }
     this.#count(region, 1);
     region.isBusy = true;

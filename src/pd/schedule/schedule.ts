@@ -1,4 +1,7 @@
-/** What should be done for a cluster now: first what keeps data safe, then what an operator wants, then what shares the work. Pure. */
+/**
+ * Runs all schedulers in order of priority: repairs, drains and host separation first, then merging and balancing. The function
+ * is pure.
+ */
 import { drainStores } from './drained-stores.js';
 import { evenLeaders } from './balance-leaders.js';
 import { evenSizes } from './balance-sizes.js';
@@ -10,14 +13,14 @@ import { Plan } from './plan.js';
 import { separateHosts } from './separate-hosts.js';
 import { joinNeighbours } from './small-neighbours.js';
 
-/** `running`: what is under way. `resting`: regions with which something was done a moment ago. */
+/** `running` holds the operators in progress. `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
 export function schedule(
-  picture: Picture,
+  snapshot: Picture,
   options: ScheduleOptions,
   running: readonly Operator[] = [],
-  resting: ReadonlySet<number> = new Set(),
+  coolingDown: ReadonlySet<number> = new Set(),
 ): Plan {
-  const plan = new Plan(picture, options, running, resting);
+  const plan = new Plan(snapshot, options, running, coolingDown);
   repairRegions(plan);
   drainStores(plan);
   separateHosts(plan);

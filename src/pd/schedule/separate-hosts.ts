@@ -1,4 +1,7 @@
-/** Two replicas of a region on one machine die together: one of them goes to another machine, if there is one with a store. */
+/**
+ * Separates replicas of one region that share a host, because they would fail together. One of them moves to a store on another
+ * host.
+ */
 import { hostOf, hostsOf, placeFor } from './place.js';
 import type { Plan, PlannedStore } from './plan.js';
 
@@ -16,7 +19,7 @@ export function separateHosts(plan: Plan): void {
   }
 }
 
-/** Of those that share a machine the one with the most. */
+/** Returns the largest of the stores that share a host with another one. */
 function crowded(stores: readonly PlannedStore[]): PlannedStore {
   const shares = (store: PlannedStore): boolean =>
     stores.some((other) => other !== store && hostOf(other) === hostOf(store));

@@ -1,13 +1,14 @@
 /**
- * Two neighbours that have been small and quiet for long become one region, where stores have many: each costs something, also when it is
- * empty. If they are on different stores, replicas of the one move to those of the other first.
+ * Merges adjacent regions that have been small and quiet for a long time, because even an empty region has a cost. This applies
+ * only when the stores have many regions. If the two regions are on different stores, the replicas of the source first move to
+ * those of the target.
  */
 import { MIB } from '../../base/limits.js';
 import { WHOLE_REGION } from '../../raftstore/region/first-region.js';
 import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 
-/** Both together: far below what is split again. */
+/** The limit for the combined size. It is far below the split threshold, so that the merged region is not split again. */
 const SMALL_BYTES = 16 * MIB;
 const QUIET_ROWS = 100;
 
@@ -22,11 +23,11 @@ export function joinNeighbours(plan: Plan): void {
     const next = plan.regions[i + 1];
     if (next === undefined || region.bytes + next.bytes > SMALL_BYTES) return;
     if (!isDue(region) || !isDue(next)) return;
-    // The smaller one goes, but the first one stays.
+    // The smaller region is the source. Region 1 is never the source, because commands that name no region mean region 1.
     const isFirst = region.regionId === WHOLE_REGION;
     const isNextFirst = next.regionId === WHOLE_REGION;
-    const goes = !isFirst && (isNextFirst || region.bytes < next.bytes);
-    if (goes) join(plan, region, next);
+    const isSource = !isFirst && (isNextFirst || region.bytes < next.bytes);
+    if (isSource) join(plan, region, next);
     else join(plan, next, region);
   });
 }

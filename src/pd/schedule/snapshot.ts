@@ -1,63 +1,66 @@
 /**
- * A cluster at one moment, as far as it matters for where replicas and leaders belong. Schedulers are functions over it: they see nothing
- * else, and change nothing.
+ * The input of the schedulers: an immutable snapshot of the stores and regions, and the scheduling options. Schedulers are pure
+ * functions of this input.
  */
 import { MIB } from '../../base/limits.js';
 
 export interface PicturedStore {
   readonly storeId: number;
-  /** The machine. '': nobody says; then the store has one of its own. */
+  /** The name of the machine. A store with an empty name counts as the only store on its host. */
   readonly host: string;
-  /** Since it reported last. */
+  /** The time since the store last reported. */
   readonly silentMs: number;
   /** True if a recent report exists. `silentMs` does not show that: it restarts at 0 when PD has been away or has a new leader. */
   readonly isReporting: boolean;
-  /** An operator empties it. */
+  /** True if an operator is draining the store. */
   readonly isDrained: boolean;
-  /** Of its disk; undefined: not known. */
+  /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
 }
 
 export interface PicturedRegion {
   readonly regionId: number;
   readonly bytes: number;
-  /** Rows a second that its leader reads and writes for clients. */
+  /** The rows per second that the leader reads and writes for clients. */
   readonly load: number;
-  /** Store id. 0: nobody leads. */
+  /** The store id of the leader, or 0 if there is none. */
   readonly leader: number;
   /** True if no current leader reports the region, so that everything here may be out of date. */
   readonly isStale: boolean;
-  /** Store ids. */
+  /** The store ids of the voters. */
   readonly voters: readonly number[];
-  /** Those of them that could lead at once: the leader hears them, and they have nearly all that it has. */
+  /** The voters that could take over the leadership at once: they respond to the leader, and have nearly all of its log. */
   readonly ready: readonly number[];
   /** Stores of members whose recent reports lack the replica: their disks were lost. */
   readonly lost: readonly number[];
-  /** They get their copy, or are about to leave. */
+  /** The store ids of the learners. A learner is either catching up or about to be removed. */
   readonly learners: readonly number[];
-  /** For how long its members have been these, as far as somebody has seen it. */
+  /** How long PD has seen the region with its current members. */
   readonly settledMs: number;
-  /** The same of its range. */
+  /** How long PD has seen the region with its current range. */
   readonly unsplitMs: number;
 }
 
 export interface Picture {
   readonly stores: readonly PicturedStore[];
-  /** In the order of their keys. */
+  /** The regions in key order. */
   readonly regions: readonly PicturedRegion[];
 }
 
-/** What an operator wants of the schedulers. */
+/** The scheduling settings, from the flags of `nokv pd`. */
 export interface ScheduleOptions {
-  /** Of each region. */
+  /** The target number of replicas per region. */
   readonly replicas: number;
-  /** A store that is silent for longer has died: others take its replicas. */
+  /** A store that is silent for longer than this counts as dead, and its replicas are rebuilt on other stores. */
   readonly deadMs: number;
-  /** Are stores that work evened out, too? */
+  /** If false, PD only repairs, drains and separates hosts. It neither balances nor merges. */
   readonly isBalancing: boolean;
-  /** Neighbours that were small for so long become one; */
+  /** Small adjacent regions are merged once their ranges have been unchanged for this long. */
   readonly mergeMs: number;
-  /** but only where stores have so many regions on average: an operator may want a few small ones. */
+  /**
+   * Regions are merged only if stores hold at least this many replicas on average, because an operator may want a few small
+   * regions.
+   */
   readonly regionsMin: number;
 }
 
@@ -69,11 +72,11 @@ export const DEFAULT_SCHEDULE: ScheduleOptions = {
   regionsMin: 100,
 };
 
-/** Nothing goes to a store that is silent for longer. */
+/** A store that is silent for longer than this receives no replicas or leaders. */
 export const SILENT_MS = 10_000;
 
-/** A region costs something, also when it is empty: its log, its heartbeats. So empty ones are spread, too. */
+/** The size that is added to every region for its log and heartbeats, so that empty regions are balanced too. */
 const REGION_COST = MIB;
 
-/** What a replica counts for when stores are compared, bytes. */
+/** The weight of a replica in bytes, for comparing stores. */
 export const weightOf = ({ bytes }: PicturedRegion): number => bytes + REGION_COST;

@@ -124,7 +124,7 @@ export class Numbers {
     });
   }
 
-  /** Takes in a report that the registry has heard already. */
+  /** Processes the report of a store. The caller has already applied the report to the registry. */
   hear(status: NodeStatus): void {
     const { env, region, registry } = this.#host;
     region.clocks.hear(status.storeId, status.clock?.wallMs);

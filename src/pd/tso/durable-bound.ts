@@ -1,12 +1,15 @@
-/** A row with a number below which others are given out. It is raised by one write at a time, so that a later one never lowers it. */
+/**
+ * A persisted upper bound for timestamps or ids. PD allocates only below the bound, so its successor can safely start at the
+ * bound. Only one write is in flight at a time, so that a reordered write cannot lower the bound.
+ */
 import type { OwnRegion } from '../own-region.js';
 import { numberRow } from '../pd-rows.js';
 
-/** Who gives out what lies below. */
+/** An allocator that hands out numbers below a persisted bound. */
 export interface Bounded {
-  /** So that there is room for so many, and for what comes next. */
+  /** Returns a bound that leaves room for `count` numbers and a reserve for later requests. */
   boundFor(count: number): number;
-  /** It is durable. */
+  /** Tells the allocator that this bound is durable. */
   raised(bound: number): void;
 }
 
@@ -25,7 +28,11 @@ export class DurableBound {
     this.#raising = undefined;
   }
 
-  /** Resolves when there is more room; who needs much may have to call it again. @throws (rejects) as OwnRegion.write */
+  /**
+   * Raises the bound, or joins the write that is in flight. That write may reserve fewer than `count` numbers, so the caller
+   * checks again.
+   * @throws (rejects) as OwnRegion.write
+   */
   raise(count: number): Promise<void> {
     this.#raising ??= this.#write(this.#bounded.boundFor(count)).finally(() => {
       this.#raising = undefined;

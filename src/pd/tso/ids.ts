@@ -1,38 +1,38 @@
 /**
- * Numbers for stores, regions and whoever needs one, of one leadership of the control plane: none is given out twice. They begin far above
- * those that operators write into topology files, and pass over all that are in use.
+ * The allocator of store and region ids during one PD term. No id is allocated twice. Ids start far above those that operators
+ * write into topology files, and skip every id that is reported as in use.
  */
 import { NokvError } from '../../base/errors.js';
 import { EPOCH_MS } from '../../raftstore/region/timestamp.js';
 
 const FIRST_ID = 1_000_000;
-/** At once. */
+/** The most ids that one request may allocate. */
 const IDS_MAX = 1_000_000;
-/** The durable bound is raised so far ahead; a new leader leaves out what is left. */
+/** The persisted bound is raised this far ahead. A new leader skips the unused rest. */
 const AHEAD = 1_000;
-/** A rebuilt PD skips at least so many. */
+/** A rebuilt PD skips at least this many ids. */
 const UNSEEN = 1_000_000;
 /** A cluster uses far fewer than a hundred ids a second, and this rate stays below ID_MAX for as long as timestamps last. */
 const MS_PER_ID = 10;
-/** Ids of the control plane itself begin far above. */
+/** The ids of PD's own members and region are above this limit. */
 const ID_MAX = 2 ** 39;
 
 export class Ids {
   #next: number;
   #until: number;
 
-  /** `until`: as the last leadership left it; 0: there was none. */
+  /** `until` is the bound that the previous leader persisted, or 0 if there was none. */
   constructor(until: number) {
     this.#next = Math.max(FIRST_ID, until);
     this.#until = until;
   }
 
-  /** Somebody has this one. */
+  /** Records that an id is in use, so that only higher ids are allocated. */
   pass(id: number): void {
     if (id >= this.#next && id < ID_MAX) this.#next = id + 1;
   }
 
-  /** True if an id that a PD has given out was passed. */
+  /** True if an id from PD's range is known to be in use. */
   get isUsed(): boolean {
     return this.#next > FIRST_ID;
   }
@@ -45,10 +45,13 @@ export class Ids {
     this.#next = Math.max(this.#next + UNSEEN, Math.floor((timeMs - EPOCH_MS) / MS_PER_ID));
   }
 
-  /** The first of `count`; 0: the durable bound has to be raised to `boundFor` as many. @throws NokvError NOKV_INVALID */
+  /**
+   * Allocates `count` ids and returns the first. Returns 0 if the persisted bound must first be raised to `boundFor(count)`.
+   * @throws NokvError NOKV_INVALID
+   */
   take(count: number): number {
     if (!Number.isSafeInteger(count) || count < 1 || count > IDS_MAX) {
-      throw new NokvError('NOKV_INVALID', 'Cannot give so many ids, or so few', {
+      throw new NokvError('NOKV_INVALID', 'Cannot allocate ids: the count is out of range', {
         details: { count },
         hint: `Ask for 1 to ${IDS_MAX} at once`,
       });
@@ -63,7 +66,7 @@ export class Ids {
     return this.#next + count + AHEAD;
   }
 
-  /** It is durable. */
+  /** Records that this bound is durable. */
   raised(until: number): void {
     this.#until = until;
   }

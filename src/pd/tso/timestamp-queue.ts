@@ -1,7 +1,7 @@
 /**
- * Who waits for timestamps of one leadership. All that wait together are answered together: after a quorum has said, once for all of them
- * and after the last one came, that this member still leads. So nobody gets a timestamp that is lower than one that another leader gave
- * somebody before. Who comes meanwhile waits for the next answer.
+ * Batches the timestamp requests of one PD term. Before it serves a batch, the leader confirms with a quorum that it still leads.
+ * The confirmation starts after the last request of the batch arrived, so a deposed leader never returns a timestamp below one
+ * that its successor has already allocated. Requests that arrive during a confirmation form the next batch.
  */
 import { DurableBound } from './durable-bound.js';
 import type { OwnRegion } from '../own-region.js';
@@ -30,7 +30,7 @@ export class TimestampQueue {
     this.#bound = new DurableBound(region, term, TIMESTAMPS_ROW, timestamps);
   }
 
-  /** The first one. @throws (rejects) as Timestamps.take and OwnRegion.confirm */
+  /** Allocates timestamps and returns the first. @throws (rejects) as Timestamps.take and OwnRegion.confirm */
   take({ count, above }: WantedTimestamps): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ count, above, resolve, reject });
@@ -47,7 +47,7 @@ export class TimestampQueue {
         await this.#region.confirm(this.#term);
         for (const waiter of waiters) await this.#answer(waiter);
       } catch (error) {
-        // Those that have their answer do not hear it.
+        // Rejecting a request that has already been resolved has no effect.
         for (const { reject } of waiters) reject(error);
       }
       if (this.#timestamps.isLow) this.#bound.raise(0).catch(() => undefined);

@@ -1,30 +1,33 @@
 /**
- * Timestamps of one leadership of the control plane: none is given out twice, and none is lower than an earlier one, whatever the clocks of
- * the members say.
+ * The timestamp oracle (TSO) of one PD term. Timestamps are unique and strictly increasing, whatever the clocks of the members
+ * say.
  *
- *   given out ... last | free ... | until (durable) | not yet
+ *   allocated ... last | free ... | until (persisted) | not available yet
  *
- * The next leader begins at `until`, so only what lies below may be given out. Timestamps follow the time that the
- * clocks of the cluster confirm, and keep advancing while that time is behind them.
+ * The next leader starts at `until`, so this leader may allocate only below it. Timestamps follow the time that the clocks of the
+ * cluster confirm, and keep advancing while that time is behind them.
  */
 import { BusyError, NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
 import { RegionClock, type TimeSource } from '../../raftstore/time/region-clock.js';
 
-/** Who asks. */
+/** A request for consecutive timestamps. */
 export interface WantedTimestamps {
   readonly count: number;
-  /** They are later than this version. */
+  /** The timestamps must be greater than this version. */
   readonly above: number;
 }
 
-/** At once. */
+/** The most timestamps that one request may allocate. */
 export const TIMESTAMPS_MAX = 1_000_000;
-/** `until` is raised so far ahead: a new leader jumps by no more. */
+/** `until` is raised this far ahead, which also bounds the jump of timestamps at a failover. */
 const AHEAD = timestampOf(EPOCH_MS + 500);
-/** Whose versions are wrong must not take everybody with him. */
+/** A request may move the timestamps ahead by at most a day, so that one store with wrong versions cannot drag the cluster along. */
 const LEAP_MS_MAX = 86_400_000;
-/** There are 4096 timestamps in a millisecond. Who asks for more, and for many, waits for time to come after. */
+/**
+ * A millisecond holds 4096 timestamps. A request for more than MANY is refused as busy if it would get this far ahead of the
+ * clock.
+ */
 const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
 
@@ -36,11 +39,11 @@ export class Timestamps {
    */
   readonly #trusted: RegionClock;
   #last: number;
-  /** There are rows with versions up to this one. */
+  /** The highest version that a region is known to have written. */
   #passed: number;
   #until: number;
 
-  /** `clock`: the confirmed time. `until`: as the last leadership left it; 0: there was none. */
+  /** `clock` gives the confirmed time. `until` is the bound that the previous leader persisted, or 0 if there was none. */
   constructor(clock: TimeSource, until: number) {
     const fromMs = until === 0 ? 0 : wallMsOf(until);
     this.#time = new RegionClock(clock, fromMs);
@@ -63,8 +66,10 @@ export class Timestamps {
   }
 
   /**
-   * The first one; 0: `until` has to be raised to `boundFor` as many. `hasWaited`: it was, and took so long that time has passed by; then
-   * a somewhat earlier one does.
+   * Allocates timestamps and returns the first. Returns 0 if `until` must first be raised to `boundFor(count)`.
+   *
+   * `hasWaited` says that the caller has already waited for such a raise. If the write was so slow that the clock has passed the
+   * new bound, the timestamps come from just below the bound; otherwise a slow disk would starve the caller.
    * @throws NokvError NOKV_INVALID, BusyError
    */
   take(wanted: WantedTimestamps, hasWaited = false): number {
@@ -78,7 +83,7 @@ export class Timestamps {
     if (count > MANY && last > now + LEAD) {
       const details = { queue: 'timestamps', limit: TIMESTAMPS_MAX, backoffMs: 100 };
       throw new BusyError(
-        'Cannot give so many timestamps: there are 4096 in a millisecond',
+        'Cannot allocate so many timestamps: a millisecond holds only 4096',
         details,
       );
     }
@@ -89,15 +94,15 @@ export class Timestamps {
 
   #check({ count, above }: WantedTimestamps): void {
     if (!Number.isSafeInteger(count) || count < 1 || count > TIMESTAMPS_MAX) {
-      throw new NokvError('NOKV_INVALID', 'Cannot give so many timestamps, or so few', {
+      throw new NokvError('NOKV_INVALID', 'Cannot allocate timestamps: the count is out of range', {
         details: { count },
         hint: `Ask for 1 to ${TIMESTAMPS_MAX} at once`,
       });
     }
     if (!this.#isTooLate(above)) return;
-    throw new NokvError('NOKV_INVALID', 'Cannot give a timestamp above one of a later day', {
+    throw new NokvError('NOKV_INVALID', 'Cannot allocate a timestamp more than a day ahead', {
       details: { above, aboveMs: wallMsOf(above), nowMs: this.nowMs() },
-      hint: 'Set the clocks of all machines right: rows must not be a day ahead of the control plane',
+      hint: 'Correct the clocks of all machines: versions must not be a day ahead of the control plane',
     });
   }
 
@@ -106,7 +111,10 @@ export class Timestamps {
     return wallMsOf(version) > this.#trusted.nowMs() + LEAP_MS_MAX;
   }
 
-  /** A row has this version: timestamps are later from now on, unless that is no time of these days. */
+  /**
+   * Records that a region has written this version, so that later timestamps are above it. A version more than a day ahead is
+   * ignored.
+   */
   pass(version: number): void {
     if (!this.#isTooLate(version)) this.#raiseTo(version);
   }
@@ -123,17 +131,17 @@ export class Timestamps {
     this.#time.hear(wallMsOf(version));
   }
 
-  /** Time has eaten up half of the room, or callers have. */
+  /** True if less than half of the reserve below `until` is left. */
   get isLow(): boolean {
     return this.#until - Math.max(this.#last, timestampOf(this.nowMs())) < AHEAD / 2;
   }
 
-  /** What `until` is to be, so that there is room for so many and for what comes next. */
+  /** Returns a value for `until` that leaves room for `count` timestamps and a reserve. */
   boundFor(count: number): number {
     return Math.max(this.#last, this.#passed, timestampOf(this.nowMs())) + count + AHEAD;
   }
 
-  /** It is durable. */
+  /** Records that this bound is durable. */
   raised(until: number): void {
     this.#until = until;
   }

@@ -1,4 +1,4 @@
-/** Elements with texts in them. Nothing that a cluster says ever becomes HTML. */
+/** Helpers that create DOM elements. Data from the cluster is always set as text, never as HTML. */
 
 type Child = Node | string;
 
@@ -13,14 +13,14 @@ export function element<T extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
-/** One that the page has from the beginning. */
+/** Returns an element of the static page. */
 export function byId<T extends HTMLElement>(id: string, type: new () => T): T {
   const found = document.getElementById(id);
   if (found instanceof type) return found;
   throw new Error(`the page has no ${id}`);
 }
 
-/** A bar that is filled to a share. */
+/** Creates a bar that is filled to the given fraction. */
 export function meter(share: number, label: string): HTMLElement {
   const fill = element('span', 'fill');
   fill.style.width = `${Math.round(100 * Math.min(1, Math.max(0, share)))}%`;

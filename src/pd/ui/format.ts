@@ -1,4 +1,4 @@
-/** Numbers as people read them. */
+/** Formats numbers, sizes and times for the dashboard. */
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
 
@@ -24,7 +24,7 @@ export function durationText(ms: number): string {
   return minutes < 100 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
 }
 
-/** "14:05", in the time of the reader. */
+/** Formats a time of day in the browser's time zone, such as "14:05". */
 export function clockText(wallMs: number): string {
   const date = new Date(wallMs);
   const two = (value: number): string => String(value).padStart(2, '0');

@@ -1,11 +1,11 @@
-/** The map of traffic: a pixel of the canvas is a minute of a row of keys, scaled up by the browser. */
+/** The traffic heat map. Each canvas pixel is one minute of one key range, and the browser scales the canvas up. */
 import type { TrafficView } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { bytesText, clockText, countText } from './format.js';
 
 type Color = readonly [number, number, number];
 
-/** From nothing to the most. */
+/** The color scale, from no traffic to the highest. */
 const LIGHT: readonly Color[] = [
   [240, 243, 247],
   [190, 216, 237],
@@ -21,19 +21,19 @@ const DARK: readonly Color[] = [
   [236, 250, 205],
 ];
 
-/** Of a young control plane, so that its first minutes are no broad bands. */
+/** The minimum number of columns, so that the first minutes of a new PD leader are not drawn as wide bands. */
 const COLUMNS_MIN = 30;
-/** The colors reach from the most to a 256th of it: what is hot stands out. */
+/** The colors cover rates from the maximum down to 1/256 of it, so that hot ranges stand out. */
 const DOUBLINGS_SHOWN = 8;
-/** Of the colors, what is next to nothing. */
+/** The lowest part of the color scale is reserved for rates that are almost zero. */
 const SHARE_MIN = 0.06;
 const KEY_LABELS_MAX = 14;
-/** Pixels. */
+/** In pixels. */
 const TIME_LABEL_WIDTH = 70;
 const TIME_STEPS_MIN = [5, 10, 15, 30, 60, 120];
 
 export interface HeatMapHost {
-  /** Somebody wants to see the region with which a row begins. */
+  /** Called when the user selects a row, to show the region in which the row starts. */
   readonly onChoose: (start: string) => void;
 }
 
@@ -46,7 +46,7 @@ export class HeatMap {
   #view: TrafficView | undefined;
   #levels: Uint8Array;
   #unit: 'bytes' | 'rows';
-  /** A cell of the map; undefined: none is pointed at. */
+  /** The cell under the pointer or the keyboard cursor, if any. */
   #at: { readonly row: number; readonly column: number } | undefined;
 
   constructor(host: HeatMapHost) {
@@ -79,14 +79,14 @@ export class HeatMap {
     this.#showCursor();
   }
 
-  /** Minutes, those without a report included. */
+  /** The number of minutes shown, including those without data. */
   get #columns(): number {
     const { from = [], spanMs = 1 } = this.#view ?? {};
     const [first = 0, last = 0] = [from[0], from.at(-1)];
     return Math.max(COLUMNS_MIN, Math.round((last - first) / spanMs) + 1);
   }
 
-  /** Wall time at which a column begins. */
+  /** Returns the wall time at which a column starts. */
   #timeOf(column: number): number {
     const { from = [], spanMs = 0 } = this.#view ?? {};
     return (from.at(-1) ?? 0) - (this.#columns - 1 - column) * spanMs;
@@ -101,7 +101,7 @@ export class HeatMap {
     const most = this.#levels.reduce((a, b) => Math.max(a, b), 0);
     const palette = this.#paletteUpTo(Math.max(1, most));
     const image = context.createImageData(columns, rows);
-    // What is not known stays transparent.
+    // Minutes without data stay transparent.
     const pixels = new Uint32Array(image.data.buffer);
     view.from.forEach((fromMs, span) => {
       const column = Math.round((fromMs - this.#timeOf(0)) / view.spanMs);
@@ -171,7 +171,7 @@ export class HeatMap {
     this.#moveTo((offsetY * height) / clientHeight, (offsetX * width) / clientWidth);
   }
 
-  /** Returns whether the key means something here. */
+  /** Handles a key press, and returns false if the key has no function here. */
   #press(key: string): boolean {
     const { row, column } = this.#at ?? { row: 0, column: this.#columns - 1 };
     const steps: Readonly<Record<string, readonly [rows: number, columns: number]>> = {
@@ -224,7 +224,7 @@ export class HeatMap {
   }
 }
 
-/** By level, as pixels of a canvas: alpha, blue, green, red. */
+/** Returns the color of each level as a canvas pixel: alpha, blue, green, red. */
 function paletteOf(stops: readonly Color[], most: number, floor: number): Uint32Array {
   return Uint32Array.from({ length: most + 1 }, (_, level) => {
     const share = level === 0 ? 0 : Math.max(SHARE_MIN, (level - floor) / (most - floor));

@@ -1,4 +1,4 @@
-/** The page of the control plane: asks for what it shows every few seconds, while somebody looks at it. */
+/** The entry point of PD's dashboard page. It polls PD every few seconds while the page is visible. */
 import type { ClusterView, TrafficView } from '../dashboard/view-types.js';
 import { byId } from './element.js';
 import { clockText } from './format.js';
@@ -21,9 +21,9 @@ const map = new HeatMap({
   },
 });
 
-/** @throws (rejects) when there is no answer */
+/** Fetches a view. @throws (rejects) if PD does not respond */
 async function ask(name: string): Promise<unknown> {
-  // An address with a password in it is none for `fetch`; the browser sends that by itself.
+  // `fetch` refuses a URL that contains a password. The browser sends the stored credentials by itself.
   const response = await fetch(new URL(`api/${name}`, location.origin + location.pathname));
   if (response.ok) return response.json();
   throw new Error((await response.text()).trim());
@@ -47,7 +47,7 @@ function chosenMeasure(): string {
 async function showTraffic(): Promise<void> {
   const measure = chosenMeasure();
   const view = (await ask(measure)) as TrafficView;
-  // Another one may have been chosen meanwhile.
+  // The user may have selected another measure during the request.
   if (measure === chosenMeasure()) map.show(view, measure.endsWith('Bytes') ? 'bytes' : 'rows');
 }
 
@@ -57,12 +57,12 @@ async function refreshCluster(): Promise<void> {
 
 function say(text: string, isLost: boolean): void {
   const state = byId('state', HTMLElement);
-  // Who listens to the page is told what changes, not every second.
+  // Screen readers announce only changes of the status, not every refresh.
   if (state.textContent !== text) state.textContent = text;
   state.className = isLost ? 'lost' : '';
 }
 
-/** Once more after each answer, but not in the background. */
+/** Refreshes the page and schedules the next refresh. It does not poll while the page is hidden. */
 function repeat(work: () => Promise<void>, ms: number): void {
   const run = async (): Promise<void> => {
     if (!document.hidden) {
@@ -71,7 +71,7 @@ function repeat(work: () => Promise<void>, ms: number): void {
         say(`as of ${clockText(Date.now())}`, false);
       } catch (error) {
         const reason = error instanceof Error ? error.message : String(error);
-        say(`No answer: ${reason}. It is asked again.`, true);
+        say(`No answer: ${reason}. Retrying.`, true);
       }
     }
     setTimeout(() => void run(), ms);

@@ -1,4 +1,4 @@
-/** The regions: found, sorted, and shown a page at a time, for there may be ten thousand. */
+/** The region table, with search, sorting and paging, because a cluster may have ten thousand regions. */
 import { byId, element } from './element.js';
 import { bytesText, countText } from './format.js';
 import type { Region } from './region.js';
@@ -8,7 +8,7 @@ const PAGE_ROWS = 50;
 interface Column {
   readonly name: string;
   readonly isNumber: boolean;
-  /** undefined: by their keys, as they come. */
+  /** Undefined keeps the regions in key order. */
   readonly compare: ((a: Region, b: Region) => number) | undefined;
   readonly cell: (region: Region) => HTMLTableCellElement;
 }
@@ -107,7 +107,7 @@ export class RegionTable {
     const button = element('button', '', column.name);
     button.type = 'button';
     button.addEventListener('click', () => {
-      // Of numbers people want the greatest, of the rest the first.
+      // Numeric columns sort in descending order first, and the others in ascending order.
       this.#isDescending = this.#sorted === column ? !this.#isDescending : column.isNumber;
       this.#sorted = column;
       this.#turnTo(0);
@@ -127,7 +127,7 @@ export class RegionTable {
     this.#draw();
   }
 
-  /** Shows what somebody points at elsewhere. */
+  /** Applies a search or filter that the user chose elsewhere on the page. */
   find(text: string, isBad = false): void {
     this.#find.value = text;
     this.#on.value = '0';
@@ -176,11 +176,11 @@ export class RegionTable {
   }
 }
 
-/** Its number, a part of its bounds, or a key that it has. */
+/** True if the search text is the region's id, a part of its bounds, or a key in its range. */
 function matches(region: Region, text: string): boolean {
   const { id, start, end } = region;
   if (String(id) === text || start.includes(text) || end.includes(text)) return true;
-  // Only plain text is in the order of its bytes.
+  // Escaped keys do not sort in byte order, so only plain text is compared with the bounds.
   const isPlain = [text, start, end].every((key) => /^[ -[\]-~]*$/.test(key));
   return isPlain && start <= text && (end === '' || text < end);
 }

@@ -1,19 +1,19 @@
-/** A region, as the page works with it. */
+/** A region as the dashboard page uses it. */
 import type { RegionView } from '../dashboard/view-types.js';
 
 export interface Region {
   readonly id: number;
-  /** '': no bound. */
+  /** An empty string means that the range is unbounded on that side. */
   readonly start: string;
   readonly end: string;
-  /** 0: none. */
+  /** The store id of the leader, or 0 if there is none. */
   readonly leader: number;
   readonly stores: readonly number[];
   readonly bytes: number;
-  /** Rows a second. */
+  /** In rows per second. */
   readonly writes: number;
   readonly reads: number;
-  /** '': none. */
+  /** An empty string means that the region is healthy. */
   readonly problem: string;
 }
 

@@ -1,11 +1,11 @@
-/** The stores, and what the control plane does with their regions. */
+/** The tables of stores and of operators. */
 import type { ClusterView, ReportedOperator, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element, meter } from './element.js';
 import { bytesText, countText, durationText } from './format.js';
 
 const COLUMNS = ['Store', 'Address', 'Machine', 'State', 'Replicas', 'Leaders', 'Size', 'Free'];
 const NUMBERS = ['Replicas', 'Leaders', 'Free'];
-/** Of those that are under way or have ended. */
+/** The most operators that the page lists. */
 const OPERATORS_MAX = 8;
 
 export function showStores({ stores, operators }: ClusterView): void {

@@ -1,4 +1,4 @@
-/** The cluster in six figures. What is wrong with regions is a button, which lists them. */
+/** Six summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
 import type { ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { bytesText, countText } from './format.js';
