@@ -430,8 +430,6 @@ export class ClusterTransaction implements Attempted<object> {
   #abortScans(): void {
     for (const scan of [...this.#scans]) {
       scan.abort(() => {
-        // A page that was fetched ahead may have met a conflict, which must reach the caller so that the transaction runs again.
-        if (this.#state === 'failed' && this.#outcome === undefined) throw this.#failure;
         this.#mustBeOpen('scan');
       });
     }
@@ -445,6 +443,8 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   #mustBeOpen(call: string): void {
+    // A read that nobody awaits, such as a prefetched page, may have met a conflict. The caller needs that error to run again.
+    if (this.#state === 'failed' && this.#outcome === undefined) throw this.#failure;
     if (this.#state !== 'open') throw new TransactionDoneError(call, this.#state);
   }
 }
