@@ -527,6 +527,7 @@ export class Peer {
   #takeIn(source: Peer): void {
     this.#known.takeIn(source.#known);
     this.locks.takeIn(source.locks);
+    this.#changes.takeIn(source.#changes);
     this.#order.begin(this.row);
     this.#writes.beginAnew();
   }

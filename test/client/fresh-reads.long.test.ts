@@ -123,28 +123,31 @@ describe('a scan', () => {
     expect(await finished.next()).toBeUndefined();
   });
 
-  it.each(['scan', 'get', 'put', 'commit'] as const)('lets its transaction run again when a prefetched page is refused and %s follows', async (next) => {
-    const world = await new SplitWorld(10, []).start();
-    const db = await world.connect();
-    await world.settled(putAll(db, ROWS));
-    let refusals = 1;
-    intercept((call, handle) => {
-      const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
-      return isLater && refusals-- > 0 ? refusal('NOKV_CHANGED') : handle();
-    });
-    let runs = 0;
-    const running = db.transaction(async (txn) => {
-      runs++;
-      const scan = txn.scan();
-      await scan.next();
-      await world.nap(100);
-      if (next === 'scan') expect(await scan.take(1000)).toHaveLength(ROWS.length - 1);
-      if (next === 'get') await txn.get('a');
-      if (next === 'put') txn.put('a', 'v');
-      return runs;
-    });
-    expect([await world.settled(running), refusals]).toEqual([2, -1]);
-  });
+  it.each(['scan', 'get', 'put', 'commit'] as const)(
+    'lets its transaction run again when a prefetched page is refused and %s follows',
+    async (next) => {
+      const world = await new SplitWorld(10, []).start();
+      const db = await world.connect();
+      await world.settled(putAll(db, ROWS));
+      let refusals = 1;
+      intercept((call, handle) => {
+        const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
+        return isLater && refusals-- > 0 ? refusal('NOKV_CHANGED') : handle();
+      });
+      let runs = 0;
+      const running = db.transaction(async (txn) => {
+        runs++;
+        const scan = txn.scan();
+        await scan.next();
+        await world.nap(100);
+        if (next === 'scan') expect(await scan.take(1000)).toHaveLength(ROWS.length - 1);
+        if (next === 'get') await txn.get('a');
+        if (next === 'put') txn.put('a', 'v');
+        return runs;
+      });
+      expect([await world.settled(running), refusals]).toEqual([2, -1]);
+    },
+  );
 
   it('gives each row once to reads that overlap', async () => {
     const world = await new SplitWorld(7, []).start();

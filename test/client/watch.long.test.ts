@@ -2,6 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/change.js';
 import type { ClusterWatch } from '../../src/client/index.js';
+import { mergeRegions } from '../../src/client/admin/merge.js';
+import { moveLeader } from '../../src/client/admin/transfer-leader.js';
+import { intercept, refusal } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
@@ -81,6 +84,74 @@ describe('a watcher', () => {
     const beganUs = world.world.nowUs;
     await world.settled(next);
     expect(world.world.nowUs - beganUs).toBeLessThan(20_000);
+    await world.settled(db.close());
+  });
+
+  it('hears of writes that arrive while it asks an absent PD for the time', async () => {
+    const world = await new SplitWorld(11, ['g']).start();
+    const db = await world.connect();
+    const watch = db.watch();
+    await world.settled(db.put('a', '0'));
+    expect(await take(world, watch, 1)).toEqual(['a=0']);
+    const next = watch.next();
+    world.kill('pd');
+    let isAsking = false;
+    intercept((call, handle) => {
+      isAsking ||= call.kind === 'timestamp';
+      return handle();
+    });
+    await world.until(() => isAsking);
+    await world.settled(db.put('a', '1'));
+    await world.settled(db.put('z', '1'));
+    expect(shown((await world.settled(next, 2_000)).value)).toBe('a=1');
+    await world.settled(db.close());
+  });
+
+  it.each(['down', 'behind'])(
+    'gets whole transactions from a leader that was %s at the call',
+    async (state) => {
+      const world = await new SplitWorld(12, ['g']).start();
+      const db = await world.connect();
+      const putPair = (value: string): Promise<void> =>
+        world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value }))));
+      await world.world.run(1_000);
+      world.kill(2);
+      await putPair('old');
+      await world.world.run(1_000);
+      const heal = intercept((call, handle) =>
+        call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
+      );
+      if (state === 'behind') await world.settled(world.startStore(2));
+      await world.world.run(5);
+      const watch = db.watch();
+      await world.world.run(100);
+      if (state === 'down') await world.settled(world.startStore(2));
+      await world.world.run(1_000);
+      const options = { env: world.clientEnv() };
+      await world.settled(moveLeader(world.addresses, options, 1, 2));
+      await world.settled(moveLeader(world.addresses, options, 2, 3));
+      heal();
+      await putPair('new');
+      expect(await take(world, watch, 4)).toEqual(['a=old +', 'z=old', 'a=new +', 'z=new']);
+      await world.settled(db.close());
+    },
+  );
+
+  it('gets no half of an earlier transaction from a region that is merged after the call', async () => {
+    const world = await new SplitWorld(13, ['g', 'n']).start();
+    const db = await world.connect();
+    const putPair = (value: string): Promise<void> =>
+      world.settled(db.batch(['h', 'z'].map((key) => ({ type: 'put', key, value }))));
+    await putPair('old');
+    await world.world.run(1_000);
+    const heal = intercept((call, handle) =>
+      call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
+    );
+    const watch = db.watch();
+    await world.settled(mergeRegions(world.addresses, { env: world.clientEnv() }, 2, 1));
+    heal();
+    await putPair('new');
+    expect(await take(world, watch, 2)).toEqual(['h=new +', 'z=new']);
     await world.settled(db.close());
   });
 

@@ -9,6 +9,7 @@
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import type { ChangedRow, ChangePlace, ChangesResult } from '../../rpc/messages/changes.js';
+import type { Caller } from '../../rpc/net/caller.js';
 import type { Questioner, WatchCalls } from './watch-calls.js';
 
 export interface FeedRange {
@@ -35,6 +36,13 @@ interface RegionPart extends Part {
   readonly regionId: number;
 }
 
+/** The version after which a region's changes are reported to a new watcher. */
+interface Beginning {
+  readonly version: number;
+  /** No region of the watch may begin later than this version. */
+  readonly limit: number;
+}
+
 /** A question that waits until a region has something. */
 interface Waker {
   answer: ChangesResult | undefined;
@@ -54,6 +62,8 @@ const IDLE_MS = 60_000;
 /** Between two rounds, for each region: all of them are asked in one. */
 const PACE_MS = 1;
 const FEW_REGIONS = 10;
+/** A monotonic time before the start of every replica. */
+const LONG_AGO_MS = -(2 ** 40);
 
 export class RangeFeed {
   readonly #calls: WatchCalls;
@@ -84,23 +94,52 @@ export class RangeFeed {
 
   /** With what is written from a moment on, monotonic milliseconds. @throws (rejects) what nothing can be done about */
   async beginNow(sinceMs: number): Promise<void> {
-    const { start, end, family } = this.#range;
+    const { start, end } = this.#range;
     const clocks = this.#calls.nodes.clocksAt(sinceMs);
     const nowhere = { version: 0, key: undefined };
-    const ask = (part: RegionPart): Promise<ChangesResult> => {
-      const question = { family, start: part.start, end: part.end, after: undefined, sinceMs };
-      const rest = { upTo: 0, waitMs: 0, bytesMax: 0 };
-      const call = { ...question, ...rest };
-      return this.#calls.ask(this.#questioner, part.regionId, call, clocks);
-    };
     while (this.#parts.length === 0) {
       try {
         const regions = this.#cut([{ start, end, after: nowhere }]);
-        this.#parts = firstParts(regions, await Promise.all(regions.map(ask)));
+        const answers = await this.#askBeginnings(regions, sinceMs, clocks);
+        this.#parts = firstParts(regions, await this.#replaceGuesses(regions, answers));
       } catch (error) {
         await this.#calls.recover(error);
       }
     }
+  }
+
+  /** Asks each region which version it had at `sinceMs`. */
+  #askBeginnings(
+    regions: readonly RegionPart[],
+    sinceMs: number,
+    clocks?: ReadonlyMap<Caller, number>,
+  ): Promise<ChangesResult[]> {
+    const { family } = this.#range;
+    const common = { family, after: undefined, sinceMs, upTo: 0, waitMs: 0, bytesMax: 0 };
+    const ask = ({ regionId, start, end }: RegionPart): Promise<ChangesResult> =>
+      this.#calls.ask(this.#questioner, regionId, { ...common, start, end }, clocks);
+    return Promise.all(regions.map(ask));
+  }
+
+  /**
+   * A replica that started after the call of `watch` can only guess its beginning, and names the oldest version that it keeps. The other
+   * regions must go back as far, or the transactions in between would be reported in part. Safe points differ between regions, so the
+   * guess is replaced by the oldest version that all of them keep.
+   */
+  async #replaceGuesses(
+    regions: readonly RegionPart[],
+    answers: readonly ChangesResult[],
+  ): Promise<readonly Beginning[]> {
+    const isGuess = ({ to, closed }: ChangesResult): boolean => closed === 0 && to.version > 0;
+    const beginnings = answers.map(({ to: { version }, closed }) => {
+      return { version, limit: closed === version || answers.length === 1 ? Infinity : closed };
+    });
+    if (answers.length === 1 || !answers.some(isGuess)) return beginnings;
+    const oldest = await this.#askBeginnings(regions, LONG_AGO_MS);
+    const version = oldest.reduce((most, { to }) => Math.max(most, to.version), 0);
+    return beginnings.map((one, i) =>
+      isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one,
+    );
   }
 
   /** Where it is; undefined: the regions are not at the same place yet. */
@@ -213,6 +252,10 @@ export class RangeFeed {
     const names = new Set(parts.map(nameOf));
     for (const name of this.#wakers.keys()) if (!names.has(name)) this.#wakers.delete(name);
     for (;;) {
+      // The listener is set before the answers are checked, because more of them may arrive while PD is asked for the time below.
+      const answered = new Promise<void>((resolve) => {
+        this.#onNews = resolve;
+      });
       let goal = 0;
       for (const part of parts) {
         const name = nameOf(part);
@@ -232,9 +275,7 @@ export class RangeFeed {
       }
       if (goal === 0 && this.#isIdle) goal = await this.#calls.present();
       if (goal > 0) return goal;
-      await new Promise<void>((resolve) => {
-        this.#onNews = resolve;
-      });
+      await answered;
     }
   }
 
@@ -261,11 +302,10 @@ export class RangeFeed {
  * Each region begins at its own version. A transaction that is committed in one region and still locked in another would lie on both sides
  * of that beginning, so all regions begin before such transactions.
  */
-function firstParts(regions: readonly Part[], answers: readonly ChangesResult[]): Part[] {
-  const locked = answers.filter(({ to, closed }) => answers.length > 1 && closed !== to.version);
-  const latest = locked.reduce((least, { closed }) => Math.min(least, closed), Infinity);
+function firstParts(regions: readonly Part[], beginnings: readonly Beginning[]): Part[] {
+  const latest = beginnings.reduce((least, { limit }) => Math.min(least, limit), Infinity);
   return regions.map(({ start, end }, i) => {
-    const version = Math.min(latest, (answers[i] as ChangesResult).to.version);
+    const version = Math.min(latest, (beginnings[i] as Beginning).version);
     return { start, end, after: { version, key: undefined } };
   });
 }

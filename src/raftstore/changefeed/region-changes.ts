@@ -8,6 +8,7 @@
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import { ROW_FAMILIES } from '../../engine/key.js';
 import type { RowRange } from '../../rpc/messages/calls.js';
 import type { ChangePlace, ChangesCall } from '../../rpc/messages/changes.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
@@ -134,23 +135,27 @@ export class RegionChanges {
     const row = this.#row;
     mustBeFree(row);
     mustHold(row, call);
-    // This replica began later: nobody can tell what was there by then, but for what is old enough.
-    const oldest = Math.min(row.maxVersion, Math.max(row.safePoint, TIMESTAMP_MIN));
-    const version = this.#past.at(call.sinceMs) ?? oldest;
-    // Another region may have committed a transaction that was locked here. `closed` then differs from the place, and lies before startTs.
-    const lockTs = this.#past.oldestLockSince(version);
-    return foundReply({
-      kind: 'changes',
-      rows: [],
-      to: { version, key: undefined },
-      closed: lockTs === Infinity ? version : lockTs - (lockTs - 1 === version ? 2 : 1),
-    });
+    const past = this.#past.at(call.sinceMs);
+    if (past === undefined) {
+      // This replica started after that moment, so it knows neither the version nor the locks of that time.
+      return beginning(Math.min(row.maxVersion, Math.max(row.safePoint, TIMESTAMP_MIN)), 0);
+    }
+    // `closed` tells the client the limit, which it recognizes by being different from the version.
+    const { version, limit } = past;
+    if (limit === Infinity) return beginning(version, version);
+    return beginning(version, limit === version ? limit - 1 : limit);
+  }
+
+  /** Adds the history of a region that is merged into this one. */
+  takeIn(source: RegionChanges): void {
+    this.#past.takeIn(source.#past);
   }
 
   /** Entries are applied. `isRangeNew`: the region has another range since then. */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
     const row = this.#row;
     const { bytesEach } = this.#host.logShare;
+    this.#past.noteChange(oldestChangeOf(entries));
     this.#past.note(this.#nowMs, row.maxVersion, this.#host.peer.locks.oldest);
     if (isRangeNew) {
       this.#recent = undefined;
@@ -344,6 +349,20 @@ const goalOf = ({ call, after }: Follower): number => Math.max(call.upTo, after.
 /** All changes up to that version were told. */
 const aboveOf = ({ version, key }: ChangePlace): number =>
   key === undefined ? version : version - 1;
+
+/** The lowest version of a row that the entries write; Infinity if they write none. */
+function oldestChangeOf(entries: readonly RegionEntry[]): number {
+  let oldest = Infinity;
+  for (const { operations } of entries) {
+    for (const { family, version } of operations) {
+      if (version < oldest && ROW_FAMILIES.includes(family)) oldest = version;
+    }
+  }
+  return oldest;
+}
+
+const beginning = (version: number, closed: number): Reply =>
+  foundReply({ kind: 'changes', rows: [], to: { version, key: undefined }, closed });
 
 const historyGone = (): NokvError =>
   new NokvError('NOKV_HISTORY_GONE', 'Cannot go on: what came behind that change is not all kept', {

@@ -45,7 +45,8 @@ export interface ChangesResult {
   readonly to: ChangePlace;
   /**
    * Nothing more is written to the range at versions up to this one. When it is behind `to`, there is more. In the answer that names a
-   * beginning, a value other than `to.version` is a version before all transactions that the region has had locks of since then.
+   * beginning, a value other than `to.version` is a version before all changes and locks that the region has had since then.
+   * There, 0 means that the replica started later, and that `to` is only the oldest version that it keeps.
    */
   readonly closed: number;
 }
