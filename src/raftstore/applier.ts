@@ -35,10 +35,10 @@ export interface ApplierHost {
   /** The replica of a region that waits here for its beginning; 0: there is none. */
   waitingPeer(regionId: number): number;
   /** A region was split off, and its row says so. `from`: the replica that had its rows. */
-  onBorn(row: RegionRow, from: Peer): void;
+  onSplit(row: RegionRow, from: Peer): void;
   peerOf(regionId: number): Peer | undefined;
   /** Another region has taken in that of this replica, and its row says so. */
-  onTaken(peer: Peer): void;
+  onMerged(peer: Peer): void;
   /** The engine takes nothing more until it is opened again. */
   onFailure(error: unknown): void;
 }
@@ -168,10 +168,10 @@ export class Applier {
     for (const { peer, message, row, entries, decoded, taken } of works) {
       if (row.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, peer.row, row);
       peer.applied(entries, row, decoded, taken, rows.get(peer) === row);
-      for (const source of taken.values()) this.#host.onTaken(source);
+      for (const source of taken.values()) this.#host.onMerged(source);
       this.#host.onApplied(peer, message);
     }
-    for (const { row, from } of own) this.#host.onBorn(row, from);
+    for (const { row, from } of own) this.#host.onSplit(row, from);
     this.#underWay = [];
   }
 

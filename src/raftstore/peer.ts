@@ -5,6 +5,7 @@
  * when its entry is applied here. A read is answered when a quorum has confirmed the leadership after it came, and everything that was
  * committed by then is applied.
  */
+import { assert } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { ProposalDroppedError, RaftError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -13,17 +14,16 @@ import {
   type Entries,
   type Entry,
   type Message,
-  MSG_APP,
-  MSG_HEARTBEAT,
   MSG_HEARTBEAT_RESP,
-  MSG_SNAP,
   RaftNode,
   type ReadState,
+  type Ready,
   STATE_LEADER,
   type StateType,
 } from '../raft/core/index.js';
 import type { RegionLog } from '../raft/log/region-log.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
+import { assertAdvances } from './region/invariants.js';
 import type { MergeStep } from './region/merge.js';
 import { isOrderedAlone, type RegionRow } from './region/metadata.js';
 import type { SafePoints } from '../rpc/messages/calls.js';
@@ -88,32 +88,16 @@ const NEWS_MS = 1000;
 /** From so much data in the log on it matters which entries somebody may need. */
 const KEEP_FROM_STEP = 100;
 
-/** Who gets one of these is a member. */
-export const LEADERS_SAY: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
+/** Why the last Raft snapshot could not be installed, and the applied index of the replica at that time. */
+export interface SnapshotFailure {
+  readonly applied: number;
+  readonly reason: string;
+}
 
 export class Peer {
   readonly regionId: number;
   readonly node: RaftNode;
   readonly log: RegionLog;
-  row: RegionRow;
-  role: StateType;
-  term: number;
-  /** Peer id of the leader, or 0. */
-  leader: number;
-  /** Why it takes no part any more. */
-  problem: string;
-  /** Why a whole copy that it needs did not come; it is tried again. */
-  failedCopy: { readonly applied: number; readonly reason: string } | undefined;
-  /** Another region has not decided for long about this one; 0: there is none. */
-  waitsFor: number;
-  /** Ticks since a leader last spoke to it. */
-  silentTicks: number;
-  /** A whole copy takes the place of its rows. */
-  isReplaced: boolean;
-  /** Of one that rests: until then, monotonic. 0: it does not. */
-  restUntilMs: number;
-  /** Ticks since somebody wanted something of it. */
-  quietTicks: number;
   readonly clock: RegionClock;
   readonly locks: RegionLocks;
   readonly traffic: TrafficMeter;
@@ -127,6 +111,18 @@ export class Peer {
   readonly #writes: RegionWrites;
   readonly #reads: RegionReads;
   readonly #changes: RegionChanges;
+  #region: RegionRow;
+  #role: StateType;
+  #term: number;
+  #leader: number;
+  #problem: string;
+  #snapshotFailure: SnapshotFailure | undefined;
+  #stalledMergeTarget: number;
+  #isInstallingSnapshot: boolean;
+  #ticksWithoutLeader: number;
+  #hibernateUntilMs: number;
+  /** Ticks since the last request, proposal or message. */
+  #idleTicks: number;
   /** As RegionReadsHost has it. */
   #rowSeq: number;
   /** When there may be news again, monotonic. */
@@ -138,7 +134,7 @@ export class Peer {
     this.#host = host;
     this.regionId = row.regionId;
     this.log = log;
-    this.row = row;
+    this.#region = row;
     this.#rowSeq = 0;
     this.clock = new RegionClock(regionTime(host, this), row.nowMs);
     this.#known = from === undefined ? knownFrom(log, row, env) : from.#known.copy();
@@ -153,13 +149,13 @@ export class Peer {
     this.#changes = this.#newChanges(from);
     this.#joined = new Map();
     this.#newsMs = 0;
-    this.problem = '';
-    this.failedCopy = undefined;
-    this.waitsFor = 0;
-    this.silentTicks = 0;
-    this.isReplaced = false;
-    this.restUntilMs = 0;
-    this.quietTicks = 0;
+    this.#problem = '';
+    this.#snapshotFailure = undefined;
+    this.#stalledMergeTarget = 0;
+    this.#ticksWithoutLeader = 0;
+    this.#isInstallingSnapshot = false;
+    this.#hibernateUntilMs = 0;
+    this.#idleTicks = 0;
     this.node = new RaftNode({
       id: row.peerId,
       storage: log,
@@ -178,22 +174,22 @@ export class Peer {
       uncommittedBytesMax: PENDING_BYTES_MAX,
     });
     const status = this.node.basicStatus();
-    this.role = status.softState.raftState;
-    this.leader = status.softState.lead;
-    this.term = status.hardState.term;
+    this.#role = status.softState.raftState;
+    this.#leader = status.softState.lead;
+    this.#term = status.hardState.term;
   }
 
   /** Who says the order of writes; undefined: the region itself. */
   get #timestamps(): StoreTimestamps | undefined {
-    return isOrderedAlone(this.row) ? undefined : this.#host.timestamps;
+    return isOrderedAlone(this.#region) ? undefined : this.#host.timestamps;
   }
 
   #newWrites(reader: RegionReader): RegionWrites {
     const locks = new LockView(this.locks, this.#proposals);
     const writes = new WriteDecider(reader, this.#proposals, locks);
-    const row = (): RegionRow => this.row;
+    const row = (): RegionRow => this.#region;
     const timestamps = (): StoreTimestamps | undefined => this.#timestamps;
-    const term = (): number => (this.isLeader ? this.term : 0);
+    const term = (): number => (this.isLeader ? this.#term : 0);
     return new RegionWrites({
       get term() {
         return term();
@@ -220,7 +216,7 @@ export class Peer {
   }
 
   #newReads(reader: RegionReader): RegionReads {
-    const [row, rowSeq] = [(): RegionRow => this.row, (): number => this.#rowSeq];
+    const [row, rowSeq] = [(): RegionRow => this.#region, (): number => this.#rowSeq];
     const isOrdered = (): boolean => this.#timestamps !== undefined;
     return new RegionReads({
       db: this.#host.db,
@@ -275,26 +271,130 @@ export class Peer {
     return new RegionChanges(host, from && from.#changes);
   }
 
+  /** The region metadata and apply state as of the last applied entry. */
+  get row(): RegionRow {
+    return this.#region;
+  }
+
+  get role(): StateType {
+    return this.#role;
+  }
+
+  get term(): number {
+    return this.#term;
+  }
+
+  /** The peer id of the leader, or 0 if this peer knows of none. */
+  get leader(): number {
+    return this.#leader;
+  }
+
+  /** The error that stopped this peer. Empty while it runs. */
+  get problem(): string {
+    return this.#problem;
+  }
+
+  get snapshotFailure(): SnapshotFailure | undefined {
+    return this.#snapshotFailure;
+  }
+
+  /** The id of the merge target if this source has waited too long for the target's decision, or else 0. */
+  get stalledMergeTarget(): number {
+    return this.#stalledMergeTarget;
+  }
+
+  /** The monotonic time at which hibernation must be renewed, or 0 if the peer is awake. */
+  get restUntilMs(): number {
+    return this.#hibernateUntilMs;
+  }
+
   get isLeader(): boolean {
-    return this.role === STATE_LEADER;
+    return this.#role === STATE_LEADER;
   }
 
   /** Is there something for the next turn? */
   get hasWork(): boolean {
-    if (this.problem !== '') return false;
+    if (this.#problem !== '') return false;
     if (this.#writes.hasWork || this.#reads.count > 0 || this.node.hasReady()) return true;
     return !this.isLeader && this.#changes.count > 0;
   }
 
   /** It takes part in everything from now on. */
   wake(): void {
-    this.restUntilMs = 0;
-    this.quietTicks = 0;
+    this.#hibernateUntilMs = 0;
+    this.#idleTicks = 0;
+  }
+
+  /** Hibernates until a monotonic time, or until a request or message wakes the peer. */
+  hibernateUntil(untilMs: number): void {
+    this.#hibernateUntilMs = untilMs;
+  }
+
+  /** Counts a tick towards hibernation, and returns the number of idle ticks so far. */
+  countIdleTick(): number {
+    return ++this.#idleTicks;
+  }
+
+  /** Takes back some idle ticks, so that the store tries to hibernate the peer again after that many ticks. */
+  postponeHibernation(ticks: number): void {
+    this.#idleTicks = Math.max(0, this.#idleTicks - ticks);
+  }
+
+  /** Counts a tick, and returns the number of ticks since the last message from a leader. Returns 0 on a leader. */
+  countTickWithoutLeader(): number {
+    this.#ticksWithoutLeader = this.isLeader ? 0 : this.#ticksWithoutLeader + 1;
+    return this.#ticksWithoutLeader;
+  }
+
+  /** Records a message that proves that a leader still counts this peer as part of its group. */
+  recordLeaderContact(): void {
+    this.#ticksWithoutLeader = 0;
+  }
+
+  /** Records, for the status report, whether this merge source has waited too long for its target. */
+  setMergeStalled(isStalled: boolean): void {
+    this.#stalledMergeTarget = isStalled ? (this.#region.tie?.regionId ?? 0) : 0;
+  }
+
+  /** Records, for the status report, why a Raft snapshot could not be installed. The leader will send another one. */
+  recordSnapshotFailure(reason: string): void {
+    this.#snapshotFailure = { applied: this.#region.applied, reason };
+  }
+
+  /** Stops stale reads, because a snapshot is about to replace the data. This is final: a new Peer takes over after the installation. */
+  beginSnapshotInstall(): void {
+    this.#isInstallingSnapshot = true;
+  }
+
+  /** Marks the replica of a merged region as destroyed, so that the applier skips its remaining entries. */
+  markGone(): void {
+    this.#region = { ...this.#region, state: 'gone' };
+  }
+
+  /** Takes the next Ready from the Raft core, and adopts its term, role and leader. The caller handles its messages and read states. */
+  takeReady(): Ready {
+    const ready = this.node.ready();
+    if (ready.hardState !== undefined) {
+      assert(ready.hardState.term >= this.#term, 'peer: the term only grows');
+      this.#term = ready.hardState.term;
+    }
+    if (ready.softState !== undefined) {
+      this.#role = ready.softState.raftState;
+      this.#leader = ready.softState.lead;
+      if (this.#leader !== 0) this.#logLeader();
+    }
+    return ready;
+  }
+
+  #logLeader(): void {
+    const { regionId: region, leader: peer, term, isLeader: isHere } = this;
+    const store = this.storeOf(peer);
+    this.#host.env.log.write('info', 'region has a leader', { region, term, store, isHere, peer });
   }
 
   /** Has it applied the last entry of its log, which is this one? */
   hasAllUpTo(index: number): boolean {
-    return this.problem === '' && this.row.applied === index && this.log.lastIndex() === index;
+    return this.#problem === '' && this.#region.applied === index && this.log.lastIndex() === index;
   }
 
   /** Of a leader: has every member all that it has, and does nobody wait for anything? */
@@ -303,7 +403,7 @@ export class Peer {
     const { learners, votersOutgoing } = row.members;
     if (learners.length + votersOutgoing.length + row.leaving.size > 0 || this.isHeld) return false;
     if (this.hasWork || this.#proposals.count > 0 || this.#order.isAlone) return false;
-    if (!this.locks.isEmpty || row.appliedTerm !== this.term) return false;
+    if (!this.locks.isEmpty || row.appliedTerm !== this.#term) return false;
     if (!this.hasAllUpTo(log.lastIndex())) return false;
     const { progress, leadTransferee } = this.node.status();
     return leadTransferee === 0 && progress.all.every(({ match }) => match === row.applied);
@@ -314,10 +414,10 @@ export class Peer {
     const { term, rangeVersion, call } = pending.request;
     // Who only waits for changes does not keep it awake.
     if (call.kind !== 'changes') this.wake();
-    if (!this.isLeader && !this.isReplaced && this.#reads.answerPast(pending)) return;
-    if (!this.isLeader || (term !== 0 && term !== this.term) || this.problem !== '') {
+    if (!this.isLeader && !this.#isInstallingSnapshot && this.#reads.answerPast(pending)) return;
+    if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);
-    } else if (rangeVersion !== 0 && rangeVersion !== this.row.rangeVersion) {
+    } else if (rangeVersion !== 0 && rangeVersion !== this.#region.rangeVersion) {
       pending.resolve(refused('NOKV_EPOCH', 'Cannot answer: the region has another range by now'));
     } else if (call.kind === 'write' || call.kind === 'lock' || call.kind === 'settle') {
       this.#writes.take(pending);
@@ -356,10 +456,10 @@ export class Peer {
     this.#expire(Number.POSITIVE_INFINITY);
     const { progress, leadTransferee } = this.node.status();
     if (leadTransferee !== 0) return;
-    const { voters } = this.row.members;
+    const { voters } = this.#region.members;
     // Who answers, and needs the least.
     const [next] = progress.all
-      .filter(({ id }) => id !== this.row.peerId && voters.includes(id))
+      .filter(({ id }) => id !== this.#region.peerId && voters.includes(id))
       .sort((a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match);
     if (next === undefined) return;
     this.attempt(() => {
@@ -370,8 +470,8 @@ export class Peer {
   /** Is what `row` tells of in the log or in the engine already? */
   has({ applied, appliedTerm, tie }: RegionRow): boolean {
     // Behind the same tie nothing has changed; and once it has told others of it, its rows may be taken in at any moment.
-    if (tie !== undefined && tie.index === this.row.tie?.index) return true;
-    return this.row.applied >= applied || this.log.matches(applied, appliedTerm);
+    if (tie !== undefined && tie.index === this.#region.tie?.index) return true;
+    return this.#region.applied >= applied || this.log.matches(applied, appliedTerm);
   }
 
   /** Of a leader: a member has a whole copy now, or not. */
@@ -389,12 +489,12 @@ export class Peer {
 
   /** Where a member is; 0: it is none, or nobody has said so yet. */
   storeOf(peerId: number): number {
-    return this.row.stores.get(peerId) ?? this.#joined.get(peerId) ?? 0;
+    return this.#region.stores.get(peerId) ?? this.#joined.get(peerId) ?? 0;
   }
 
   /** What waits goes to the core: one entry, or a few, for all writes; one ReadIndex for all reads. */
   propose(): void {
-    if (this.problem !== '') return;
+    if (this.#problem !== '') return;
     if (!this.isLeader) {
       this.#refuseAll();
       return;
@@ -402,7 +502,7 @@ export class Peer {
     // After a restart, requests wait until other nodes have confirmed the time.
     if (!this.clock.isSet) return;
     // What earlier leaders left is not decided before that.
-    if (this.row.appliedTerm === this.term) {
+    if (this.#region.appliedTerm === this.#term) {
       this.#writes.propose();
       this.#changes.goOn();
     }
@@ -427,32 +527,32 @@ export class Peer {
       if (Number.isFinite(behind) && behind >= row.keepFrom + KEEP_FROM_STEP) keepFrom = behind + 1;
     }
     if (safePoint > row.safePoint || keepFrom > 0) this.proposeNews(safePoint, keepFrom);
-    if (this.#reads.hasPast(nowMs) && row.appliedTerm === this.term) this.#writes.closePast();
+    if (this.#reads.hasPast(nowMs) && row.appliedTerm === this.#term) this.#writes.closePast();
   }
 
   /** Of a leader: versions that an application wrote before a migration may go. Returns why not. */
   dropHistory(): Reply | undefined {
-    if (!this.isLeader || this.row.appliedTerm !== this.term) return NOT_LEADER;
+    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
     // The first safe point that a region has says it, and leaves all versions for now.
-    if (this.row.keepsHistory) this.proposeNews(1, 0);
+    if (this.#region.keepsHistory) this.proposeNews(1, 0);
     return undefined;
   }
 
   /** Of a leader: the region becomes two. Returns why not. */
   split(split: Split): Reply | undefined {
-    if (!this.isLeader || this.row.appliedTerm !== this.term) return NOT_LEADER;
+    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
     return this.#writes.split(split);
   }
 
   /** Of a leader: a step of a merge. False: it is none, or cannot propose it now. */
   merge(step: MergeStep): boolean {
-    if (!this.isLeader || this.row.appliedTerm !== this.term) return false;
+    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return false;
     return this.#writes.merge(step);
   }
 
   /** Its range is about to change, or another region decides about it: until then nothing else is proposed. */
   get isHeld(): boolean {
-    return this.#writes.isSplitting || this.row.tie !== undefined;
+    return this.#writes.isSplitting || this.#region.tie !== undefined;
   }
 
   /** Tries to lead at once. */
@@ -464,7 +564,7 @@ export class Peer {
 
   /** Lets all replicas know of a time, and of what may go. */
   proposeNews(safePoint: number, keepFrom: number): void {
-    if (!this.isLeader || this.row.appliedTerm !== this.term) return;
+    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return;
     this.#writes.proposeNews(safePoint, keepFrom);
   }
 
@@ -500,8 +600,9 @@ export class Peer {
     taken: ReadonlyMap<number, Peer>,
     isLast: boolean,
   ): void {
-    const { rangeVersion, memberVersion, appliedTerm } = this.row;
-    this.row = row;
+    assertAdvances(this.#region, row);
+    const { rangeVersion, memberVersion, appliedTerm } = this.#region;
+    this.#region = row;
     // It knows by now who is none any more.
     if (row.memberVersion !== memberVersion) this.#joined.clear();
     this.#rowSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
@@ -514,7 +615,7 @@ export class Peer {
       for (const operation of operations) this.locks.apply(operation);
     }
     if (row.rangeVersion !== rangeVersion) this.locks.keepWithin(row);
-    if (row.tie === undefined) this.waitsFor = 0;
+    if (row.tie === undefined) this.#stalledMergeTarget = 0;
     if (entries.length === 0) return;
     // Reads are answered below, and must not use the timestamp state of an earlier term.
     if (row.appliedTerm !== appliedTerm) this.#order.begin(row);
@@ -528,7 +629,7 @@ export class Peer {
     this.#known.takeIn(source.#known);
     this.locks.takeIn(source.locks);
     this.#changes.takeIn(source.#changes);
-    this.#order.begin(this.row);
+    this.#order.begin(this.#region);
     this.#writes.beginAnew();
   }
 
@@ -551,7 +652,7 @@ export class Peer {
 
   /** The store stops: nobody is left without an answer. */
   close(): void {
-    this.role = 0;
+    this.#role = 0;
     this.#writes.refuseAll();
     this.#expire(Number.POSITIVE_INFINITY);
     this.#reads.close();
@@ -565,7 +666,7 @@ export class Peer {
   }
 
   #attempt(call: () => void): void {
-    if (this.problem !== '') return;
+    if (this.#problem !== '') return;
     try {
       call();
     } catch (error) {
@@ -576,10 +677,10 @@ export class Peer {
   }
 
   #failed(error: unknown): Reply {
-    this.problem = error instanceof Error ? error.message : String(error);
+    this.#problem = error instanceof Error ? error.message : String(error);
     this.#host.env.log.write('error', 'replica failed', {
       region: this.regionId,
-      message: this.problem,
+      message: this.#problem,
     });
     this.#refuseAll();
     return refused('NOKV_RAFT', 'Cannot write: the replica failed', {

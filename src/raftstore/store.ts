@@ -1,16 +1,22 @@
 /**
- * A store: the replicas of many regions on one engine and one raft log, in one thread.
+ * A store runs the replicas of many regions on one engine and one Raft log, in one thread. This file is its event loop.
  *
- * A turn takes what came since the last one: it proposes the writes that wait, asks once for all reads of a region, sends the messages of
- * all replicas, writes one record, and syncs it. What is committed is applied as one batch, beside the next turns.
+ * Client requests (request-router.ts), peer messages and ticks only queue work on a peer and mark the peer as due. The store then runs
+ * a turn, which batches everything that has arrived since the previous turn:
  *
- * Nothing is acknowledged before its record is synced here: neither a vote nor an entry; and an entry is applied only when it is durable
- * in this log.
+ * 1. Each due peer proposes its queued writes, and issues one ReadIndex for all its queued reads.
+ * 2. The store takes each peer's Ready. It sends the Raft messages, and collects the log entries of all peers in one log record.
+ * 3. The store writes that record and starts a sync (lifecycle/log-syncer.ts).
+ * 4. The applier writes the committed entries of all peers to the engine as one batch (applier.ts), concurrently with later turns.
+ *
+ * A peer acknowledges a vote or an entry only after its record is synced, and applies an entry only when it is durable in the local log.
  */
+import { INVARIANTS } from '../base/assert.js';
 import type { Env } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import { CorruptionError, NokvError } from '../base/errors.js';
+import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
-import type { Answer, Request } from '../rpc/messages/calls.js';
+import type { Answer, Pd, Request } from '../rpc/messages/calls.js';
 import type { StoreService, Transport } from '../rpc/services.js';
 import type { PeerNote, RaftEnvelope } from '../rpc/messages/peer.js';
 import { hostOf } from '../rpc/address.js';
@@ -19,141 +25,226 @@ import {
   isLocalTarget,
   LOCAL_APPEND_THREAD,
   type Message,
+  MSG_APP,
+  MSG_HEARTBEAT,
   MSG_SNAP,
 } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
-import { WHOLE_REGION } from './region/first-region.js';
-import type { RegionRow } from './region/metadata.js';
-import { wallMsOf } from './region/timestamp.js';
-import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply, STOPPING } from './responses.js';
-import type { AddressBook } from './cluster/address-book.js';
-import { Applier } from './applier.js';
-import { findPeer } from './find-peer.js';
+import { Orders } from './admin/admin-commands.js';
 import { FollowerActivity } from './admin/follower-activity.js';
+import { Merges } from './admin/merge.js';
 import { handOver } from './admin/transfer-leader.js';
-import { giveNumbers, passOn } from './time/store-timestamps.js';
-import { ClockExchange } from './time/clock-exchange.js';
+import { Applier } from './applier.js';
+import { StoredChanges } from './changefeed/stored-changes.js';
+import { AddressBook } from './cluster/address-book.js';
+import type { ClusterState } from './cluster/cluster-state.js';
+import { Bootstrap, type BootstrapHost } from './lifecycle/bootstrap.js';
+import { Destroyer } from './lifecycle/destroy.js';
+import { Resting } from './lifecycle/hibernate.js';
+import { Joiner } from './lifecycle/join.js';
+import { DEFAULT_LOG_LIMITS, type LogLimits, LogShare } from './lifecycle/log-share.js';
+import { LogSyncer } from './lifecycle/log-syncer.js';
+import { LogKeeper } from './lifecycle/log-truncation.js';
+import { UnownedRows } from './lifecycle/orphaned-data.js';
+import type { Peer, RaftTimes } from './peer.js';
+import { assertDisjoint } from './region/invariants.js';
+import { decodeRegionRow } from './region/metadata.js';
+import { regionKey } from './region/store-rows.js';
+import { wallMsOf } from './region/timestamp.js';
+import { Regions } from './regions.js';
+import { RequestRouter } from './request-router.js';
+import { refused, type Reply, STOPPING } from './responses.js';
 import { CopyInstaller } from './snapshot/install.js';
 import { CopyReceiver } from './snapshot/receive.js';
 import { CopySender } from './snapshot/send.js';
-import { LogKeeper } from './lifecycle/log-truncation.js';
-import { LogSyncer } from './lifecycle/log-syncer.js';
-import { Merges } from './admin/merge.js';
-import { Resting } from './lifecycle/hibernate.js';
-import { olderMemberRefusal } from './admin/upgrade-guard.js';
-import { isOrder, Orders } from './admin/admin-commands.js';
-import { LEADERS_SAY, type Peer } from './peer.js';
-import type { PendingRequest } from './write/write-queue.js';
-import { digestPage } from './read/digest.js';
-import { estimateRegion } from './read/estimate.js';
-import { NO_ROWS } from './read/region-reader.js';
-import type { Regions } from './regions.js';
-import { futureTimestampRefusal } from './request-checks.js';
-import type { StoreOptions } from './store-options.js';
-import { UnownedRows } from './lifecycle/orphaned-data.js';
 import { StoreSizes } from './status/store-sizes.js';
-import { toClusterTime, toWallTime } from './time/wall-times.js';
+import { ClockExchange, storedTimeOffset } from './time/clock-exchange.js';
+import { NodeClocks } from './time/node-clocks.js';
+import { StoreTimestamps } from './time/store-timestamps.js';
+
+export interface StoreOptions {
+  /** If empty, the store uses the cluster id in its workdir. */
+  readonly clusterId: string;
+  readonly storeId: number;
+  /** The configured addresses of all stores, including this one, by store id. */
+  readonly addresses: ReadonlyMap<number, string>;
+  /** The name of the machine, for replica placement. Defaults to the host of the store's address. */
+  readonly host?: string | undefined;
+  readonly times: RaftTimes;
+  readonly limits?: LogLimits | undefined;
+  /** The PD client. A cluster with several regions needs PD for its timestamps. */
+  readonly pd?: Pd | undefined;
+}
+
+/** What `openStore` has opened for the store. The caller remains the owner of the engine and the Raft log. */
+export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundingRegion'> {
+  readonly env: Env;
+  readonly db: ClusterDb;
+  readonly log: RaftLog;
+  readonly transport: Transport;
+  readonly cluster: ClusterState;
+}
 
 const DISK_SILENT = 'the disk does not answer';
+/** Message types that only a leader sends, and only to peers that it counts as part of its group. */
+const LEADER_MESSAGES: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
+/** Handling a Ready can produce the next one. This limit per peer and turn keeps one peer from starving the others. */
+const READYS_MAX = 8;
 
 export class Store implements StoreService {
   readonly options: StoreOptions;
+  readonly regions: Regions;
+  readonly book: AddressBook;
+  readonly bootstrap: Bootstrap;
+  readonly syncer: LogSyncer;
+  /** Counters for the metrics. */
+  readonly counters = { turns: 0, records: 0, requests: 0 };
   readonly #env: Env;
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
   readonly #transport: Transport;
-  readonly #regions: Regions;
-  readonly book: AddressBook;
+  readonly #joiner: Joiner;
+  readonly #destroyer: Destroyer;
+  readonly #orphanedData: UnownedRows;
   readonly #orders: Orders;
   readonly #activity: FollowerActivity;
-  readonly #keeper: LogKeeper;
+  readonly #truncator: LogKeeper;
   readonly #applier: Applier;
   readonly #sender: CopySender;
   readonly #receiver: CopyReceiver;
   readonly #installer: CopyInstaller;
-  readonly #unowned: UnownedRows;
   readonly #merges: Merges;
-  readonly #resting: Resting;
+  readonly #hibernation: Resting;
   readonly #clocks: ClockExchange;
-  readonly syncer: LogSyncer;
-  /** Replicas that something happened to since the last turn. */
-  #due: Set<Peer>;
-  #isTurnDue: boolean;
-  #isClosed: boolean;
-  /** A record finds no room since then, by the monotonic clock. */
-  #stuckSinceMs: number | undefined;
-  #stuckBy: string;
-  /** What stopped the store for good; '' while it runs. */
-  failure: string;
-  /** For those who want to know how it is doing. */
-  readonly counters = { turns: 0, records: 0, requests: 0 };
+  readonly #router: RequestRouter;
+  /** The peers that the next turn processes. */
+  #due = new Set<Peer>();
+  #isTurnScheduled = false;
+  #isClosed = false;
+  /** The message of the transient error, such as a full disk, that keeps the Raft log from being written. */
+  #logWriteError: string | undefined = undefined;
+  #failure = '';
 
-  constructor(
-    env: Env,
-    db: ClusterDb,
-    log: RaftLog,
-    regions: Regions,
-    book: AddressBook,
-    transport: Transport,
-    options: StoreOptions,
-  ) {
+  /**
+   * Loads the replicas in the engine and starts to tick.
+   * @throws CorruptionError if the Raft log does not match the metadata; NokvError NOKV_REFUSED if the configured members are wrong
+   */
+  constructor(parts: StoreParts, options: StoreOptions) {
+    const { env, db, log, transport } = parts;
+    const { clock } = env;
+    const { times } = options;
     this.options = options;
     this.#env = env;
     this.#db = db;
     this.#log = log;
-    this.#regions = regions;
-    this.book = book;
-    for (const { row } of regions.peers.values()) book.fill(row.addresses);
     this.#transport = transport;
+    const book = (this.book = new AddressBook(transport, options.storeId, options.addresses));
+    const regions = (this.regions = this.#newRegions(parts.cluster));
+
+    const broadcast = (message: PeerNote): void => {
+      for (const storeId of book.others) transport.send(storeId, message);
+    };
+    const isInstalling = (): boolean => this.#installer.isBusy;
+    this.#orphanedData = new UnownedRows({ db, log: env.log, regions, isInstalling });
+    this.bootstrap = new Bootstrap({ ...parts, log: env.log, raftLog: log, regions, broadcast });
+    const joiner = (this.#joiner = new Joiner(env.random, regions, this.bootstrap));
+    const destroyer = (this.#destroyer = this.#newDestroyer(broadcast));
+    this.#loadReplicas();
+
     this.#clocks = new ClockExchange({ env, db, regions, book, transport });
-    this.#activity = new FollowerActivity(options.times.electionTicks);
-    this.#orders = new Orders({
-      ...{ clock: env.clock, times: options.times, activity: this.#activity },
-      nodeClock: () => this.#clocks.status,
-      regions,
-      book,
-      transport,
-      sizes: new StoreSizes(env, db),
-      host: options.host ?? hostOf(book.addressOf(options.storeId)),
-      nowMs: () => env.clock.monotonicMs(),
-      trouble: () => this.trouble,
-    });
-    this.#keeper = new LogKeeper(
+    this.#activity = new FollowerActivity(times.electionTicks);
+    this.#orders = this.#newOrders();
+    this.#truncator = new LogKeeper(
       db,
       log,
       regions.logShare,
       (peer) => this.#sender.isCopying(peer) || this.#installer.replaces(peer),
     );
-    const historyOf = (row: RegionRow): number => regions.historyOf(row);
+    const historyOf = regions.historyOf.bind(regions);
     this.#sender = new CopySender({ env, db, transport, historyOf });
+    this.#installer = this.#newInstaller();
     this.#receiver = new CopyReceiver({
       env,
       transport,
       directory: env.fs.join(db.db.workdir, INCOMING_DIRECTORY),
-      install: (peer, row, paths) => this.#installer.install(peer, row, paths),
-      isFree: (row) => regions.isFree(row),
+      installer: this.#installer,
     });
-    this.#installer = this.#newInstaller();
-    const isInstalling = (): boolean => this.#installer.isBusy;
-    this.#unowned = new UnownedRows({ db, log: env.log, regions, isInstalling });
-    regions.onLeft = () => this.#unowned.look();
-    regions.isCleared = (row) => this.#unowned.holds(row);
-    this.#resting = new Resting({ clock: env.clock, times: options.times, transport });
-    this.#merges = new Merges({ clock: env.clock, regions, book, transport });
-    regions.copyOf = (peer) => this.#sender.offer(peer);
-    regions.settled = (peer) => this.#settled(peer);
-    regions.onWork = (peer) => {
-      this.#wakeFor(peer);
-    };
+    this.#hibernation = new Resting({ clock, times, transport });
+    this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.#applier = this.#newApplier();
     this.syncer = this.#newSyncer();
-    this.#due = new Set();
-    this.#isTurnDue = false;
-    this.#isClosed = false;
-    this.#stuckSinceMs = undefined;
-    this.#stuckBy = '';
-    this.failure = '';
+    this.#router = this.#newRouter();
     this.#scheduleTick();
+  }
+
+  #newRegions(cluster: ClusterState): Regions {
+    const [env, db] = [this.#env, this.#db];
+    const { storeId, times, pd, limits = DEFAULT_LOG_LIMITS } = this.options;
+    return new Regions({
+      env,
+      db,
+      log: this.#log,
+      cluster,
+      times,
+      timestamps: pd === undefined ? undefined : new StoreTimestamps(pd, env.clock),
+      logShare: new LogShare(limits),
+      stored: new StoredChanges(db, env.clock),
+      clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
+      createSnapshot: (leader) => this.#sender.offer(leader),
+      onWork: (peer) => {
+        this.#wakeFor(peer);
+      },
+    });
+  }
+
+  #newDestroyer(broadcast: (message: PeerNote) => void): Destroyer {
+    return new Destroyer({
+      env: this.#env,
+      times: this.options.times,
+      raftLog: this.#log,
+      regions: this.regions,
+      bootstrap: this.bootstrap,
+      orphanedData: this.#orphanedData,
+      drained: (peer) => this.#drained(peer),
+      send: (storeId, message) => {
+        this.#transport.send(storeId, message);
+      },
+      broadcast,
+    });
+  }
+
+  /** Resumes each replica in the state that its stored metadata records. */
+  #loadReplicas(): void {
+    for (const regionId of this.regions.store.regions) {
+      const bytes = this.#db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
+      const file = `${this.#db.db.workdir} (row of region ${regionId})`;
+      if (bytes === undefined) throw new CorruptionError('region has no row', { file, offset: 0 });
+      const region = decodeRegionRow(bytes, file);
+      this.bootstrap.checkMembers(region);
+      if (region.state === 'live') this.regions.startPeer(region);
+      else if (region.state === 'gone') this.#destroyer.resume(region);
+      else this.bootstrap.addPending(region);
+    }
+    for (const peer of this.peers) this.book.fill(peer.row.addresses);
+  }
+
+  #newOrders(): Orders {
+    const { options, regions, book } = this;
+    const { clock } = this.#env;
+    return new Orders({
+      clock,
+      times: options.times,
+      activity: this.#activity,
+      nodeClock: () => this.#clocks.status,
+      regions,
+      joiner: this.#joiner,
+      book,
+      transport: this.#transport,
+      sizes: new StoreSizes(this.#env, this.#db),
+      host: options.host ?? hostOf(book.addressOf(options.storeId)),
+      nowMs: () => clock.monotonicMs(),
+      trouble: () => this.trouble,
+    });
   }
 
   #newApplier(): Applier {
@@ -162,18 +253,17 @@ export class Store implements StoreService {
       log: this.#env.log,
       db: this.#db,
       position: () => this.#log.position,
-      waitingPeer: (regionId) => this.#regions.waitingPeer(regionId),
-      peerOf: (regionId) => this.#regions.peers.get(regionId),
-      onTaken: (peer) => {
-        this.#regions.dissolve(peer, true);
+      waitingPeer: (regionId) => this.regions.waitingPeer(regionId),
+      peerOf: (regionId) => this.regions.peers.get(regionId),
+      onMerged: (source) => {
+        this.#destroyer.destroyMerged(source, true);
       },
-      onBorn: (row, from) => {
-        this.#due.add(this.#regions.bear(row, from));
-        this.#wake();
+      onSplit: (region, parent) => {
+        this.#wakeFor(this.regions.createFromSplit(region, parent));
       },
       onApplied: (peer, message) => {
         if (peer.row.state === 'gone') {
-          this.#regions.leave(peer);
+          this.#destroyer.destroyRemoved(peer);
           return;
         }
         this.book.fill(peer.row.addresses);
@@ -190,12 +280,17 @@ export class Store implements StoreService {
   #newInstaller(): CopyInstaller {
     return new CopyInstaller({
       db: this.#db,
-      regions: this.#regions,
-      isRunning: () => !this.#isClosed && this.failure === '',
-      settled: (peer) => this.#settled(peer),
+      regions: this.regions,
+      destroyer: this.#destroyer,
+      orphanedData: this.#orphanedData,
+      isRunning: () => !this.#isClosed && this.#failure === '',
+      drained: (peer) => this.#drained(peer),
       onEnd: () => {
-        for (const { row } of this.peers) this.book.fill(row.addresses);
+        for (const peer of this.peers) this.book.fill(peer.row.addresses);
         this.#wake();
+      },
+      onFailure: (error) => {
+        this.#fail(error);
       },
     });
   }
@@ -219,8 +314,28 @@ export class Store implements StoreService {
     });
   }
 
+  #newRouter(): RequestRouter {
+    return new RequestRouter({
+      clock: this.#env.clock,
+      db: this.#db,
+      transport: this.#transport,
+      regions: this.regions,
+      bootstrap: this.bootstrap,
+      admin: this.#orders,
+      clockExchange: this.#clocks,
+      installer: this.#installer,
+      stoppedReply: () => this.#stoppedReply(),
+      isLogStalled: () => this.#logWriteError !== undefined || this.syncer.isSilent,
+    });
+  }
+
+  /** The error that has stopped the store until its next start. Empty while the store runs. */
+  get failure(): string {
+    return this.#failure;
+  }
+
   get clusterId(): string {
-    return this.#regions.store.clusterId;
+    return this.regions.store.clusterId;
   }
 
   greeted(storeId: number, address: string): void {
@@ -229,25 +344,25 @@ export class Store implements StoreService {
   }
 
   get peers(): Iterable<Peer> {
-    return this.#regions.peers.values();
+    return this.regions.peers.values();
   }
 
   /** Why it cannot write at the moment; '' when it can. It goes on by itself. */
   get trouble(): string {
     if (this.syncer.isSilent) return DISK_SILENT;
-    if (this.#stuckSinceMs !== undefined) return this.#stuckBy;
+    if (this.#logWriteError !== undefined) return this.#logWriteError;
     return this.#applier.stuckSinceMs === undefined ? '' : this.#applier.stuckBy;
   }
 
   /** Why it has no replica; '' when it has one. */
   get idleness(): string {
-    const [waiting] = this.#regions.starting;
+    const [waiting] = this.regions.pending.values();
     return waiting === undefined ? '' : `${waiting.role}: ${waiting.problem}`;
   }
 
   receive(fromStore: number, notes: readonly PeerNote[]): void {
     if (this.#isClosed) return;
-    this.#resting.heard(fromStore);
+    this.#hibernation.heard(fromStore);
     for (const note of notes) this.#receiveOne(fromStore, note);
     this.#wake();
   }
@@ -258,7 +373,7 @@ export class Store implements StoreService {
         this.#stepFrom(fromStore, note.envelope);
         return;
       case 'first-start':
-        this.#regions.hear(note.note);
+        this.bootstrap.receive(note.note);
         return;
       case 'pull':
         this.#sender.pull(fromStore, note.note);
@@ -267,10 +382,10 @@ export class Store implements StoreService {
         this.#receiver.piece(fromStore, note.note);
         return;
       case 'removal':
-        this.#regions.hearRemoval(fromStore, note.note);
+        this.#destroyer.receive(fromStore, note.note);
         return;
       case 'rest':
-        this.#resting.hear(fromStore, note.note, this.#regions.peers.get(note.note.regionId));
+        this.#hibernation.hear(fromStore, note.note, this.regions.peers.get(note.note.regionId));
         return;
       case 'identity': // The node's IdentitySearch has handled it.
         return;
@@ -283,13 +398,13 @@ export class Store implements StoreService {
   }
 
   #stepFrom(fromStore: number, { regionId, memberVersion, message }: RaftEnvelope): void {
-    const peer = this.#regions.peers.get(regionId) ?? this.#regions.welcome(regionId, message.to);
+    const peer = this.regions.peers.get(regionId) ?? this.#joiner.createUninitializedPeer(regionId, message.to);
     // For a former replica, or of one: an old message must not bring it back.
     if (peer?.row.peerId !== message.to) return;
     // It may have joined behind what is applied here.
     if (memberVersion > peer.row.memberVersion) peer.meet(message.from, fromStore);
     if (peer.storeOf(message.from) !== fromStore) return;
-    if (LEADERS_SAY.includes(message.type)) peer.silentTicks = 0;
+    if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
     if (this.#installer.replaces(peer)) return;
     if (message.type === MSG_SNAP) {
       if (!peer.isLeader) this.#receiver.offered(fromStore, peer, message);
@@ -300,64 +415,15 @@ export class Store implements StoreService {
     peer.step(message);
   }
 
-  async handle(asked: Request, isGone: () => boolean): Promise<Answer> {
+  handle(request: Request, isGone: () => boolean): Promise<Answer> {
     this.counters.requests++;
-    // How the leader of a term is doing is read like a row: one that was overruled does not know it.
-    const isOfLeader = asked.call.kind === 'status' && asked.term !== 0;
-    const { offsetMs } = this.#regions.clocks;
-    const request = isOfLeader ? { ...asked, call: NO_ROWS } : toClusterTime(asked, offsetMs);
-    const { clock } = this.#env;
-    const { call, regionId } = request;
-    const peer = findPeer(this.#regions.peers, request);
-    let reply = await new Promise<Reply>((resolve) => {
-      const early =
-        call.kind === 'join' || call.kind === 'forget'
-          ? this.#orders.enter(call, regionId || WHOLE_REGION)
-          : call.kind === 'timestamp' || call.kind === 'ids'
-            ? giveNumbers(this.#regions.timestamps, call)
-            : call.kind === 'stores' || call.kind === 'view'
-              ? passOn(this.#regions.timestamps, call)
-              : this.#refusalOf(request, peer);
-      if (early !== undefined) {
-        resolve(early);
-        return;
-      }
-      const untilMs = clock.monotonicMs() + request.leftMs;
-      const pending: PendingRequest = { request, untilMs, isGone, resolve };
-      (peer as Peer).handle(pending);
-      this.#wakeFor(peer as Peer);
-    });
-    if (isOfLeader && reply.outcome === 'done') reply = this.#orders.status();
-    const leaderStore = peer?.storeOf(peer.leader) ?? 0;
-    const said = reply === NOT_LEADER && leaderStore === 0 ? NO_LEADER : reply;
-    // Field by field: a spread took 5 % of a leader's time.
-    const { outcome, result, failure } = toWallTime(said, offsetMs);
-    const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
-    return { outcome, result, failure, clockMs, leaderStore, term };
+    return this.#router.handle(request, isGone);
   }
 
-  /** What needs no replica, or finds none. */
-  #refusalOf(request: Request, peer: Peer | undefined): Reply | Promise<Reply> | undefined {
-    const { call, regionId, rangeVersion } = request;
-    if (call.kind === 'status') return this.#orders.status();
+  #stoppedReply(): Reply | undefined {
     if (this.#isClosed) return STOPPING;
-    if (this.failure !== '') return refused('NOKV_READ_ONLY', this.failure, { isRetryable: true });
-    if (call.kind === 'realign-time') return this.#clocks.realign(() => this.#orders.status());
-    if (peer === undefined) return this.#regions.refusal(regionId);
-    if (isOrder(call)) {
-      this.#wakeFor(peer);
-      return this.#orders.take(peer, call, rangeVersion);
-    }
-    if (call.kind === 'estimate') return estimateRegion(this.#db, peer, call);
-    if (call.kind === 'digest') {
-      return this.#installer.replaces(peer)
-        ? OVERLOADED
-        : digestPage(this.#env.clock, this.#db, peer, call, rangeVersion);
-    }
-    if (this.#stuckSinceMs !== undefined || this.syncer.isSilent) return OVERLOADED;
-    const wallMs = this.#env.clock.nowMs();
-    const refusal = futureTimestampRefusal(call, peer, wallMs, this.#regions.timestamps);
-    return refusal ?? olderMemberRefusal(call, peer, this.#transport);
+    if (this.#failure === '') return undefined;
+    return refused('NOKV_READ_ONLY', this.#failure, { isRetryable: true });
   }
 
   /** Before it stops. */
@@ -366,7 +432,7 @@ export class Store implements StoreService {
       clock: this.#env.clock,
       times: this.options.times,
       leading: () => {
-        if (this.failure !== '' || this.#isClosed) return [];
+        if (this.#failure !== '' || this.#isClosed) return [];
         return [...this.peers].filter((peer) => peer.isLeader && this.#hasCompany(peer));
       },
       wake: (peers) => {
@@ -386,16 +452,16 @@ export class Store implements StoreService {
 
   /** A turn of the store comes with the next one of the event loop. */
   #wake(): void {
-    if (this.#isTurnDue || this.#isClosed) return;
-    this.#isTurnDue = true;
+    if (this.#isTurnScheduled || this.#isClosed) return;
+    this.#isTurnScheduled = true;
     void this.#env.clock.nextTurn().then(() => {
-      this.#isTurnDue = false;
+      this.#isTurnScheduled = false;
       this.#turn();
     });
   }
 
   #turn(): void {
-    if (this.#isClosed || this.failure !== '' || this.#keeper.isRotating) return;
+    if (this.#isClosed || this.#failure !== '' || this.#truncator.isRotating) return;
     this.counters.turns++;
     try {
       // What found no room comes before anything else.
@@ -405,7 +471,7 @@ export class Store implements StoreService {
       for (const peer of due) this.#turnOf(peer);
       if (this.#log.hasRecord) this.counters.records++;
       this.#log.write();
-      this.#stuckSinceMs = undefined;
+      this.#logWriteError = undefined;
     } catch (error) {
       for (const peer of this.peers) this.#due.add(peer);
       this.#onStuck(error);
@@ -413,7 +479,7 @@ export class Store implements StoreService {
     }
     this.syncer.sync();
     this.#applier.kick();
-    if (this.#keeper.mustRotate) this.#background(this.#keeper.rotate());
+    if (this.#truncator.mustRotate) this.#background(this.#truncator.rotate());
   }
 
   #turnOf(peer: Peer): void {
@@ -427,13 +493,7 @@ export class Store implements StoreService {
         this.#wake();
         return;
       }
-      const ready = node.ready();
-      if (ready.hardState !== undefined) peer.term = ready.hardState.term;
-      if (ready.softState !== undefined) {
-        peer.role = ready.softState.raftState;
-        peer.leader = ready.softState.lead;
-        this.#logLeader(peer);
-      }
+      const ready = peer.takeReady();
       for (const message of ready.messages) this.#handOn(peer, message);
       if (ready.readStates.length > 0) peer.confirm(ready.readStates);
     }
@@ -441,19 +501,12 @@ export class Store implements StoreService {
 
   /** Another one has taken its place, or is about to. */
   #isAtWork(peer: Peer): boolean {
-    return !this.#installer.replaces(peer) && this.#regions.peers.get(peer.regionId) === peer;
+    return !this.#installer.replaces(peer) && this.regions.isCurrent(peer);
   }
 
   /** Nothing of it is on its way into the engine any more. */
-  async #settled(peer: Peer): Promise<void> {
+  async #drained(peer: Peer): Promise<void> {
     while (this.#applier.holds(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
-  }
-
-  #logLeader(about: Peer): void {
-    const { regionId: region, leader: peer, term, isLeader: isHere } = about;
-    if (peer === 0) return;
-    const store = about.storeOf(peer);
-    this.#env.log.write('info', 'region has a leader', { region, term, store, isHere, peer });
   }
 
   #handOn(peer: Peer, message: Message): void {
@@ -500,10 +553,8 @@ export class Store implements StoreService {
       this.#fail(error);
       return;
     }
-    const nowMs = this.#env.clock.monotonicMs();
-    if (this.#stuckSinceMs === undefined) {
-      this.#stuckSinceMs = nowMs;
-      this.#stuckBy = error.message;
+    if (this.#logWriteError === undefined) {
+      this.#logWriteError = error.message;
       this.#env.log.write('warn', 'raft log finds no room', { message: error.message });
     }
   }
@@ -517,27 +568,39 @@ export class Store implements StoreService {
   }
 
   #tick(): void {
-    if (this.failure !== '') return;
-    this.#regions.tick();
+    if (INVARIANTS || this.#env.simulation !== undefined) this.#checkInvariants();
+    if (this.#failure !== '') return;
+    this.#destroyer.tick();
+    this.bootstrap.tick();
     this.#sender.tick();
     this.#receiver.tick();
     this.syncer.watch();
     // Who cannot write neither campaigns nor leads.
     const isStuck = this.trouble !== '';
-    this.#resting.tick();
+    this.#hibernation.tick();
     this.#clocks.tick();
     for (const peer of this.peers) {
-      if (this.#installer.replaces(peer) || (!isStuck && this.#resting.keeps(peer))) continue;
-      this.#regions.watch(peer);
+      if (this.#installer.replaces(peer) || (!isStuck && this.#hibernation.keeps(peer))) continue;
+      this.#destroyer.checkStalePeer(peer);
       if (!isStuck) peer.tick();
       else if (peer.isLeader) peer.stepAside();
       if (peer.hasWork) this.#due.add(peer);
     }
     this.#merges.tick();
-    this.#unowned.tick();
+    this.#orphanedData.tick();
     this.#tellNews();
-    this.#background(this.#keeper.tidy(this.peers));
+    this.#background(this.#truncator.tidy(this.peers));
     this.#wake();
+  }
+
+  /** Runs the costly assertions. A failure stops the store, as it does when a cheap assertion fails in a turn. */
+  #checkInvariants(): void {
+    const all = Array.from(this.peers, (peer) => peer.row);
+    try {
+      assertDisjoint(all.filter(({ state }) => state === 'live'));
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
   /** Leaders tell what may go: versions that are old, and entries that every member has. */
@@ -547,8 +610,8 @@ export class Store implements StoreService {
       this.#orders.goOn(peer);
       peer.tellNews();
     }
-    this.#regions.timestamps?.tick(() => this.#orders.nodeStatus());
-    const version = this.#regions.historyOfAll;
+    this.regions.timestamps?.tick(() => this.#orders.nodeStatus());
+    const version = this.regions.historyOfAll;
     if (version > 0) this.#db.keepHistoryFrom({ version, wallMs: wallMsOf(version) });
   }
 
@@ -565,9 +628,9 @@ export class Store implements StoreService {
 
   /** Nobody can say what the disk holds, or a replica met what cannot be: nothing more is acknowledged until the next start. */
   #fail(error: unknown): void {
-    if (this.#isClosed || this.failure !== '') return;
+    if (this.#isClosed || this.#failure !== '') return;
     const message = error instanceof Error ? error.message : String(error);
-    this.failure = `Cannot go on until the node is started again: ${message}`;
+    this.#failure = `Cannot go on until the node is started again: ${message}`;
     this.#env.log.write('error', 'store stopped', { message });
     this.#applier.stop();
     for (const peer of this.peers) peer.close();
@@ -577,10 +640,10 @@ export class Store implements StoreService {
   async idle(): Promise<void> {
     const isBusy = (): boolean =>
       this.syncer.isSyncing ||
-      this.#keeper.isBusy ||
+      this.#truncator.isBusy ||
       !this.#applier.isIdle ||
       this.#receiver.isInstalling ||
-      this.#unowned.isClearing;
+      this.#orphanedData.isClearing;
     while (isBusy()) await this.#env.clock.nextTurn();
     this.#receiver.close();
     await this.#sender.close();
@@ -595,6 +658,3 @@ export class Store implements StoreService {
     for (const peer of this.peers) peer.close();
   }
 }
-
-/** Of one replica in a turn: what a Ready leads to may make the next one. */
-const READYS_MAX = 8;

@@ -63,8 +63,8 @@ export class NodeService implements StoreService, RecordHolder {
    * @throws NokvError NOKV_REFUSED for the PD of an existing cluster, while this store is creating a new one
    */
   #mayAdoptFrom({ storeId, record }: Remote): boolean {
-    const { firstStarts, foundingRegion, peers } = this.#regions;
-    if (firstStarts.length > 0 && isPdStore(storeId) && record.identity !== 0) {
+    const { isRunning: isBootstrapping, isFounding } = this.#store.bootstrap;
+    if (isBootstrapping && isPdStore(storeId) && record.identity !== 0) {
       // A report would replace the address of the store that has the same id in that cluster.
       const message =
         'Cannot connect: this store waits for the first start of a new cluster, and the control plane already serves one';
@@ -73,8 +73,7 @@ export class NodeService implements StoreService, RecordHolder {
       });
     }
     // The first members of the founding region derive the identity themselves.
-    const isFounder = firstStarts.includes(foundingRegion ?? 0);
-    return !isFounder && this.clusterId !== '' && peers.size === 0;
+    return !isFounding && this.clusterId !== '' && this.#regions.peers.size === 0;
   }
 
   /** PD has accepted a report. It has compared the replicas in it with its routes, so its identity is the right one. */

@@ -3,7 +3,6 @@
  * follows from it: a new member votes when it has caught up.
  */
 import type {
-  Call,
   DropHistoryCall,
   ForgetCall,
   JoinCall,
@@ -26,16 +25,15 @@ import {
   type PlannedChange,
   voterOn,
 } from './conf-change.js';
+import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
 import { nodeStatus, type StatusHost } from '../status/store-status.js';
 
 type Order = LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall;
 
-export const isOrder = (call: Call): call is Order =>
-  ['lead', 'members', 'drop-history', 'split', 'merge'].includes(call.kind);
-
 export interface OrdersHost extends StatusHost, Omit<GuardHost, 'pd' | 'wake'> {
   readonly transport: Transport;
+  readonly joiner: Joiner;
 }
 
 export class Orders {
@@ -168,11 +166,11 @@ export class Orders {
 
   /** A replica waits for its region from now on, or does not any more. */
   async enter(call: JoinCall | ForgetCall, regionId: number): Promise<Reply> {
-    const { regions, transport } = this.#host;
+    const { joiner, transport } = this.#host;
     try {
-      if (call.kind === 'forget') await regions.forget(regionId, call.peerId);
+      if (call.kind === 'forget') await joiner.forget(regionId, call.peerId);
       else {
-        await regions.join(call.clusterId, regionId, this.#tieOf(call));
+        await joiner.join(call.clusterId, regionId, this.#tieOf(call));
         transport.clusterId = call.clusterId;
       }
       return this.status();

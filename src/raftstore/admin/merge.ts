@@ -13,6 +13,8 @@ import type { MergeNote, MergeNoteState } from '../../rpc/messages/peer.js';
 import { fateIn, mergeRefusal } from '../region/merge.js';
 import type { Tie } from '../region/metadata.js';
 import type { AddressBook } from '../cluster/address-book.js';
+import type { Destroyer } from '../lifecycle/destroy.js';
+import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
 
@@ -30,6 +32,8 @@ const NOBODY: Tie = { regionId: 0, version: 0, index: 0 };
 export interface MergesHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly regions: Regions;
+  readonly joiner: Joiner;
+  readonly destroyer: Destroyer;
   readonly book: AddressBook;
   readonly transport: Pick<Transport, 'send'>;
 }
@@ -71,7 +75,7 @@ export class Merges {
       this.report(peer);
     }
     const isAsking = ++this.#ticks % ASK_TICKS === 0;
-    for (const { regionId, peerId, tie } of [...regions.waiting()]) {
+    for (const { regionId, peerId, tie } of this.#host.joiner.waiting()) {
       const parent = tie === undefined ? undefined : this.#parentOf(tie);
       if (tie !== undefined && parent !== undefined) {
         this.#note(regionId, tie, before);
@@ -107,7 +111,7 @@ export class Merges {
     }
     const isReady = rangeVersion === tie.version;
     const isLate = this.#hasWaited(peer.regionId, TIED_MS_MAX);
-    peer.waitsFor = isLate ? tie.regionId : 0;
+    peer.setMergeStalled(isLate);
     const isHopeless = this.#isAway(peer) && this.#hasWaited(peer.regionId, HOPELESS_MS_MAX);
     const isOver = peer.isLeader && (isLate || isHopeless);
     const state = isOver ? 'over' : isReady ? 'ready' : 'waiting';
@@ -190,14 +194,14 @@ export class Merges {
   #end({ regionId, into, version, index, state }: MergeNote): void {
     const peer = this.#live(regionId);
     const tie = peer?.row.tie;
-    if (peer === undefined && state === 'taken') this.#host.regions.abandon(regionId);
+    if (peer === undefined && state === 'taken') this.#host.destroyer.destroyPending(regionId);
     if (peer === undefined || state === 'free') {
       const isMeant = tie?.regionId === into && tie.version === version && tie.index === index;
       if (isMeant) peer?.merge({ kind: 'raise' });
       return;
     }
     // The other one's log, or a copy of it, comes here, too, and needs the rows.
-    if (this.#live(into) === undefined) this.#host.regions.dissolve(peer, false);
+    if (this.#live(into) === undefined) this.#host.destroyer.destroyMerged(peer, false);
   }
 
   /** From which a region is to be split off; undefined: not here any more. Who was split off elsewhere may be added, as any other. */
@@ -210,7 +214,7 @@ export class Merges {
   #look(regionId: number, peerId: number, tie: Tie, parent: Peer): void {
     if (parent.row.rangeVersion > tie.version) {
       // Tried again at the next tick.
-      this.#host.regions.forget(regionId, peerId).catch(() => undefined);
+      this.#host.joiner.forget(regionId, peerId).catch(() => undefined);
     } else if (this.#hasWaited(regionId, UNBORN_MS_MAX)) {
       this.#tell([...parent.row.stores.values()], regionId, tie, 'over');
     }

@@ -2,6 +2,7 @@
  * The rows that say who a node is: its store row and its copy of the cluster record. Changes run one at a time, and become visible
  * only when they are durable.
  */
+import { assert } from '../../base/assert.js';
 import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -112,6 +113,7 @@ export class ClusterState {
 
   /** The store row is rewritten too, because its format follows the cluster version. */
   async #keepRow(row: RecordRow): Promise<void> {
+    assert(row.record.version >= this.record.version, 'cluster: the version only grows');
     await this.#db.db.commit([storePut(this.#store, row.record.version), recordPut(row)], 'disk');
     this.#row = row;
   }

@@ -1,39 +1,204 @@
 /**
- * What a store still has of regions that are part of others by now: first the raft log forgets them, then their rows go. Without a row
- * nobody would know what the entries are for.
+ * Destroy: how a store gets rid of a replica that was removed from its region, or whose region was merged into another one.
+ *
+ * Removal:
+ *
+ * 1. The peer learns of its removal by applying the configuration change. A peer that missed the change no longer hears from a leader,
+ *    so it asks the other stores. A store that has applied a later configuration without that peer id confirms the removal.
+ * 2. The store stops the peer, and waits until the applier has finished the peer's entries.
+ * 3. The store replaces the metadata with a pending replica under a new peer id, so that the region can be added here again (join.ts).
+ * 4. The data now belongs to no region, and orphaned-data.ts deletes it in the background.
+ *
+ * Merge:
+ *
+ * 1. The store stops the peer of the source, and marks its metadata `gone`. The data stays, because it now belongs to the target.
+ * 2. The Raft log drops the region, and is synced.
+ * 3. The store deletes the metadata. This comes last, because a restart could not tell what log entries without metadata are for.
+ *
+ * After a crash, `resume` continues either procedure from the `gone` metadata.
  */
+import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { PeerNote, RemovalNote } from '../../rpc/messages/peer.js';
+import type { Peer, RaftTimes } from '../peer.js';
+import { LATE } from '../region/first-start.js';
+import type { RegionRow } from '../region/metadata.js';
+import { drawPeerId } from '../region/peer-id.js';
+import type { Regions } from '../regions.js';
+import type { Bootstrap } from './bootstrap.js';
+import { waitingRow } from './first-rows.js';
+import type { UnownedRows } from './orphaned-data.js';
 
-export class Leftovers {
-  readonly #log: RaftLog;
-  /** Deletes the row of a region, durably. */
-  readonly #deleteRow: (regionId: number) => Promise<void>;
-  /** By region: the record of the log that says it. */
-  readonly #records: Map<number, number>;
+/** A peer that hears from no leader for this many election timeouts asks whether it was removed. */
+const SILENT_ELECTIONS = 3;
+/** The interval at which such a peer repeats the question. */
+const QUERY_TICKS = 5;
+const RETRY_MS = 1000;
+/** In the answer to a removal query, this configuration version means that the region was merged into another one. */
+const MERGED_CONF_VERSION = Number.MAX_SAFE_INTEGER;
 
-  constructor(log: RaftLog, deleteRow: (regionId: number) => Promise<void>) {
-    this.#log = log;
-    this.#deleteRow = deleteRow;
-    this.#records = new Map();
+export interface DestroyerHost {
+  readonly env: Pick<Env, 'clock' | 'log' | 'random'>;
+  readonly times: RaftTimes;
+  readonly raftLog: RaftLog;
+  readonly regions: Regions;
+  readonly bootstrap: Bootstrap;
+  readonly orphanedData: UnownedRows;
+  /** Resolves when the applier has no more entries of the peer. */
+  drained(peer: Peer): Promise<void>;
+  send(storeId: number, message: PeerNote): void;
+  /** Sends a message to all other known stores. */
+  broadcast(message: PeerNote): void;
+}
+
+export class Destroyer {
+  readonly #host: DestroyerHost;
+  /** For each merged region whose metadata still exists: the number of the Raft log record that drops the region. */
+  readonly #dropRecords: Map<number, number>;
+
+  constructor(host: DestroyerHost) {
+    this.#host = host;
+    this.#dropRecords = new Map();
   }
 
-  clear(regionId: number): void {
-    this.#log.forget(regionId);
-    this.#records.set(regionId, this.#log.written + 1);
+  /** Continues the destruction of a replica whose metadata was `gone` when the store opened. */
+  resume(region: RegionRow): void {
+    if (region.tie === undefined) void this.#replaceWithPending(region);
+    else this.#dropLog(region.regionId);
   }
 
-  /** At every tick: goes on with those whose record is written. */
-  goOn(): void {
-    for (const [regionId, record] of this.#records) {
-      if (this.#log.written < record) continue;
-      this.#records.delete(regionId);
-      const deleting = this.#log.sync().then(() => this.#deleteRow(regionId));
-      deleting.catch((error: unknown) => {
-        // Else it goes at the next start.
-        const isLater = error instanceof NokvError && error.retryable;
-        if (isLater && !hasCode(error, 'NOKV_CLOSED')) this.#records.set(regionId, record);
-      });
+  /**
+   * Runs at every tick of a peer that is awake. If no leader has contacted the peer for a long time, a live peer asks whether it was
+   * removed, and an uninitialized peer becomes a pending replica again.
+   */
+  checkStalePeer(peer: Peer): void {
+    const { times, regions, bootstrap } = this.#host;
+    const ticks = peer.countTickWithoutLeader();
+    if (ticks <= SILENT_ELECTIONS * times.electionTicks || ticks % QUERY_TICKS !== 0) return;
+    const { regionId, peerId, memberVersion, state } = peer.row;
+    if (state === 'live') {
+      const note = { regionId, peerId, memberVersion, isRemoved: false };
+      this.#host.broadcast({ kind: 'removal', note });
+      return;
+    }
+    regions.stopPeer(peer);
+    bootstrap.addPending(waitingRow(regionId, peerId, 0));
+  }
+
+  /** Handles a removal query of another store, or the answer to a query of this store. */
+  receive(fromStore: number, message: RemovalNote): void {
+    if (message.isRemoved) this.#onRemovalConfirmed(message);
+    else this.#answerQuery(fromStore, message);
+  }
+
+  /** Confirms the removal if this store has proof of it. A peer that may still be in its group gets no answer. */
+  #answerQuery(fromStore: number, query: RemovalNote): void {
+    const { regions } = this.#host;
+    const confirm = (memberVersion: number): void => {
+      const note = { ...query, memberVersion, isRemoved: true };
+      this.#host.send(fromStore, { kind: 'removal', note });
+    };
+    const region = regions.peers.get(query.regionId)?.row;
+    if (region?.state !== 'live') {
+      if (regions.mergeTargetOf(query.regionId) !== undefined) confirm(MERGED_CONF_VERSION);
+    } else if (region.memberVersion > query.memberVersion && !region.stores.has(query.peerId)) {
+      confirm(region.memberVersion);
+    }
+  }
+
+  #onRemovalConfirmed({ regionId, peerId, memberVersion }: RemovalNote): void {
+    const peer = this.#host.regions.peers.get(regionId);
+    if (peer?.row.state !== 'live' || peer.row.peerId !== peerId) return;
+    // A prepared merge source must keep its data until the local target has applied the merge (admin/merge.ts).
+    if (memberVersion === MERGED_CONF_VERSION && peer.row.tie !== undefined) return;
+    if (memberVersion > peer.row.memberVersion) this.destroyRemoved(peer);
+  }
+
+  /** Destroys a peer that a configuration change has removed. */
+  destroyRemoved(peer: Peer): void {
+    const { regions, env } = this.#host;
+    if (!regions.isCurrent(peer)) return;
+    regions.stopPeer(peer);
+    env.log.write('info', 'replica removed', {
+      region: peer.regionId,
+      peer: peer.row.peerId,
+      message: LATE,
+    });
+    void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.row));
+  }
+
+  async #replaceWithPending({ regionId, memberVersion }: RegionRow): Promise<void> {
+    const { env, regions, bootstrap, orphanedData } = this.#host;
+    const region = waitingRow(regionId, drawPeerId(env.random), memberVersion);
+    for (;;) {
+      try {
+        await regions.saveMetadata(region);
+        bootstrap.addPending(region);
+        orphanedData.look();
+        return;
+      } catch (error) {
+        env.log.write('warn', 'no new id for a region', { message: String(error) });
+        if (!(error instanceof NokvError) || !error.retryable) return;
+        await env.clock.sleep(RETRY_MS);
+      }
+    }
+  }
+
+  /** Destroys the peer of a region that was merged into another one. `isPersisted` says that its stored metadata is `gone` already. */
+  destroyMerged(source: Peer, isPersisted: boolean): void {
+    const { regions, env, orphanedData } = this.#host;
+    if (!regions.isCurrent(source)) return;
+    source.markGone();
+    regions.stopPeer(source);
+    const gone = source.row;
+    env.log.write('info', 'region became part of another one', {
+      region: gone.regionId,
+      other: gone.tie?.regionId,
+    });
+    this.#host
+      .drained(source)
+      .then(() => (isPersisted ? undefined : regions.saveMetadata(gone)))
+      .then(
+        () => {
+          this.#dropLog(gone.regionId);
+          orphanedData.look();
+        },
+        (error: unknown) => {
+          env.log.write('warn', 'region is not cleared', { message: String(error) });
+        },
+      );
+  }
+
+  /** Destroys the pending replica of a region that was merged into another one, because no leader will ever add it. */
+  destroyPending(regionId: number): void {
+    const { regions } = this.#host;
+    const replica = regions.pending.get(regionId);
+    if (replica?.agreement.isLate !== true || replica.isWriting) return;
+    regions.removePending(regionId);
+    this.#dropLog(regionId);
+  }
+
+  #dropLog(regionId: number): void {
+    const { raftLog } = this.#host;
+    raftLog.forget(regionId);
+    this.#dropRecords.set(regionId, raftLog.written + 1);
+  }
+
+  /** Deletes the metadata of the merged regions whose drop record has been written. */
+  tick(): void {
+    const { raftLog, regions } = this.#host;
+    for (const [regionId, record] of this.#dropRecords) {
+      if (raftLog.written < record) continue;
+      this.#dropRecords.delete(regionId);
+      raftLog
+        .sync()
+        .then(() => regions.cluster.inTurn(() => regions.deleteMetadata(regionId)))
+        .catch((error: unknown) => {
+          // After any other error, the next start of the store deletes the metadata.
+          const isTransient = error instanceof NokvError && error.retryable;
+          if (isTransient && !hasCode(error, 'NOKV_CLOSED')) this.#dropRecords.set(regionId, record);
+        });
     }
   }
 }

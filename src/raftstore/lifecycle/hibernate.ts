@@ -54,7 +54,7 @@ export class Resting {
   hear(fromStore: number, { term, index }: RestNote, peer: Peer | undefined): void {
     if (peer === undefined || peer.isLeader || peer.term !== term) return;
     const isMeant = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
-    if (isMeant) peer.restUntilMs = this.#host.clock.monotonicMs() + REST_MS_MAX;
+    if (isMeant) peer.hibernateUntil(this.#host.clock.monotonicMs() + REST_MS_MAX);
   }
 
   /** Before the replicas have theirs. */
@@ -87,15 +87,15 @@ export class Resting {
       this.#followers.add(storeId);
       if (!isTold) this.#host.transport.send(storeId, { kind: 'rest', note });
     }
-    if (!isTold) peer.restUntilMs = nowMs + TOLD_MS;
+    if (!isTold) peer.hibernateUntil(nowMs + TOLD_MS);
     return true;
   }
 
   #mayRest(peer: Peer): boolean {
     const { restTicks = 0 } = this.#host.times;
-    if (restTicks === 0 || ++peer.quietTicks < restTicks) return false;
+    if (restTicks === 0 || peer.countIdleTick() < restTicks) return false;
     if (peer.isAtRest) return true;
-    peer.quietTicks = Math.max(0, restTicks - AGAIN_TICKS);
+    peer.postponeHibernation(AGAIN_TICKS);
     return false;
   }
 

@@ -19,7 +19,6 @@ import {
 } from '../../engine/files/mode-file.js';
 import type { OpenOptions } from '../../engine/options.js';
 import type { Transport } from '../../rpc/services.js';
-import type { PeerNote } from '../../rpc/messages/peer.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
 import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/first-region.js';
 import {
@@ -30,18 +29,11 @@ import {
   STORE_KEY,
   type StoreRow,
 } from '../region/store-rows.js';
-import { AddressBook } from '../cluster/address-book.js';
 import { systemPut } from '../applier.js';
-import { storedTimeOffset } from '../time/clock-exchange.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { firstRows } from './first-rows.js';
-import { Regions } from '../regions.js';
-import { DEFAULT_LOG_LIMITS, LogShare } from './log-share.js';
-import { NodeClocks } from '../time/node-clocks.js';
-import type { StoreOptions } from '../store-options.js';
-import { StoredChanges } from '../changefeed/stored-changes.js';
-import { StoreTimestamps } from '../time/store-timestamps.js';
-import { Store } from '../store.js';
+import type { Regions } from '../regions.js';
+import { Store, type StoreOptions } from '../store.js';
 
 export interface OpenStoreOptions extends StoreOptions {
   /** Store ids of the members of the region that covers all keys. */
@@ -95,21 +87,12 @@ export async function openStore(
     // The new segment is known before anything is written to it.
     await db.db.commit([systemPut(LOG_KEY, encodeLogRow(log.position))], 'disk');
     transport.clusterId = cluster.store.clusterId;
-    const known = new AddressBook(transport, options.storeId, options.addresses);
-    const tell = (note: PeerNote, to = known.others): void => {
-      for (const storeId of to) transport.send(storeId, note);
-    };
-    const { times, pd, limits = DEFAULT_LOG_LIMITS } = options;
-    const timestamps = pd === undefined ? undefined : new StoreTimestamps(pd, env.clock);
     const firstRegions = firstRegionsOf(options);
-    const logShare = new LogShare(limits);
-    const stored = new StoredChanges(db, env.clock);
-    const clocks = new NodeClocks(env.clock, options.storeId, storedTimeOffset(db));
-    const common = { env, db, log, times, timestamps, clocks, logShare, stored };
     const founding = firstRegions.find(({ start }) => start === undefined || start.length === 0);
     const foundingRegion = options.isPdMember === true ? undefined : founding?.regionId;
-    const regions = Regions.load({ ...common, firstRegions, foundingRegion, tell, cluster });
-    const store = new Store(env, db, log, regions, known, transport, options);
+    const parts = { env, db, log, transport, cluster, firstRegions, foundingRegion };
+    const store = new Store(parts, options);
+    const { regions } = store;
     const mode = readMode(env.fs, workdir);
     if (mode.mode === SEEDED) writeMode(env.fs, workdir, { ...mode, mode: CLUSTER });
     return { store, regions, cluster, db, log, close: closerOf(store, log, db) };

@@ -6,8 +6,8 @@ import { compareArrays } from '../../base/bytes.js';
 import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { overlaps, type Range } from '../region/contains.js';
 import { LATE } from '../region/first-start.js';
-import type { RegionRow } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 
 export interface UnownedRowsHost {
@@ -17,9 +17,6 @@ export interface UnownedRowsHost {
   /** Does somebody replace rows? */
   isInstalling(): boolean;
 }
-
-/** User keys; undefined: no bound. */
-type Range = Pick<RegionRow, 'start' | 'end'>;
 
 /** A store that gives many regions away clears them together. */
 const PATIENCE_TICKS = 50;
@@ -54,7 +51,7 @@ export class UnownedRows {
 
   /** Is the range of this region, or a part of it, being cleared? */
   holds(row: Range): boolean {
-    return this.#clearing !== undefined && meet(this.#clearing, row);
+    return this.#clearing !== undefined && overlaps(this.#clearing, row);
   }
 
   tick(): void {
@@ -62,7 +59,7 @@ export class UnownedRows {
     this.#ticksLeft = AGAIN_TICKS;
     const { regions, isInstalling } = this.#host;
     // A region that begins has no range yet.
-    const isBeginning = regions.starting.some(({ problem }) => problem !== LATE);
+    const isBeginning = [...regions.pending.values()].some(({ problem }) => problem !== LATE);
     if (isInstalling() || isBeginning) {
       this.#ticksLeft = PATIENCE_TICKS;
       return;
@@ -103,11 +100,6 @@ export class UnownedRows {
     }
   }
 }
-
-const isBelow = (key: Uint8Array | undefined, bound: Uint8Array | undefined): boolean =>
-  key === undefined || bound === undefined || compareArrays(key, bound) < 0;
-
-const meet = (a: Range, b: Range): boolean => isBelow(a.start, b.end) && isBelow(b.start, a.end);
 
 const isSame = (a: Range, b: Range): boolean =>
   compareArrays(a.start ?? NO_KEY, b.start ?? NO_KEY) === 0 &&

@@ -25,4 +25,12 @@ export function holdsRead(
   return 'keys' in read ? read.keys.every((key) => holdsKey(row, key)) : holds(row, read);
 }
 
+/** True if the two ranges have a key in common. */
+export function overlaps(a: Range, b: Range): boolean {
+  return startsBeforeEnd(a, b) && startsBeforeEnd(b, a);
+}
+
+const startsBeforeEnd = ({ start }: Range, { end }: Range): boolean =>
+  start === undefined || end === undefined || isLess(start, end);
+
 const isLess = (a: Uint8Array, b: Uint8Array): boolean => compareArrays(a, b) < 0;

@@ -1,83 +1,125 @@
 /**
- * Puts a whole copy of a region in the place of what its replica has here, which then begins anew. Replicas of regions that the copy has
- * taken in go with it, at the same moment: until then their rows are theirs, and behind it they are the copy's.
+ * Installs a received Raft snapshot, the last step of the transfer that send.ts describes.
+ *
+ * 1. The store stops stepping the peer, and waits until the applier has finished the peer's entries.
+ * 2. The engine atomically replaces the data in the region's range with the snapshot's tables, and writes the new metadata.
+ * 3. The store replaces the peer with a new one that starts at the snapshot's index. After a failure it restarts the old peer instead.
+ *
+ * The snapshot may be from after a merge whose source still has a peer here. That peer is marked `gone` in the same atomic step, so that
+ * even after a crash each key belongs to exactly one region. An overlap with any other region blocks the installation.
  */
-import { ClosedError } from '../../base/errors.js';
+import { AssertionError } from '../../base/assert.js';
+import { ClosedError, NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { assertAdvances } from '../region/invariants.js';
 import type { RegionRow } from '../region/metadata.js';
+import type { Destroyer } from '../lifecycle/destroy.js';
 import { rowPut } from '../lifecycle/first-rows.js';
+import type { UnownedRows } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
 
 export interface CopyInstallerHost {
   readonly db: ClusterDb;
   readonly regions: Regions;
-  /** Does the store still write? */
+  readonly destroyer: Destroyer;
+  readonly orphanedData: UnownedRows;
+  /** False once the store has closed or failed. */
   isRunning(): boolean;
-  /** Resolves when nothing of it is on its way into the engine any more. */
-  settled(peer: Peer): Promise<void>;
-  /** Replicas have begun anew. */
+  /** Resolves when the applier has no more entries of the peer. */
+  drained(peer: Peer): Promise<void>;
+  /** Called after the peers have been restarted, whether or not the installation succeeded. */
   onEnd(): void;
+  /** Stops the store. */
+  onFailure(error: unknown): void;
 }
 
 export class CopyInstaller {
   readonly #host: CopyInstallerHost;
-  /** Their rows are being replaced: they hear and say nothing. */
-  readonly #replaced: Set<Peer>;
+  /** The peers whose data is being replaced. The store neither delivers messages to them nor sends theirs. */
+  readonly #paused: Set<Peer>;
 
   constructor(host: CopyInstallerHost) {
     this.#host = host;
-    this.#replaced = new Set();
+    this.#paused = new Set();
   }
 
+  /** True while a snapshot is replacing the data of this peer. */
   replaces(peer: Peer): boolean {
-    return this.#replaced.has(peer);
+    return this.#paused.has(peer);
   }
 
   get isBusy(): boolean {
-    return this.#replaced.size > 0;
+    return this.#paused.size > 0;
   }
 
-  /** False: it is not needed any more. @throws (rejects) as ClusterDb.installRows; then everything is as it was, and has missed answers */
-  async install(peer: Peer, copied: RegionRow, paths: readonly string[]): Promise<boolean> {
-    const { db, regions, isRunning, settled, onEnd } = this.#host;
-    // It was removed meanwhile. Or entries have come: they were acknowledged, and must stay.
-    if (regions.peers.get(peer.regionId) !== peer || peer.has(copied)) return false;
-    regions.mustBeFree(copied);
-    const row = { ...copied, peerId: peer.row.peerId, origin: copied.applied };
-    this.#hold(peer);
-    let taken: readonly Peer[] = [];
+  /** True if the range of a snapshot overlaps neither another region nor orphaned data that is being deleted. */
+  isRangeFree(snapshot: RegionRow): boolean {
+    const { regions, orphanedData } = this.#host;
+    return regions.findOverlap(snapshot) === undefined && !orphanedData.holds(snapshot);
+  }
+
+  /**
+   * Installs the tables at `paths`. `snapshot` is the leader's metadata at the snapshot's index. Resolves with false if the peer no
+   * longer needs the snapshot. After a rejection the replica has its old data, and has only missed some messages.
+   * @throws (rejects) NokvError NOKV_BUSY if the range is not free; the errors of ClusterDb.installRows
+   */
+  async install(peer: Peer, snapshot: RegionRow, paths: readonly string[]): Promise<boolean> {
+    const { db, regions, destroyer, isRunning, drained, onEnd } = this.#host;
+    // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
+    if (!regions.isCurrent(peer) || peer.has(snapshot)) return false;
+    this.#checkRangeFree(snapshot);
+    const region = { ...snapshot, peerId: peer.row.peerId, origin: snapshot.applied };
+    this.#pause(peer);
+    let sources: readonly Peer[] = [];
     let isInstalled = false;
     try {
-      await settled(peer);
-      // What was on its way may have taken in some of them.
-      taken = regions.takenBy(copied);
-      for (const one of taken) this.#hold(one);
-      for (const one of taken) await settled(one);
+      await drained(peer);
+      assertAdvances(peer.row, region);
+      // The sources are looked up only now, because the entries just applied may have merged some of them.
+      sources = regions.mergeSourcesOf(snapshot);
+      for (const source of sources) this.#pause(source);
+      for (const source of sources) await drained(source);
       if (!isRunning()) throw new ClosedError('install a copy');
-      const gone = taken.map((one) => rowPut({ ...one.row, state: 'gone', tie: tieTo(row, one) }));
-      await db.installRows(row.start, row.end, paths, [rowPut(row), ...gone]);
+      const gone = sources.map((source) => rowPut(mergedAway(source.row, region)));
+      await db.installRows(region.start, region.end, paths, [rowPut(region), ...gone]);
       isInstalled = true;
       return true;
+    } catch (error) {
+      if (error instanceof AssertionError) this.#host.onFailure(error);
+      throw error;
     } finally {
-      this.#replaced.clear();
+      this.#paused.clear();
       if (isRunning()) {
-        regions.restart(isInstalled ? row : peer.row);
-        for (const one of taken) {
-          if (isInstalled) regions.dissolve(one, true);
-          else regions.restart(one.row);
+        regions.startPeer(isInstalled ? region : peer.row);
+        for (const source of sources) {
+          if (isInstalled) destroyer.destroyMerged(source, true);
+          else regions.startPeer(source.row);
         }
         onEnd();
       }
     }
   }
 
-  #hold(peer: Peer): void {
-    this.#replaced.add(peer);
-    peer.isReplaced = true;
+  #checkRangeFree(snapshot: RegionRow): void {
+    if (this.isRangeFree(snapshot)) return;
+    const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
+    const why = owner === undefined ? 'are being cleared' : `still belong to region ${owner}`;
+    const message = `Cannot install a copy: its rows ${why}`;
+    throw new NokvError('NOKV_BUSY', message, { retryable: true });
+  }
+
+  #pause(peer: Peer): void {
+    this.#paused.add(peer);
+    peer.beginSnapshotInstall();
   }
 }
 
-/** Also of one that has not heard that it was to be taken in: so it is known for what it is. */
-const tieTo = ({ regionId, rangeVersion }: RegionRow, { row }: Peer): RegionRow['tie'] =>
-  row.tie ?? { regionId, version: rangeVersion, index: 0 };
+/**
+ * The `gone` metadata of a merge source. It names the target even if this replica never applied the prepare step, because that is how
+ * a restart tells a merged replica from a removed one.
+ */
+function mergedAway(source: RegionRow, target: RegionRow): RegionRow {
+  const tie = source.tie ?? { regionId: target.regionId, version: target.rangeVersion, index: 0 };
+  return { ...source, state: 'gone', tie };
+}

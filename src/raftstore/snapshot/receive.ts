@@ -9,6 +9,7 @@ import type { Transport } from '../../rpc/services.js';
 import type { PieceNote } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
 import { clearDirectory } from './clear-directory.js';
+import type { CopyInstaller } from './install.js';
 import { decodeTicket } from './ticket.js';
 import type { Peer } from '../peer.js';
 import type { RegionRow } from '../region/metadata.js';
@@ -36,10 +37,7 @@ export interface CopyReceiverHost {
   readonly transport: Transport;
   /** In the workdir. */
   readonly directory: string;
-  /** Do its rows belong to no other region here? */
-  isFree(row: RegionRow): boolean;
-  /** Takes the files. False: it is not needed any more. Rejects: the replica is as it was. */
-  install(peer: Peer, row: RegionRow, paths: readonly string[]): Promise<boolean>;
+  readonly installer: CopyInstaller;
 }
 
 export class CopyReceiver {
@@ -89,7 +87,7 @@ export class CopyReceiver {
 
   #beginNext(): void {
     if (this.#incoming !== undefined) return;
-    const next = this.#waiting.find(({ row }) => this.#host.isFree(row));
+    const next = this.#waiting.find(({ row }) => this.#host.installer.isRangeFree(row));
     if (next === undefined) return;
     this.#waiting = this.#waiting.filter((one) => one !== next);
     next.silentTicks = 0;
@@ -159,7 +157,7 @@ export class CopyReceiver {
     const { peer, row, paths } = incoming;
     incoming.isInstalling = true;
     try {
-      const isInstalled = await this.#host.install(peer, row, paths);
+      const isInstalled = await this.#host.installer.install(peer, row, paths);
       const { regionId: region, applied } = row;
       const event = isInstalled ? 'copy of a region installed' : 'copy of a region not needed';
       this.#host.env.log.write('info', event, { region, applied });
@@ -173,7 +171,7 @@ export class CopyReceiver {
   #giveUp(error: unknown): void {
     const peer = this.#incoming?.peer;
     const reason = error instanceof Error ? error.message : String(error);
-    if (peer !== undefined) peer.failedCopy = { applied: peer.row.applied, reason };
+    peer?.recordSnapshotFailure(reason);
     const region = peer?.regionId;
     this.#host.env.log.write('warn', 'copy not installed', { region, reason: String(error) });
     this.#end();

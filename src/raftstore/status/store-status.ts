@@ -53,7 +53,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
     const traffic = peer.traffic.rates(nowMs);
     return { ...status, bytes, traffic, problem: status.problem || trouble };
   });
-  const waiting = regions.starting.map(({ regionId, peerId, problem, role }) => ({
+  const waiting = [...regions.pending.values()].map(({ regionId, peerId, problem, role }) => ({
     ...NO_REPLICA,
     regionId,
     peerId,
@@ -88,10 +88,11 @@ export function membersOf({ members, stores }: RegionRow): Member[] {
 }
 
 /** A copy that failed counts as long as the replica got no further. */
-export function problemOf({ problem, failedCopy, waitsFor, row }: Peer): string {
+export function problemOf(peer: Peer): string {
+  const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
-  if (waitsFor !== 0) return `waits for region ${waitsFor}, which takes it in or sets it free`;
-  return failedCopy?.applied === row.applied ? `no copy came: ${failedCopy.reason}` : '';
+  if (target !== 0) return `waits for region ${target}, which takes it in or sets it free`;
+  return failure?.applied === peer.row.applied ? `no copy came: ${failure.reason}` : '';
 }
 
 function roleOf({ problem, role, row }: Peer): RegionStatus['role'] {

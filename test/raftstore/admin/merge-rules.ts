@@ -5,10 +5,11 @@
 import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import type { Tie } from '../../../src/raftstore/region/metadata.js';
 import { Merges } from '../../../src/raftstore/admin/merge.js';
+import { Destroyer } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerNote } from '../../../src/rpc/messages/peer.js';
-import { patch, type Undo } from '../../patch.js';
+import { all, patch, type Undo } from '../../patch.js';
 import { IDS } from '../store-group.js';
 import { askNobody, type Rule } from '../txn/transaction-rules.js';
 import { bytes, type TwoRegions } from '../two-regions.js';
@@ -51,7 +52,7 @@ const takeAnyTie = (): Undo => {
       function (this: Merges, peer) {
         const { regionId, row, isLeader } = peer;
         if (row.tie !== undefined && row.tie.index > (latest?.index ?? 0)) latest = row.tie;
-        const spoken = { regionId, isLeader, row: { ...row, tie: latest }, merge: () => false };
+        const spoken = { regionId, isLeader, row: { ...row, tie: latest }, merge: () => false, setMergeStalled: () => undefined };
         if (isLeader) original.call(this, peer);
         else original.call(this, spoken as unknown as Peer);
       },
@@ -59,22 +60,35 @@ const takeAnyTie = (): Undo => {
 };
 
 /** Replicas of regions that were taken in stay beside the copy that has their rows. */
-const coverNothing = (): Undo => patch(Regions.prototype, 'takenBy', () => () => []);
+const coverNothing = (): Undo => patch(Regions.prototype, 'mergeSourcesOf', () => () => []);
 
 /** They go before the copy is there. */
-const clearFirst = (): Undo =>
-  patch(
-    Regions.prototype,
-    'takenBy',
-    (original) =>
-      function (this: Regions, row) {
-        for (const peer of original.call(this, row)) this.dissolve(peer, false);
-        return [];
-      },
+const clearFirst = (): Undo => {
+  const destroyers = new WeakMap<Peer, Destroyer>();
+  return all(
+    patch(
+      Destroyer.prototype,
+      'checkStalePeer',
+      (original) =>
+        function (this: Destroyer, peer) {
+          destroyers.set(peer, this);
+          original.call(this, peer);
+        },
+    ),
+    patch(
+      Regions.prototype,
+      'mergeSourcesOf',
+      (original) =>
+        function (this: Regions, target) {
+          for (const peer of original.call(this, target)) destroyers.get(peer)?.destroyMerged(peer, false);
+          return [];
+        },
+    ),
   );
+};
 
 /** A copy is installed, whoever has its rows. */
-export const waitForNobody = (): Undo => patch(Regions.prototype, 'ownerOf', () => () => undefined);
+export const waitForNobody = (): Undo => patch(Regions.prototype, 'findOverlap', () => () => undefined);
 
 /** The id of a region that is split off. */
 const UPPER = 9;

@@ -3,6 +3,7 @@
  * somebody data: cockroach#2944, #7600, #16749, tikv#866, #1262, #7475, #19870.
  */
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
+import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerNote } from '../../../src/rpc/messages/peer.js';
 import { patch, type Undo } from '../../patch.js';
@@ -30,11 +31,12 @@ const named = new Map<string, number>();
 /** A replica takes part again, whichever id a message has. */
 const welcomeAll = (): Undo =>
   patch(
-    Regions.prototype,
-    'welcome',
+    Joiner.prototype,
+    'createUninitializedPeer',
     (original) =>
-      function (this: Regions, regionId) {
-        return original.call(this, regionId, this.waitingPeer(regionId));
+      function (this: Joiner, regionId) {
+        const replica = this.waiting().find((one) => one.regionId === regionId);
+        return original.call(this, regionId, replica?.peerId ?? 0);
       },
   );
 

@@ -10,7 +10,7 @@ import { TIMESTAMP_MIN } from '../../../src/raftstore/region/timestamp.js';
 import { KnownCommands } from '../../../src/raftstore/write/deduplication.js';
 import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
-import { Regions } from '../../../src/raftstore/regions.js';
+import { Store } from '../../../src/raftstore/store.js';
 import type { FaultKind } from '../../../src/sim/plan.js';
 import { all, patch, type Undo } from '../../patch.js';
 import { PLANTED_BUGS as CORE_BUGS } from '../../raft/sim/planted-bugs.js';
@@ -147,13 +147,18 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     faults: ['members', 'kill', 'cut'],
     plant: () =>
       patch(
-        Regions.prototype,
-        'hearRemoval',
+        Store.prototype,
+        'receive',
         (original) =>
-          function (this: Regions, fromStore, note) {
-            const peerId = this.peers.get(note.regionId)?.row.peerId ?? 0;
-            const memberVersion = Number.MAX_SAFE_INTEGER;
-            original.call(this, fromStore, { ...note, peerId, memberVersion, isRemoved: true });
+          function (this: Store, fromStore, messages) {
+            const altered = messages.map((message) => {
+              if (message.kind !== 'removal') return message;
+              const peerId = this.regions.peers.get(message.note.regionId)?.row.peerId ?? 0;
+              const memberVersion = Number.MAX_SAFE_INTEGER;
+              const note = { ...message.note, peerId, memberVersion, isRemoved: true };
+              return { ...message, note };
+            });
+            original.call(this, fromStore, altered);
           },
       ),
   },

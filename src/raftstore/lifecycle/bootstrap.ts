@@ -1,0 +1,240 @@
+/**
+ * Bootstrap: how the first regions of a new cluster start.
+ *
+ * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata (first-rows.ts).
+ * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all members persists that set, and then
+ *    broadcasts it too.
+ * 3. When all members have reported the same set, each writes the same `live` metadata and starts its peer at log index 1. The founding
+ *    region also derives the identity of the cluster from the set.
+ * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower members can finish.
+ *
+ * region/first-start.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes back with a new
+ * id, and can never vote under the old one. A store that finds that the region started without it waits to be added (join.ts).
+ * Every step is durable before the store tells others about it.
+ */
+import type { Log } from '../../base/env.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import type { RaftLog } from '../../raft/log/raft-log.js';
+import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
+import type { FirstStartNote, PeerNote } from '../../rpc/messages/peer.js';
+import { identityOfFirstPeers } from '../region/cluster-identity.js';
+import type { FirstRegion } from '../region/first-region.js';
+import { FirstStart, LATE } from '../region/first-start.js';
+import type { RegionRow } from '../region/metadata.js';
+import type { PendingReplica, Regions } from '../regions.js';
+import { refused, type Reply } from '../responses.js';
+import { emptyRow, FIRST_MEMBERS, firstRow } from './first-rows.js';
+
+/** The interval at which a bootstrapping replica repeats its broadcast. */
+const BROADCAST_TICKS = 5;
+/** Limits how many unknown peer ids are logged and remembered. */
+const UNKNOWN_PEERS_MAX = 100;
+const DISK_LOST =
+  'Cannot take part: the cluster knows this store under another id, whose disk is lost; it must not vote again';
+const DISK_LOST_HINT = 'Ask another node; give this store its disk back, or stop it';
+const START_HINT = 'A new cluster starts when each of its nodes runs; later a majority is enough';
+
+export interface BootstrapHost {
+  readonly log: Log;
+  readonly raftLog: RaftLog;
+  readonly regions: Regions;
+  /** The regions with which the cluster starts. */
+  readonly firstRegions: readonly FirstRegion[];
+  /** The region whose bootstrap creates the cluster record. A PD member has none. */
+  readonly foundingRegion: number | undefined;
+  /** Sends a message to all other known stores. */
+  broadcast(message: PeerNote): void;
+}
+
+export class Bootstrap {
+  readonly #host: BootstrapHost;
+  /** The peer ids that `#logUnknownPeer` has logged. */
+  readonly #unknownPeers: Set<number>;
+  #ticks: number;
+
+  constructor(host: BootstrapHost) {
+    this.#host = host;
+    this.#unknownPeers = new Set();
+    this.#ticks = 0;
+  }
+
+  /** True while this store takes part in the bootstrap of any region. */
+  get isRunning(): boolean {
+    return [...this.#host.regions.pending.values()].some(isBootstrapping);
+  }
+
+  /** True while this store takes part in the bootstrap of the founding region, from which it derives the cluster's identity. */
+  get isFounding(): boolean {
+    const replica = this.#host.regions.pending.get(this.#host.foundingRegion ?? 0);
+    return replica !== undefined && isBootstrapping(replica);
+  }
+
+  /**
+   * Checks that the store is started with the same members as at the bootstrap. Otherwise a store that was bootstrapped alone would serve
+   * alone while the other stores wait for it, and acknowledge writes that are on one disk only.
+   * @throws NokvError NOKV_REFUSED
+   */
+  checkMembers({ regionId, state, stores, memberVersion }: RegionRow): void {
+    const configured = this.#firstRegion(regionId)?.members ?? [];
+    if (!configured.includes(this.#host.regions.store.storeId)) return;
+    if (state === 'gone' || stores.size === 0 || memberVersion > FIRST_MEMBERS) return;
+    const members = [...stores.values()].sort((a, b) => a - b);
+    const wanted = [...new Set(configured)].sort((a, b) => a - b);
+    if (members.join() === wanted.join()) return;
+    throw new NokvError(
+      'NOKV_REFUSED',
+      `Cannot start: the cluster was begun with ${storeNames(members)}, not with ${storeNames(wanted)}`,
+      {
+        details: { members: members.join(), wanted: wanted.join() },
+        hint: 'Start it with the stores that it had. If nothing is in it yet, delete the workdir, and begin anew with --init',
+      },
+    );
+  }
+
+  /** Registers a pending replica. An `empty` one starts or resumes its bootstrap; a `waiting` one waits to be added. */
+  addPending({ regionId, peerId, state, stores, memberVersion, tie }: RegionRow): void {
+    const { regions, raftLog } = this.#host;
+    const isWaiting = state === 'waiting';
+    const members = isWaiting ? [] : (this.#firstRegion(regionId)?.members ?? []);
+    // The log may still have the entries of a replica that was removed from this store.
+    if (isWaiting) raftLog.dropEntries(regionId);
+    const persisted = stores.size === 0 ? undefined : peerIdsByStore(stores);
+    const replica: PendingReplica = {
+      regionId,
+      peerId,
+      agreement: new FirstStart(regions.store.storeId, peerId, members, persisted),
+      tie,
+      isWriting: false,
+      problem: isWaiting ? LATE : '',
+      role: isWaiting && memberVersion > 0 ? 'removed' : 'waiting',
+    };
+    regions.addPending(replica);
+    this.#advance(replica);
+  }
+
+  /** Handles the bootstrap broadcast of another store. */
+  receive(message: FirstStartNote): void {
+    const { regions } = this.#host;
+    const replica = regions.pending.get(message.regionId);
+    if (replica !== undefined) {
+      replica.agreement.hear(message.storeId, message.peerId, message.kept);
+      if (replica.agreement.isLate) replica.problem = LATE;
+      this.#advance(replica);
+      return;
+    }
+    // The region runs here already, so tell the sender which peer ids it started with.
+    const peer = regions.peers.get(message.regionId);
+    if (peer === undefined || message.isStarted) return;
+    if (!peer.row.stores.has(message.peerId)) this.#logUnknownPeer(message);
+    this.#broadcastIds(peer.row, true);
+  }
+
+  tick(): void {
+    if (++this.#ticks % BROADCAST_TICKS !== 1) return;
+    for (const { regionId, agreement } of this.#host.regions.pending.values()) {
+      if (agreement.isLate) continue;
+      const { storeId, peerId, kept } = agreement;
+      const note = { regionId, storeId, peerId, kept, isStarted: false };
+      this.#host.broadcast({ kind: 'first-start', note });
+    }
+  }
+
+  /** The reply to a request for which the store has no peer. It describes the first pending replica, if there is one. */
+  notStartedReply(): Reply {
+    const [replica] = this.#host.regions.pending.values();
+    const problem = replica?.problem ?? '';
+    // Another store may be able to serve the request.
+    const isRetryable = true;
+    const hint = problem === LATE ? 'Ask another node' : DISK_LOST_HINT;
+    if (problem !== '') return refused('NOKV_REFUSED', problem, { hint, isRetryable });
+    const missing = replica?.agreement.missing ?? [];
+    const message =
+      missing.length === 0
+        ? 'Cannot answer: the region has not started here'
+        : `Cannot answer: the first start waits for ${storeNames(missing)}`;
+    return refused('NOKV_NOT_LEADER', message, { hint: START_HINT, isRetryable });
+  }
+
+  #firstRegion(id: number): FirstRegion | undefined {
+    return this.#host.firstRegions.find(({ regionId }) => regionId === id);
+  }
+
+  /**
+   * Logs each unknown peer id once. The sender may be unable to log the problem itself: if two stores have the same id, the answer goes
+   * to the address of the other one.
+   */
+  #logUnknownPeer({ regionId, storeId, peerId }: FirstStartNote): void {
+    if (this.#unknownPeers.has(peerId) || this.#unknownPeers.size >= UNKNOWN_PEERS_MAX) return;
+    this.#unknownPeers.add(peerId);
+    const message =
+      'a store has lost its disk, or two of them have one id; the new one takes no part';
+    this.#host.log.write('error', message, { region: regionId, store: storeId });
+  }
+
+  #broadcastIds({ regionId, peerId, stores, memberVersion }: RegionRow, isStarted: boolean): void {
+    // After a configuration change the bootstrap is over for good. The empty set tells the receiver to wait until it is added.
+    const hasChanged = isStarted && memberVersion !== FIRST_MEMBERS;
+    const kept = hasChanged ? new Map<number, number>() : peerIdsByStore(stores);
+    const { storeId } = this.#host.regions.store;
+    const note = { regionId, storeId, peerId, kept, isStarted };
+    this.#host.broadcast({ kind: 'first-start', note });
+  }
+
+  /** Takes the next step of the agreement, unless the previous step is still being written. */
+  #advance(replica: PendingReplica): void {
+    if (replica.isWriting) return;
+    const { regionId, peerId, agreement } = replica;
+    const { regions, log } = this.#host;
+    const step = agreement.next();
+    if (step.kind === 'wait') return;
+    if (step.kind === 'refused') {
+      if (replica.problem !== '') return;
+      replica.problem = DISK_LOST;
+      replica.role = 'failed';
+      log.write('error', 'store takes no part', { region: regionId, message: DISK_LOST });
+      return;
+    }
+    replica.isWriting = true;
+    const region =
+      step.kind === 'keep'
+        ? emptyRow(regionId, peerId, step.ids)
+        : firstRow(regionId, peerId, step.ids, this.#firstRegion(regionId));
+    this.#persist(region).then(
+      () => {
+        replica.isWriting = false;
+        if (step.kind === 'keep') {
+          agreement.keep(step.ids);
+          this.#broadcastIds(region, false);
+          this.#advance(replica);
+          return;
+        }
+        regions.removePending(regionId);
+        this.#broadcastIds(region, true);
+        regions.startPeer(region);
+      },
+      (error: unknown) => {
+        replica.isWriting = false;
+        if (hasCode(error, 'NOKV_CLOSED')) return;
+        log.write('warn', 'first start waits', { message: String(error) });
+      },
+    );
+  }
+
+  /** The cluster record is durable before the founding region serves. After a crash in between, the same ids give the same record. */
+  async #persist(region: RegionRow): Promise<void> {
+    const { regions, foundingRegion } = this.#host;
+    if (region.state === 'live' && region.regionId === foundingRegion) {
+      await regions.cluster.merge(newClusterRecord(identityOfFirstPeers(region.stores.keys())));
+    }
+    await regions.saveMetadata(region);
+  }
+}
+
+const isBootstrapping = ({ problem, agreement }: PendingReplica): boolean =>
+  problem === '' && !agreement.isLate;
+
+const peerIdsByStore = (stores: RegionRow['stores']): Map<number, number> =>
+  new Map([...stores].map(([peerId, storeId]) => [storeId, peerId]));
+
+const storeNames = (ids: readonly number[]): string =>
+  `${ids.length === 1 ? 'store' : 'stores'} ${ids.join(', ')}`;

@@ -1,0 +1,38 @@
+/** Assertions on region metadata. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
+import { assert } from '../../base/assert.js';
+import { compareArrays } from '../../base/bytes.js';
+import { holds, overlaps, type Range } from './contains.js';
+import type { RegionRow } from './metadata.js';
+
+const FIRST_KEY = new Uint8Array(0);
+
+/** Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for every batch. */
+export function assertAdvances(previous: RegionRow, next: RegionRow): void {
+  assert(next.regionId === previous.regionId, 'region: a replica keeps its region id');
+  assert(next.peerId === previous.peerId, 'region: a replica keeps its peer id');
+  assert(next.applied >= previous.applied, 'region: the applied index only grows');
+  assert(next.appliedTerm >= previous.appliedTerm, 'region: the applied term only grows');
+  assert(next.rangeVersion >= previous.rangeVersion, 'region: the epoch version only grows');
+  assert(next.memberVersion >= previous.memberVersion, 'region: the conf version only grows');
+  assert(next.maxVersion >= previous.maxVersion, 'region: the highest data version only grows');
+  assert(next.safePoint >= previous.safePoint, 'region: the safe point only grows');
+  assert(next.nowMs >= previous.nowMs, 'region: the region time only grows');
+  assert(
+    next.rangeVersion > previous.rangeVersion || isSameRange(previous, next),
+    'region: the range changes only with the epoch version',
+  );
+}
+
+/** Asserts that no key lies in two of the ranges. Sorts them, so callers run it only when costly checks are on. */
+export function assertDisjoint(ranges: readonly Range[]): void {
+  const sorted = [...ranges].sort((a, b) =>
+    compareArrays(a.start ?? FIRST_KEY, b.start ?? FIRST_KEY),
+  );
+  for (let i = 1; i < sorted.length; i++) {
+    const isDisjoint = !overlaps(sorted[i - 1] as Range, sorted[i] as Range);
+    assert(isDisjoint, 'store: the ranges of its regions do not overlap');
+  }
+}
+
+const isSameRange = (a: Range, b: Range): boolean =>
+  (a.start === b.start && a.end === b.end) || (holds(a, b) && holds(b, a));

@@ -1,0 +1,174 @@
+/**
+ * Routes each client request of a store to its handler, and adds to the reply what the client needs to find the leader.
+ * `newHandlers` is the table of all request kinds.
+ */
+import type { Clock } from '../base/env.js';
+import type { ClusterDb } from '../engine/region/cluster-db.js';
+import type { Answer, Call, Request } from '../rpc/messages/calls.js';
+import type { Transport } from '../rpc/services.js';
+import type { Orders } from './admin/admin-commands.js';
+import { olderMemberRefusal } from './admin/upgrade-guard.js';
+import type { Bootstrap } from './lifecycle/bootstrap.js';
+import type { Peer } from './peer.js';
+import { digestPage } from './read/digest.js';
+import { estimateRegion } from './read/estimate.js';
+import { NO_ROWS } from './read/region-reader.js';
+import { holdsKey } from './region/contains.js';
+import { WHOLE_REGION } from './region/first-region.js';
+import type { Regions } from './regions.js';
+import { futureTimestampRefusal } from './request-checks.js';
+import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply } from './responses.js';
+import type { CopyInstaller } from './snapshot/install.js';
+import type { ClockExchange } from './time/clock-exchange.js';
+import { giveNumbers, passOn } from './time/store-timestamps.js';
+import { toClusterTime, toWallTime } from './time/wall-times.js';
+
+export interface RequestRouterHost {
+  readonly clock: Clock;
+  readonly db: ClusterDb;
+  readonly transport: Transport;
+  readonly regions: Regions;
+  readonly bootstrap: Bootstrap;
+  readonly admin: Orders;
+  readonly clockExchange: ClockExchange;
+  readonly installer: CopyInstaller;
+  /** The reply of a store that has closed or failed. Undefined while the store runs. */
+  stoppedReply(): Reply | undefined;
+  /** True while the Raft log cannot be written or synced. */
+  isLogStalled(): boolean;
+}
+
+/** A handler returns this to pass the request to the queues of its peer, which reply later. */
+const ENQUEUE = Symbol('enqueue');
+
+type Outcome = Reply | Promise<Reply> | typeof ENQUEUE;
+/** `peer` is the local peer that the request addresses, if there is one. */
+type Handler<C> = (call: C, request: Request, peer: Peer | undefined) => Outcome;
+type PeerHandler<C> = (call: C, request: Request, peer: Peer) => Outcome;
+type Handlers = { readonly [C in Call as C['kind']]: Handler<C> };
+
+function newHandlers(host: RequestRouterHost): Handlers {
+  const { clock, db, transport, regions, admin, clockExchange, installer } = host;
+
+  /** Wraps a handler that needs a running store and a peer. */
+  const withPeer =
+    <C>(handler: PeerHandler<C>): Handler<C> =>
+    (call, request, peer) =>
+      host.stoppedReply() ??
+      (peer === undefined ? noPeerReply(host, request.regionId) : handler(call, request, peer));
+
+  const adminCommand = withPeer<Parameters<Orders['take']>[1]>((call, request, peer) => {
+    regions.onWork(peer);
+    return admin.take(peer, call, request.rangeVersion);
+  });
+
+  const throughRaft = withPeer<Call>((call, _request, peer) => {
+    if (host.isLogStalled()) return OVERLOADED;
+    const refusal = futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
+    return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
+  });
+
+  return {
+    // Requests to the store itself.
+    status: () => admin.status(),
+    join: (call, { regionId }) => admin.enter(call, regionId || WHOLE_REGION),
+    forget: (call, { regionId }) => admin.enter(call, regionId || WHOLE_REGION),
+    'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),
+    // Requests that the store forwards to PD.
+    timestamp: (call) => giveNumbers(regions.timestamps, call),
+    ids: (call) => giveNumbers(regions.timestamps, call),
+    stores: (call) => passOn(regions.timestamps, call),
+    view: (call) => passOn(regions.timestamps, call),
+    // Admin commands for the leader of a region.
+    lead: adminCommand,
+    members: adminCommand,
+    split: adminCommand,
+    merge: adminCommand,
+    'drop-history': adminCommand,
+    // Requests that read the local replica without Raft.
+    estimate: withPeer((call, _request, peer) => estimateRegion(db, peer, call)),
+    digest: withPeer((call, { rangeVersion }, peer) =>
+      installer.replaces(peer) ? OVERLOADED : digestPage(clock, db, peer, call, rangeVersion),
+    ),
+    // Reads, writes and transactions.
+    get: throughRaft,
+    scan: throughRaft,
+    changes: throughRaft,
+    write: throughRaft,
+    lock: throughRaft,
+    settle: throughRaft,
+    validate: throughRaft,
+    // The node's service handles `record`, and PD's handles `report`. If one arrives here, the peer's read queue rejects it.
+    record: throughRaft,
+    report: throughRaft,
+  };
+}
+
+export class RequestRouter {
+  readonly #host: RequestRouterHost;
+  readonly #handlers: Handlers;
+
+  constructor(host: RequestRouterHost) {
+    this.#host = host;
+    this.#handlers = newHandlers(host);
+  }
+
+  /** `isGone` reports whether the caller has disconnected, so that a queued request can be dropped. */
+  async handle(received: Request, isGone: () => boolean): Promise<Answer> {
+    const { clock, regions, admin } = this.#host;
+    // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still believe that it leads.
+    const isLeaderStatus = received.call.kind === 'status' && received.term !== 0;
+    const { offsetMs } = regions.clocks;
+    const request = isLeaderStatus
+      ? { ...received, call: NO_ROWS }
+      : toClusterTime(received, offsetMs);
+    const peer = findPeer(regions.peers, request);
+    const handler = this.#handlers[request.call.kind] as Handler<Call>;
+    let reply = await new Promise<Reply>((resolve) => {
+      const outcome = handler(request.call, request, peer);
+      if (outcome !== ENQUEUE) {
+        resolve(outcome);
+        return;
+      }
+      const untilMs = clock.monotonicMs() + request.leftMs;
+      (peer as Peer).handle({ request, untilMs, isGone, resolve });
+      regions.onWork(peer as Peer);
+    });
+    if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
+    const leaderStore = peer?.storeOf(peer.leader) ?? 0;
+    if (reply === NOT_LEADER && leaderStore === 0) reply = NO_LEADER;
+    // The fields are copied one by one, because an object spread here costs 5 % of a leader's CPU time.
+    const { outcome, result, failure } = toWallTime(reply, offsetMs);
+    const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
+    return { outcome, result, failure, clockMs, leaderStore, term };
+  }
+}
+
+function noPeerReply({ regions, bootstrap }: RequestRouterHost, regionId: number): Reply {
+  const target = regions.mergeTargetOf(regionId);
+  if (target === undefined) return bootstrap.notStartedReply();
+  return refused('NOKV_EPOCH', `Cannot answer: the region is part of region ${target.regionId}`);
+}
+
+/** Finds the peer of the region that the request names. A request with region id 0 goes to the region that contains its first key. */
+function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request): Peer | undefined {
+  if (regionId !== 0) return peers.get(regionId);
+  const whole = peers.get(WHOLE_REGION);
+  if (whole !== undefined && whole.row.start === undefined && whole.row.end === undefined) {
+    return whole;
+  }
+  const key = firstKeyOf(call);
+  if (key === undefined) return whole;
+  // An uninitialized peer has no bounds, but contains no key.
+  return [...peers.values()].find((peer) => peer.row.rangeVersion > 0 && holdsKey(peer.row, key));
+}
+
+function firstKeyOf(call: Call): Uint8Array | undefined {
+  if (call.kind === 'get') return call.keys[0];
+  if (call.kind === 'scan' || call.kind === 'changes' || call.kind === 'estimate') {
+    return call.start ?? new Uint8Array(0);
+  }
+  if (call.kind === 'settle') return call.key;
+  if (call.kind !== 'write' && call.kind !== 'lock') return undefined;
+  return call.operations[0]?.key ?? call.conditions[0]?.key;
+}
