@@ -177,7 +177,10 @@ export class Regions {
    * Makes the Raft log start after the applied index. That is correct only if a bootstrap, a split or a snapshot brought the region
    * here at exactly that index. In any other case the log has lost entries that this replica acknowledged.
    */
-  #resetLog({ regionId, applied, appliedTerm, origin }: RegionRow, { term, vote }: HardState): void {
+  #resetLog(
+    { regionId, applied, appliedTerm, origin }: RegionRow,
+    { term, vote }: HardState,
+  ): void {
     if (origin !== applied) {
       throw new CorruptionError(
         `raft log does not have the applied entry ${applied} of region ${regionId}`,

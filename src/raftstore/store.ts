@@ -398,7 +398,9 @@ export class Store implements StoreService {
   }
 
   #stepFrom(fromStore: number, { regionId, memberVersion, message }: RaftEnvelope): void {
-    const peer = this.regions.peers.get(regionId) ?? this.#joiner.createUninitializedPeer(regionId, message.to);
+    const peer =
+      this.regions.peers.get(regionId) ??
+      this.#joiner.createUninitializedPeer(regionId, message.to);
     // For a former replica, or of one: an old message must not bring it back.
     if (peer?.row.peerId !== message.to) return;
     // It may have joined behind what is applied here.

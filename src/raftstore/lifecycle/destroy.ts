@@ -197,7 +197,8 @@ export class Destroyer {
         .catch((error: unknown) => {
           // After any other error, the next start of the store deletes the metadata.
           const isTransient = error instanceof NokvError && error.retryable;
-          if (isTransient && !hasCode(error, 'NOKV_CLOSED')) this.#dropRecords.set(regionId, record);
+          if (isTransient && !hasCode(error, 'NOKV_CLOSED'))
+            this.#dropRecords.set(regionId, record);
         });
     }
   }

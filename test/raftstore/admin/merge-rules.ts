@@ -52,7 +52,13 @@ const takeAnyTie = (): Undo => {
       function (this: Merges, peer) {
         const { regionId, row, isLeader } = peer;
         if (row.tie !== undefined && row.tie.index > (latest?.index ?? 0)) latest = row.tie;
-        const spoken = { regionId, isLeader, row: { ...row, tie: latest }, merge: () => false, setMergeStalled: () => undefined };
+        const spoken = {
+          regionId,
+          isLeader,
+          row: { ...row, tie: latest },
+          merge: () => false,
+          setMergeStalled: () => undefined,
+        };
         if (isLeader) original.call(this, peer);
         else original.call(this, spoken as unknown as Peer);
       },
@@ -80,7 +86,8 @@ const clearFirst = (): Undo => {
       'mergeSourcesOf',
       (original) =>
         function (this: Regions, target) {
-          for (const peer of original.call(this, target)) destroyers.get(peer)?.destroyMerged(peer, false);
+          for (const peer of original.call(this, target))
+            destroyers.get(peer)?.destroyMerged(peer, false);
           return [];
         },
     ),
@@ -88,7 +95,8 @@ const clearFirst = (): Undo => {
 };
 
 /** A copy is installed, whoever has its rows. */
-export const waitForNobody = (): Undo => patch(Regions.prototype, 'findOverlap', () => () => undefined);
+export const waitForNobody = (): Undo =>
+  patch(Regions.prototype, 'findOverlap', () => () => undefined);
 
 /** The id of a region that is split off. */
 const UPPER = 9;

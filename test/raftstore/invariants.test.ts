@@ -1,0 +1,128 @@
+/** The assertions of the raftstore fire when a planted bug breaks an invariant, and the store then stops. */
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { AssertionError } from '../../src/base/assert.js';
+import { firstRow } from '../../src/raftstore/lifecycle/first-rows.js';
+import { Peer } from '../../src/raftstore/peer.js';
+import type { Range } from '../../src/raftstore/region/contains.js';
+import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
+import type { RegionRow } from '../../src/raftstore/region/metadata.js';
+import { CopyInstaller } from '../../src/raftstore/snapshot/install.js';
+import { patch } from '../patch.js';
+import { IDS, putCall } from './store-group.js';
+import { bytes, TwoRegions } from './two-regions.js';
+
+const range = (start?: string, end?: string): Range => ({
+  start: start === undefined ? undefined : bytes(start),
+  end: end === undefined ? undefined : bytes(end),
+});
+
+describe('assertAdvances', () => {
+  const previous: RegionRow = {
+    ...firstRow(1, 11, new Map([[1, 11]]), undefined),
+    ...range('b', 'm'),
+    ...{ applied: 5, appliedTerm: 5, rangeVersion: 5, memberVersion: 5 },
+    ...{ maxVersion: 5, safePoint: 5, nowMs: 5 },
+  };
+
+  it.each<[string, Partial<RegionRow>]>([
+    ['region id', { regionId: 2 }],
+    ['peer id', { peerId: 12 }],
+    ['applied index', { applied: 4 }],
+    ['applied term', { appliedTerm: 4 }],
+    ['epoch version only grows', { rangeVersion: 4 }],
+    ['conf version', { memberVersion: 4 }],
+    ['highest data version', { maxVersion: 4 }],
+    ['safe point', { safePoint: 4 }],
+    ['region time', { nowMs: 4 }],
+    ['range changes only', range('b', 'k')],
+    ['range changes only', range(undefined, 'm')],
+  ])('fires on: %s', (message, change) => {
+    const check = (): void => assertAdvances(previous, { ...previous, ...change });
+    expect(check).toThrow(AssertionError);
+    expect(check).toThrow(message);
+  });
+
+  it('accepts equal metadata, and a new range with a new epoch', () => {
+    expect(() => assertAdvances(previous, { ...previous, ...range('b', 'm') })).not.toThrow();
+    const split = { ...previous, ...range('b', 'k'), rangeVersion: 6, applied: 6 };
+    expect(() => assertAdvances(previous, split)).not.toThrow();
+  });
+});
+
+describe('assertDisjoint', () => {
+  it('accepts adjacent ranges and gaps, in any order', () => {
+    const ranges = [range('x'), range(undefined, 'd'), range('d', 'm')];
+    expect(() => assertDisjoint(ranges)).not.toThrow();
+  });
+
+  it.each([
+    [range('m'), range(undefined, 'n')],
+    [range('d', 'e'), range()],
+    [range(undefined, 'a'), range(undefined, 'b')],
+    [range('x'), range('y')],
+  ])('fires on overlap %#', (...ranges) => {
+    expect(() => assertDisjoint(ranges)).toThrow(AssertionError);
+  });
+});
+
+describe('a running store', () => {
+  async function started(): Promise<{ two: TwoRegions; failureOf: (id: number) => string }> {
+    const two = await new TwoRegions(1, { limits: { keptBytes: 500, keptBytesMax: 2000 } }).start();
+    onTestFinished(() => two.close());
+    await two.write('a', '1');
+    await two.write('z', '1');
+    await two.group.pass(500);
+    return { two, failureOf: (id) => two.group.stores.get(id)?.store.failure ?? '' };
+  }
+
+  it('stops when an applied batch lowers the epoch', async () => {
+    const { two, failureOf } = await started();
+    const leader = await two.leaderOf(1);
+    const victim = IDS.find((id) => id !== leader) ?? 0;
+    const target = two.peerOn(victim, 1);
+    onTestFinished(
+      patch(
+        Peer.prototype,
+        'applied',
+        (original) =>
+          function (this: Peer, entries, region, ...rest) {
+            const next = this === target ? { ...region, rangeVersion: 0 } : region;
+            original.call(this, entries, next, ...rest);
+          },
+      ),
+    );
+    await two.group.do(putCall('a', '2'), two.group.name());
+    await two.group.until(() => failureOf(victim) !== '');
+    expect(failureOf(victim)).toContain('the epoch version only grows');
+    expect(failureOf(leader)).toBe('');
+  });
+
+  it('stops when two of its regions overlap', async () => {
+    const { two, failureOf } = await started();
+    const upper = two.peerOn(3, 2) as Peer;
+    two.group.stores.get(3)?.regions.startPeer({ ...upper.row, start: bytes('k') });
+    await two.group.pass(200);
+    expect(IDS.map(failureOf)).toEqual(['', '', expect.stringContaining('do not overlap')]);
+  });
+
+  it('stops before it installs a snapshot with an older epoch', async () => {
+    const { two, failureOf } = await started();
+    const leader = await two.leaderOf(1);
+    const victim = IDS.find((id) => id !== leader) ?? 0;
+    onTestFinished(
+      patch(
+        CopyInstaller.prototype,
+        'install',
+        (original) =>
+          function (this: CopyInstaller, peer, snapshot, paths) {
+            return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths);
+          },
+      ),
+    );
+    two.group.cutOff.add(victim);
+    for (let i = 0; i < 30; i++) await two.write(`b${i}`, 'later'.padEnd(300, '.'));
+    two.group.cutOff.clear();
+    await two.group.until(() => failureOf(victim) !== '');
+    expect(failureOf(victim)).toContain('the conf version only grows');
+  });
+});
