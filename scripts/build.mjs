@@ -1,5 +1,5 @@
 /**
- * The build. All of it goes under dist/, but for the manifest:
+ * The build. All of it goes under dist/, except the manifest and the command reference:
  *
  *   dist/*.js, dist/node, dist/types   the library: `import 'nokv'` (build/library.mjs, build/types.mjs)
  *   dist/env/worker-entry.js           its worker thread, which it also carries as text (build/worker.mjs)
@@ -7,6 +7,7 @@
  *   dist/page.json                     the page of the control plane, which it also carries (build/page.mjs)
  *   dist/THIRD-PARTY-NOTICES.txt       licences of what these contain of others (build/notices.mjs)
  *   oclif.manifest.json                what --help shows; tracked
+ *   docs/reference/commands.md         the same as a page of the manual; tracked (build/command-reference.mjs)
  *
  *   node scripts/build.mjs             everything, from a clean dist
  *   node scripts/build.mjs --dev       command line and manifest only, no type check: what bin/dev.js runs
@@ -18,6 +19,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildCommandLine, writeManifest } from './build/command-line.mjs';
+import { writeCommandReference } from './build/command-reference.mjs';
 import { filesBelow } from './build/files.mjs';
 import { buildLibrary, libraryEntries } from './build/library.mjs';
 import { embedLua } from './build/lua.mjs';
@@ -82,12 +84,14 @@ delete process.env['NODE_ENV'];
 if (process.argv[2] === '--dev') {
   await buildForDevelopment();
   await writeManifest(root);
+  writeCommandReference(root);
 } else {
   const stamp = inputsStamp();
   const isFresh = existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stamp;
   if (!isFresh || process.argv[2] !== '--if-stale') {
     await buildAll();
     await writeManifest(root);
+    writeCommandReference(root);
     writeFileSync(stampFile, stamp);
   }
 }

@@ -1,5 +1,5 @@
 import { BaseCommand } from '../cli/command/base-command.js';
-import { placeFlags } from '../cli/flags/common-flags.js';
+import { targetFlags } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
@@ -14,7 +14,7 @@ export default class Count extends BaseCommand<typeof Count> {
     '<%= config.bin %> count --workdir ./data',
     '<%= config.bin %> count --prefix user: --workdir ./data',
   ];
-  static override flags = { ...placeFlags, 'as-of': pastFlag(), ...rangeFlags };
+  static override flags = { ...targetFlags, 'as-of': pastFlag(), ...rangeFlags };
 
   override async run(): Promise<{ rows: number }> {
     const { flags } = this;

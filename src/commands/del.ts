@@ -9,7 +9,7 @@ import {
   durabilityOption,
   keyFormatFlag,
   optionsFlag,
-  placeFlags,
+  targetFlags,
 } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { formatKey, parseBound, parseKey } from '../cli/format/key-format.js';
@@ -33,7 +33,7 @@ how many there are is told and has to be confirmed, by --yes where there is no t
     keys: string({ description: 'the keys; or give --prefix', multiple: true }),
   };
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     prefix: stringFlag({
       description: 'delete all keys that begin with it (default none)',
       env: 'NOKV_DELETE_PREFIX',

@@ -6,7 +6,7 @@ import { type Diagnosis, errorOf } from '../cli/doctor/diagnosis.js';
 import { diagnoseProcess } from '../cli/doctor/process-checks.js';
 import { diagnoseWorkdir } from '../cli/doctor/workdir-checks.js';
 import { fetchExpvar, fetchHealthProblem } from '../cli/io/expvar.js';
-import { expvarFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { expvarFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../cli/format/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { startProgress } from '../cli/io/progress.js';
@@ -22,9 +22,9 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     '<%= config.bin %> doctor --expvar 127.0.0.1:6060',
     '<%= config.bin %> doctor --cluster 127.0.0.1:20170 --json',
   ];
-  static readonly otherPlace = 'expvar';
+  static readonly otherTarget = 'expvar';
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     expvar: expvarFlag,
     quick: boolean({
       description: 'do not read the rows of a workdir; damage in them is not found',

@@ -1,6 +1,6 @@
 import { boolean, string } from '@oclif/core/flags';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { keepDoubtfulFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { keepDoubtfulFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCountOf } from '../cli/format/units.js';
 import { OutputFile } from '../cli/io/output-file.js';
 import { startProgress } from '../cli/io/progress.js';
@@ -34,7 +34,7 @@ offset and keys of the rest, and the status is 6. "nokv repair" writes the same 
     '<%= config.bin %> export --workdir ./data --prefix user: | gzip > users.jsonl.gz',
   ];
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     'as-of': pastFlag(),
     out: string({
       char: 'o',

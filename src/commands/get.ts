@@ -4,7 +4,7 @@ import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { formatExpiry } from '../cli/format/expiry.js';
-import { columnFamilyFlag, keyFormatFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { columnFamilyFlag, keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces, KEY_FORMATS, parseKey } from '../cli/format/key-format.js';
 import { pastFlag } from '../cli/flags/time-flag.js';
@@ -34,7 +34,7 @@ Opens the workdir read-only, also beside a running process.`;
   ];
   static override args = { key: string({ description: 'the key', required: true }) };
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     'as-of': pastFlag(),
     'key-format': keyFormatFlag(),
     'value-format': option({

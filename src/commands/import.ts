@@ -7,7 +7,7 @@ import {
   durabilityFlag,
   durabilityOption,
   optionsFlag,
-  placeFlags,
+  targetFlags,
 } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../cli/format/units.js';
 import { startProgress, type Progress } from '../cli/io/progress.js';
@@ -51,7 +51,7 @@ when it is not there.`;
     file: string({ description: 'the file; - for standard input', required: true }),
   };
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     durability: durabilityFlag(),
     options: optionsFlag,
     'among-files': amongFilesFlag,

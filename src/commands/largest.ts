@@ -23,11 +23,12 @@ Sizes are those of live rows, keys and values, as they were written: "nokv space
 values. Opens the workdir read-only, also beside a running process.`;
   static override examples = [
     '<%= config.bin %> largest --workdir ./data',
-    '<%= config.bin %> largest --prefix user: --depth 2 --top 20 --workdir ./data',
+    '<%= config.bin %> largest --prefix user: --depth 2 --limit 20 --workdir ./data',
   ];
   static override flags = {
     workdir: workdirFlag,
-    top: integer({
+    limit: integer({
+      aliases: ['top'],
       description: 'prefixes, and keys, that are shown',
       env: 'NOKV_LARGEST_TOP',
       default: 10,
@@ -62,7 +63,7 @@ values. Opens the workdir read-only, also beside a running process.`;
     const progress = await startProgress({ label: 'Measuring', format, isQuiet: flags.quiet });
     try {
       return await findLargest(db, keyRangeOf({ ...flags, limit: undefined }), {
-        count: flags.top,
+        count: flags.limit,
         depth: flags.depth,
         onProgress: (rows) => {
           progress.update(rows);

@@ -75,7 +75,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
       env: 'NOKV_CLUSTER_ID',
       helpGroup: BY_HAND,
     }),
-    'http-addr': string({
+    'metrics-addr': string({
+      aliases: ['http-addr'],
       description:
         'address of the page with stores, regions and traffic, and of /tso, /health, /metrics and /debug/vars (default none)',
       env: 'NOKV_HTTP_ADDR',
@@ -114,7 +115,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
     const { id } = flags;
     const member = await servePd({
       ...place,
-      http: flags['http-addr'] ?? place.http,
+      http: flags['metrics-addr'] ?? place.http,
       member: id,
       isFirstStart: flags.init,
       isJoining: flags.join,

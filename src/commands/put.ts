@@ -11,7 +11,7 @@ import {
   durationFlag,
   keyFormatFlag,
   optionsFlag,
-  placeFlags,
+  targetFlags,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
 import { parseKey, parseText } from '../cli/format/key-format.js';
@@ -34,7 +34,7 @@ export default class Put extends BaseCommand<typeof Put> {
     value: string({ description: 'the value; or give --value-file' }),
   };
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     create: boolean({
       description: 'create the workdir when it is not there',
       env: 'NOKV_CREATE',

@@ -1,6 +1,6 @@
 import { integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
-import { keyFormatFlag, placeFlags } from '../cli/flags/common-flags.js';
+import { keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes } from '../cli/format/units.js';
 import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
@@ -32,7 +32,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     '<%= config.bin %> regions --cluster 127.0.0.1:20170 --top write',
   ];
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     region: integer({
       description: 'only this region (default all)',
       env: 'NOKV_REGION',

@@ -1,6 +1,6 @@
 import { boolean } from '@oclif/core/flags';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { placeFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
+import { targetFlags, valueFormatFlag } from '../cli/flags/common-flags.js';
 import { formatTime } from '../cli/format/units.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces } from '../cli/format/key-format.js';
@@ -22,7 +22,7 @@ beside a running process.`;
     '<%= config.bin %> scan --from a --to b --reverse --keys-only --workdir ./data',
   ];
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     'as-of': pastFlag(),
     ...rangeFlags,
     reverse: boolean({ description: 'in descending order', env: 'NOKV_REVERSE', default: false }),

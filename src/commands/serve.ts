@@ -16,9 +16,9 @@ export default class Serve extends BaseCommand<typeof Serve> {
     'Each node has a whole copy in its workdir, and goes on when others die. A workdir becomes a member once, with --init or --join; ' +
     'without them an empty one is refused, because it may be a lost disk. Serves until SIGINT or SIGTERM. docs/operations/cluster.md';
   static override examples = [
-    '<%= config.bin %> serve --config raft_config.json --store-id 1 --init',
-    '<%= config.bin %> serve --workdir ./d --store-id 4 --addr 127.0.0.1:20173 --join',
-    '<%= config.bin %> serve --workdir ./a --store-id 1 --addr 127.0.0.1:20170 --peer 2=127.0.0.1:20171 --peer 3=127.0.0.1:20172 --init',
+    '<%= config.bin %> serve --config raft_config.json --store 1 --init',
+    '<%= config.bin %> serve --workdir ./d --store 4 --addr 127.0.0.1:20173 --join',
+    '<%= config.bin %> serve --workdir ./a --store 1 --addr 127.0.0.1:20170 --peer 2=127.0.0.1:20171 --peer 3=127.0.0.1:20172 --init',
   ];
   static override flags = {
     config: string({
@@ -34,7 +34,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
       default: 'host' as const,
       helpGroup: FILE,
     })(),
-    'store-id': integer({
+    store: integer({
+      aliases: ['store-id'],
       description: 'which store this is, from 1',
       env: 'NOKV_STORE_ID',
       required: true,
@@ -136,7 +137,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
   async #options(): Promise<ServeOptions> {
     const { flags } = this;
     const common = {
-      storeId: flags['store-id'],
+      storeId: flags.store,
       isFirstStart: flags.init,
       isJoining: flags.join,
       optionsFile: flags.options,

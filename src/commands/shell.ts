@@ -9,7 +9,7 @@ import {
   durabilityOption,
   keyFormatFlag,
   optionsFlag,
-  placeFlags,
+  targetFlags,
   valueFormatFlag,
 } from '../cli/flags/common-flags.js';
 import { completeLine } from '../cli/shell/completion.js';
@@ -35,7 +35,7 @@ database to write, unless you give --read-only.`;
     '<%= config.bin %> shell --workdir ./data < changes.txt',
   ];
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     exec: string({
       char: 'e',
       description: 'run this command and end; repeatable (default none)',

@@ -24,14 +24,14 @@ interface Sample {
 export default class Top extends BaseCommand<typeof Top> {
   static override summary = 'Show live what a process or a cluster is doing.';
   static override description =
-    'On a terminal it fills the screen; q or Ctrl-C ends it. Into a pipe, or with --count, it prints one line for each ' +
+    'On a terminal it fills the screen; q or Ctrl-C ends it. Into a pipe, or with --limit, it prints one line for each ' +
     'interval. With --json each line is an object, and the last is {"end":true}. It goes on while a process restarts.';
   static override examples = [
     '<%= config.bin %> top --expvar 127.0.0.1:6060',
     '<%= config.bin %> top --cluster 127.0.0.1:20170',
-    '<%= config.bin %> top --expvar 127.0.0.1:6060 --interval 10s --count 6 --json',
+    '<%= config.bin %> top --expvar 127.0.0.1:6060 --interval 10s --limit 6 --json',
   ];
-  static readonly otherPlace = 'expvar';
+  static readonly otherTarget = 'expvar';
   static override flags = {
     expvar: expvarFlag,
     ...clusterFlags,
@@ -41,7 +41,8 @@ export default class Top extends BaseCommand<typeof Top> {
       env: 'NOKV_INTERVAL',
       default: 1000,
     }),
-    count: integer({
+    limit: integer({
+      aliases: ['count'],
       char: 'n',
       description: 'print so many samples as lines, then end (default: no end)',
       env: 'NOKV_COUNT',
@@ -67,12 +68,12 @@ export default class Top extends BaseCommand<typeof Top> {
   }
 
   #watch<S extends Sample>(view: View<S>): Promise<void> {
-    const isScreen = hasScreen() && !this.jsonEnabled() && this.flags.count === undefined;
+    const isScreen = hasScreen() && !this.jsonEnabled() && this.flags.limit === undefined;
     return this.staying(isScreen ? this.#fillScreen(view) : this.#printLines(view));
   }
 
   async #printLines<S extends Sample>(view: View<S>): Promise<void> {
-    const { interval, count } = this.flags;
+    const { interval, limit } = this.flags;
     let samples = 0;
     for await (const reading of readings(() => view.sample(), interval, this.signal)) {
       const { time, sample, error } = reading;
@@ -88,7 +89,7 @@ export default class Top extends BaseCommand<typeof Top> {
         await this.output.line(`${clockOf(time)} ${figureLine(view, sample)}  ${stateOf(reading)}`);
       }
       if (!(await this.output.flush())) return;
-      if (++samples === count) break;
+      if (++samples === limit) break;
     }
     if (this.jsonEnabled()) await this.jsonLine({ end: true, samples });
   }

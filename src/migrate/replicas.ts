@@ -102,7 +102,7 @@ async function add(options: MembersOptions, { storeId, address, peerId }: Target
   const found = await memberOn(options, storeId);
   if (peerId !== 0 && peerId !== found?.peerId) {
     throw new NokvError('NOKV_INVALID', `Store ${storeId} has no peer ${peerId}`, {
-      hint: `Write --target ${storeId}@${address || 'HOST:PORT'}: each store draws the id of its replica, so that none is used twice`,
+      hint: `Write --store ${storeId}@${address || 'HOST:PORT'}: each store draws the id of its replica, so that none is used twice`,
     });
   }
   if (found?.role === 'voter') return;
@@ -232,7 +232,7 @@ export async function waitingNode(
 ): Promise<Target> {
   const status = await askNode(address, credentialsOf(options)).catch((cause: unknown) => {
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const start = `Start one there: nokv serve --workdir DIR --store-id 2 --addr ${address} --join`;
+    const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} --join`;
     // One that runs says what it wants.
     const isAbsent = cause instanceof IoError && cause.errno === 'ECONNREFUSED';
     const isThere = cause instanceof NokvError && !isAbsent && cause.hint !== '';

@@ -264,7 +264,7 @@ async function findTargets(
       throw new NokvError(
         'NOKV_INVALID',
         `The nodes at ${twin.address} and ${address} are both store ${target.storeId}`,
-        { hint: 'Start each with another --store-id' },
+        { hint: 'Start each with another --store' },
       );
     }
     targets.push(target);

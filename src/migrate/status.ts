@@ -176,8 +176,8 @@ function runtimeOf(address: string, { regions }: NodeStatus, regionId: number): 
 /** Commands, the first one now. */
 function nextSteps(workdir: string, { mode, storeId }: Mode, runtime: Runtime | null): string[] {
   const place = `--workdir ${shellWord(workdir)}`;
-  const serve = `nokv serve ${place} --store-id ${storeId ?? 1} --addr HOST:PORT`;
-  const expand = `nokv migrate expand --addr ${runtime?.addr ?? 'HOST:PORT'} --target STORE@HOST:PORT ${place}`;
+  const serve = `nokv serve ${place} --store ${storeId ?? 1} --addr HOST:PORT`;
+  const expand = `nokv migrate expand --cluster ${runtime?.addr ?? 'HOST:PORT'} --store STORE@HOST:PORT ${place}`;
   switch (mode) {
     case STANDALONE:
       return [`nokv migrate plan ${place}`, `nokv migrate init ${place}`, serve, expand];

@@ -41,7 +41,7 @@ function replicaOf({ stdout }: Run, storeId: number): unknown {
   return data.replicas.find((one) => one.store_id === storeId);
 }
 
-it('migrate verify --cluster names a replica that differs, and one that does not answer', async () => {
+it('regions verify names a replica that differs, and one that does not answer', async () => {
   const ports = await freePorts(3);
   const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
   for (const { storeId } of stores) {
@@ -52,7 +52,7 @@ it('migrate verify --cluster names a replica that differs, and one that does not
   }
   const at = ['--cluster', stores.map(({ address }) => address).join(',')];
   for (const key of ['a', 'b', 'c']) expect((await nokv('put', key, '1', ...at)).status).toBe(0);
-  const verify = (): Promise<Run> => nokv('migrate', 'verify', '--json', ...at);
+  const verify = (): Promise<Run> => nokv('regions', 'verify', '--json', ...at);
 
   const same = await verify();
   expect(same.status).toBe(0);
@@ -62,6 +62,13 @@ it('migrate verify --cluster names a replica that differs, and one that does not
   for (const one of data.replicas) {
     expect(one).toMatchObject({ digest: data.digest, difference: null, problem: '' });
   }
+
+  // The former name of the command compares the same replicas.
+  const former = await nokv('migrate', 'verify', '--json', ...at);
+  expect(JSON.parse(former.stdout)).toMatchObject({
+    ok: true,
+    data: { ...data, as_of: expect.any(Number) as unknown },
+  });
 
   const last = nodes[2] as ClusterNode;
   const [newest] = [...last.db.db.versions('b')];

@@ -60,7 +60,7 @@ describe('nokv migrate', () => {
     expect(nokv(['get', 'a', '--durability', 'os', '-w', workdir]).status).not.toBe(0);
     const refused = nokv(['put', 'a', 'x', '-w', workdir]);
     expect(refused.status).toBe(10);
-    expect(refused.stderr).toContain(`nokv serve --workdir '${workdir}' --store-id 1`);
+    expect(refused.stderr).toContain(`nokv serve --workdir '${workdir}' --store 1`);
 
     // Others have replicas: there is no way back before they are gone.
     const status = dataOf(nokv(['migrate', 'status', '-w', workdir, '--addr', first, '--json']));

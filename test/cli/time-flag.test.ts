@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
-import { parseMoment } from '../../src/cli/flags/time-flag.js';
+import { parseTime } from '../../src/cli/flags/time-flag.js';
 
 const NOW = Date.UTC(2026, 11, 24, 18);
 
-describe('parseMoment', () => {
+describe('parseTime', () => {
   it.each([
     ['2026-12-24T18:00Z', NOW],
     ['2026-12-24T19:00:00.250+01:00', NOW + 250],
@@ -14,7 +14,7 @@ describe('parseMoment', () => {
     ['+1.5s', NOW + 1500],
     ['-10m', NOW - 600_000],
   ])('reads %s', (text, ms) => {
-    expect(parseMoment(text, NOW)).toBe(ms);
+    expect(parseTime(text, NOW)).toBe(ms);
   });
 
   it.each([
@@ -27,6 +27,6 @@ describe('parseMoment', () => {
     '99999999999999999',
     '-999999d',
   ])('refuses "%s"', (text) => {
-    expect(() => parseMoment(text, NOW)).toThrow(NokvError);
+    expect(() => parseTime(text, NOW)).toThrow(NokvError);
   });
 });

@@ -53,7 +53,7 @@ describe('a migrated workdir', () => {
     expect(readMode(env.fs, WORKDIR)).toEqual({ mode: 'seeded', ...MEMBER });
     expect(await contentIn(again(env))).toEqual(content);
     await expect(openDb(again(env), WORKDIR)).rejects.toThrow(
-      'it is in mode "seeded"; go on with "nokv serve --workdir /db --store-id 3"',
+      'it is in mode "seeded"; go on with "nokv serve --workdir /db --store 3"',
     );
     expect(await migrate(env)).toBe(false);
   });

@@ -22,7 +22,7 @@ import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
 import { Output } from '../io/output.js';
-import { settlePlace } from '../flags/target.js';
+import { selectTarget } from '../flags/target.js';
 import { toPlain } from '../format/plain.js';
 import { applyVariables, bindVariables } from '../flags/variables.js';
 
@@ -31,9 +31,12 @@ export type FlagsOf<T extends typeof Command> = InferredFlags<
 >;
 export type ArgsOf<T extends typeof Command> = InferredArgs<T['args']>;
 
-/** Of commands that take a workdir, a cluster, or what this flag names. */
-interface Place {
-  readonly otherPlace?: string;
+/** Static properties by which a command departs from the rule "either --workdir or --cluster". */
+interface TargetRules {
+  /** The name of a flag that selects a third kind of target, such as `expvar`. */
+  readonly otherTarget?: string;
+  /** True if --workdir and --cluster may be given together. */
+  readonly combinesTargets?: boolean;
 }
 
 export abstract class BaseCommand<T extends typeof Command> extends Command {
@@ -70,7 +73,8 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async init(): Promise<void> {
     await super.init();
     guardStreams();
-    const { flags, strict, enableJsonFlag, otherPlace = '' } = this.ctor as T & Place;
+    const { flags, strict, enableJsonFlag, otherTarget, combinesTargets } = this.ctor as T &
+      TargetRules;
     const { baseFlags } = BaseCommand;
     const args = withoutStdin(this.ctor.args);
     // A command without flags of its own has no `flags` at all.
@@ -83,7 +87,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
         enableJsonFlag,
       });
       const notes = applyVariables(parsed, known);
-      settlePlace(parsed, { ...flags }, otherPlace);
+      if (combinesTargets !== true) selectTarget(parsed, { ...flags }, otherTarget);
       this.flags = parsed.flags as FlagsOf<T>;
       this.args = parsed.args as ArgsOf<T>;
       for (const note of notes) this.note(note);

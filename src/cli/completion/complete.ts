@@ -76,7 +76,8 @@ function withinCommand(command: Command, words: readonly string[], typed: string
   for (let i = 0; i < words.length; i++) {
     const [word, value] = (words[i] ?? '').split('=');
     const flag = flags.find(
-      ({ name, char }) => word === `--${name}` || (char && word === `-${char}`),
+      ({ name, char, aliases = [] }) =>
+        [name, ...aliases].some((one) => word === `--${one}`) || (char && word === `-${char}`),
     );
     if (takesFlags && word === '--') takesFlags = false;
     else if (!takesFlags || flag === undefined) argumentCount++;

@@ -78,7 +78,7 @@ export const clusterFlags = {
 };
 
 /** Where the commands of rows find them: what they give to server/open-rows.ts. */
-export const placeFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
+export const targetFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
 
 /** `--ratio`: the share of garbage at which a value-log segment is collected. */
 export const ratioFlag = custom<number>({
@@ -173,6 +173,12 @@ export const memberFlags = {
   }),
   ...clusterFlags,
 };
+
+/** Returns the same flags, left out of the help and of Tab completion. */
+export function hiddenFlags<T extends Record<string, object>>(flags: T): T {
+  const entries = Object.entries(flags).map(([name, flag]) => [name, { ...flag, hidden: true }]);
+  return Object.fromEntries(entries) as T;
+}
 
 function defaultText(value: unknown, format: (value: number) => string): string {
   return typeof value === 'number' ? format(value) : '';

@@ -21,7 +21,8 @@ export const credentialFlags = {
 
 /** Of the commands that look at a workdir and at a node of it. */
 export const statusFlags = {
-  addr: string({
+  cluster: string({
+    aliases: ['addr'],
     description: 'also ask the node at this address (default none)',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
@@ -32,7 +33,8 @@ export const statusFlags = {
     default: 0,
     min: 0,
   }),
-  timeout: durationFlag({
+  wait: durationFlag({
+    aliases: ['timeout'],
     description: 'how long to wait for the node',
     env: 'NOKV_TIMEOUT',
     default: 3000,
@@ -42,7 +44,8 @@ export const statusFlags = {
 
 /** Of the commands that change who has a replica. */
 export const membersFlags = {
-  addr: string({
+  cluster: string({
+    aliases: ['addr'],
     description: 'address of a node of the cluster',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',

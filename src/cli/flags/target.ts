@@ -17,7 +17,7 @@ interface Parsed {
  * Leaves one of the places. `known`: the flags of the command. `other`: a flag that names another place; '': there is none.
  * @throws NokvError NOKV_INVALID
  */
-export function settlePlace(parsed: Parsed, known: object, other = ''): void {
+export function selectTarget(parsed: Parsed, known: object, other = ''): void {
   const { flags, raw, metadata } = parsed;
   if (other === 'expvar') refuseSecondPlace(parsed);
   if (!('cluster' in known) || isElsewhere(parsed, other)) return;

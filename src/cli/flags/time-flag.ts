@@ -10,7 +10,7 @@ const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
  * Wall milliseconds of "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago).
  * @throws NokvError NOKV_INVALID
  */
-export function parseMoment(text: string, nowMs: number): number {
+export function parseTime(text: string, nowMs: number): number {
   const ms = ISO.test(text)
     ? Date.parse(text)
     : /^\d+$/.test(text)
@@ -36,9 +36,9 @@ function invalid(text: string): NokvError {
 }
 
 /** Its value is wall milliseconds. */
-export const momentFlag = custom<number>({
+export const timeFlag = custom<number>({
   helpValue: 'TIME',
-  parse: (text) => Promise.resolve(parseMoment(text, Date.now())),
+  parse: (text) => Promise.resolve(parseTime(text, Date.now())),
 });
 
 /** `--as-of` of the commands that read rows of a cluster. */
@@ -47,5 +47,12 @@ export const pastFlag = custom<number>({
     'with --cluster: what there was at this time, up to ten minutes ago: -5m, a date, milliseconds since 1970 (default: now)',
   env: 'NOKV_READ_AS_OF',
   helpValue: 'TIME',
-  parse: (text) => Promise.resolve(parseMoment(text, Date.now())),
+  parse: (text) => Promise.resolve(parseTime(text, Date.now())),
+});
+
+/** `--as-of` for the commands that compute a digest. Unlike the time of a read, it may be in the future. */
+export const digestTimeFlag = timeFlag({
+  description:
+    'include the rows that are live at this time: a date, milliseconds since 1970, or an offset such as 2h (default: now)',
+  env: 'NOKV_VERIFY_AS_OF',
 });

@@ -27,7 +27,9 @@ function described(command: Known, config: Config): object {
       description: arg.description ?? '',
       is_required: arg.required === true,
     })),
-    flags: Object.values(flags).map(describedFlag),
+    flags: Object.values(flags)
+      .filter(({ hidden }) => hidden !== true)
+      .map(describedFlag),
     examples: examples.map((example) =>
       rendered(typeof example === 'string' ? example : example.command, config),
     ),

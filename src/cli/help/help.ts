@@ -10,6 +10,9 @@ import { EXIT_UNKNOWN_COMMAND } from '../command/exit-status.js';
 
 const VALUELESS: ReadonlySet<string> = new Set([...GLOBAL_FLAGS, '--help', '-h']);
 
+/** The top-level commands and topics by task, as `oclif.commandGroups` in package.json lists them. */
+type CommandGroups = Readonly<Record<string, readonly string[]>>;
+
 class Help extends OclifHelp {
   override async showHelp(argv: string[]): Promise<void> {
     // Of a topic oclif passes the name alone.
@@ -28,6 +31,35 @@ class Help extends OclifHelp {
     const data = helpDocument(this.config, subject);
     const document = { ok: true, schema: JSON_SCHEMA, data };
     process.stdout.write(`${JSON.stringify(document, null, 2)}\n`);
+  }
+
+  /** Lists the top-level commands by task. `help --nested-commands` keeps oclif's flat list of all commands. */
+  protected override async showRootHelp(): Promise<void> {
+    if (this.opts.all === true) return super.showRootHelp();
+    const { commandGroups } = this.config.pjson.oclif as { commandGroups: CommandGroups };
+    const width = Math.max(
+      ...Object.values(commandGroups)
+        .flat()
+        .map((name) => name.length),
+    );
+    this.log(`${this.formatRoot()}\n`);
+    for (const [title, names] of Object.entries(commandGroups)) {
+      const rows = names.map((name) => [name.padEnd(width), this.#summaryOf(name)]);
+      const list = this.renderList(rows, {
+        indentation: 2,
+        spacer: '\n',
+        stripAnsi: this.opts.stripAnsi,
+      });
+      this.log(`${this.section(title.toUpperCase(), list)}\n`);
+    }
+    this.log(`Run "${this.config.bin} COMMAND --help" for flags, subcommands and examples.`);
+  }
+
+  /** A name such as `regions` is both a command and a topic. The topic's description covers both, so it is preferred. */
+  #summaryOf(name: string): string {
+    const command = this.config.findCommand(name);
+    const topic = this.config.findTopic(name);
+    return this.render(topic?.description ?? command?.summary ?? '');
   }
 
   /** What is asked about: the words before the first flag, as far as they name a command; behind it are values and arguments. */

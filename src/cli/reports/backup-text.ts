@@ -3,8 +3,9 @@ import { integer, string } from '@oclif/core/flags';
 import { formatBytes, formatCount } from '../format/units.js';
 import type { Column } from '../format/table.js';
 
-/** `--from DIR`: of commands that read backups. */
-export const fromFlag = string({
+/** `--backups DIR` for the commands that read existing backups. */
+export const backupsFlag = string({
+  aliases: ['from'],
   description: 'directory of the backups',
   env: 'NOKV_BACKUPS',
   helpValue: 'DIR',

@@ -1,4 +1,4 @@
-/** `nokv migrate verify --cluster`: connects to the nodes, and has their replicas compared. */
+/** `nokv regions verify`: connects to the nodes, and has their replicas compared. */
 import { unlessAborted } from '../../base/aborted.js';
 import { hasCode } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';

@@ -26,12 +26,13 @@ one goes on with what was copied. Put DIR on another disk: links do not outlive 
 Status 5 while another backup into DIR is under way, 6 when a file of the database is damaged, 8 when the disk is
 full, 10 for a replica of a cluster.`;
   static override examples = [
-    '<%= config.bin %> backup create --workdir ./data --to /mnt/backups/shop',
-    '<%= config.bin %> backup create --workdir ./data --to ./backups --copy --json',
+    '<%= config.bin %> backup create --workdir ./data --backups /mnt/backups/shop',
+    '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',
   ];
   static override flags = {
     workdir: workdirFlag,
-    to: string({
+    backups: string({
+      aliases: ['to'],
       description: 'directory of the backups; created when it is not there',
       env: 'NOKV_BACKUPS',
       helpValue: 'DIR',
@@ -60,7 +61,7 @@ full, 10 for a replica of a cluster.`;
     try {
       const onProgress = (done: number): void => progress.update(done);
       const options = { signal, onProgress, link: !flags.copy, quick: flags.quick };
-      const made = await backupWorkdir(flags.workdir, flags.to, options);
+      const made = await backupWorkdir(flags.workdir, flags.backups, options);
       const summary = {
         ...reportedBackup(made),
         new_files: made.newFiles,

@@ -1,7 +1,7 @@
 import {
   BACKUP_COLUMNS,
   backupRow,
-  fromFlag,
+  backupsFlag,
   type ListedBackupReport,
   reportedBackup,
 } from '../../cli/reports/backup-text.js';
@@ -19,13 +19,13 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
     'Oldest first. SIZE is what a restore writes; backups share their files, so that a directory is smaller than their sum. ' +
     'A backup whose record cannot be read is listed with the reason. Reads no data: see "nokv backup verify".';
   static override examples = [
-    '<%= config.bin %> backup list --from /mnt/backups/shop',
-    '<%= config.bin %> backup list --from /mnt/backups/shop --json',
+    '<%= config.bin %> backup list --backups /mnt/backups/shop',
+    '<%= config.bin %> backup list --backups /mnt/backups/shop --json',
   ];
-  static override flags = { from: fromFlag };
+  static override flags = { backups: backupsFlag };
 
   override async run(): Promise<Report> {
-    const listed = listBackups(this.flags.from);
+    const listed = listBackups(this.flags.backups);
     const backups = listed.map((one) =>
       'error' in one ? one : { ...reportedBackup(one), database: one.database ?? null },
     );

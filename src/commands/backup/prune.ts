@@ -1,5 +1,5 @@
 import { boolean, integer } from '@oclif/core/flags';
-import { fromFlag } from '../../cli/reports/backup-text.js';
+import { backupsFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { pruneBackups } from '../../api/backups.js';
@@ -17,11 +17,11 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     'A database at another path, or a new one at the same path, counts separately, so it never pushes out the backups of another. ' +
     'Files that no other backup needs are removed, too. Status 5 while a backup into the directory is under way.';
   static override examples = [
-    '<%= config.bin %> backup prune --from /mnt/backups/shop --keep 30',
-    '<%= config.bin %> backup prune --from /mnt/backups/shop --keep 7 --json',
+    '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 30',
+    '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 7 --json',
   ];
   static override flags = {
-    from: fromFlag,
+    backups: backupsFlag,
     keep: integer({
       description: 'how many backups of each database stay',
       env: 'NOKV_KEEP',
@@ -37,8 +37,8 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
   };
 
   override async run(): Promise<Report> {
-    const { from, keep, 'across-databases': acrossDatabases } = this.flags;
-    const result = await pruneBackups(from, keep, { acrossDatabases });
+    const { backups, keep, 'across-databases': acrossDatabases } = this.flags;
+    const result = await pruneBackups(backups, keep, { acrossDatabases });
     const { kept, removed, removedBytes, damaged = [] } = result;
     this.log(
       `removed ${formatCountOf(removed.length, 'backup')}, ${formatBytes(removedBytes)}; ${kept.length} left`,

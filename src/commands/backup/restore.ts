@@ -1,6 +1,6 @@
 import { string } from '@oclif/core/flags';
 import {
-  fromFlag,
+  backupsFlag,
   idFlag,
   type ReportedBackup,
   reportedBackup,
@@ -16,12 +16,13 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     'The new workdir has the rows of the moment of the backup, and can be opened at once. It must be empty or absent: nothing is ever ' +
     'overwritten. Every file is a copy, checked while it is written; a damaged one ends the restore with status 6, and nothing is left.';
   static override examples = [
-    '<%= config.bin %> backup restore --from /mnt/backups/shop --to ./data-restored',
-    '<%= config.bin %> backup restore --from /mnt/backups/shop --id 12 --to ./data-restored',
+    '<%= config.bin %> backup restore --backups /mnt/backups/shop --out ./data-restored',
+    '<%= config.bin %> backup restore --backups /mnt/backups/shop --id 12 --out ./data-restored',
   ];
   static override flags = {
-    from: fromFlag,
-    to: string({
+    backups: backupsFlag,
+    out: string({
+      aliases: ['to'],
       description: 'the new workdir',
       env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',
@@ -38,7 +39,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
       isQuiet: flags.quiet,
     });
     const onProgress = (done: number): void => progress.update(done);
-    const restored = await restoreBackup(flags.from, flags.to, {
+    const restored = await restoreBackup(flags.backups, flags.out, {
       id: flags.id,
       signal,
       onProgress,
@@ -47,7 +48,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     });
     const report = reportedBackup(restored);
     this.log(
-      `restored backup ${report.id} of ${report.created}, ${formatBytes(report.bytes)}, to ${flags.to}`,
+      `restored backup ${report.id} of ${report.created}, ${formatBytes(report.bytes)}, to ${flags.out}`,
     );
     return report;
   }

@@ -1,5 +1,5 @@
 import { NokvError } from '../../base/errors.js';
-import { fromFlag, idFlag } from '../../cli/reports/backup-text.js';
+import { backupsFlag, idFlag } from '../../cli/reports/backup-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { formatBytes, formatCountOf } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
@@ -19,10 +19,10 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     'Changes nothing and takes no lock. Status 6 when a file is damaged or missing: it is named, with the backups that need it. ' +
     'The next backup without --quick replaces a damaged file, if the database still has it. That repairs the older ones, too.';
   static override examples = [
-    '<%= config.bin %> backup verify --from /mnt/backups/shop',
-    '<%= config.bin %> backup verify --from /mnt/backups/shop --id 12 --json',
+    '<%= config.bin %> backup verify --backups /mnt/backups/shop',
+    '<%= config.bin %> backup verify --backups /mnt/backups/shop --id 12 --json',
   ];
-  static override flags = { from: fromFlag, id: idFlag };
+  static override flags = { backups: backupsFlag, id: idFlag };
 
   override async run(): Promise<Report> {
     const { flags, signal } = this;
@@ -32,7 +32,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
       isQuiet: flags.quiet,
     });
     const onProgress = (done: number): void => progress.update(done);
-    const found = await verifyBackups(flags.from, { id: flags.id, signal, onProgress }).finally(
+    const found = await verifyBackups(flags.backups, { id: flags.id, signal, onProgress }).finally(
       () => {
         progress.stop();
       },

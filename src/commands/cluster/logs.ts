@@ -7,7 +7,7 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
   static override summary = 'Print what the nodes of a cluster have said.';
   static override examples = [
     '<%= config.bin %> cluster logs node-1 --follow',
-    '<%= config.bin %> cluster logs --lines 200',
+    '<%= config.bin %> cluster logs --last 200',
   ];
   static override args = { node: Args.string({ description: 'name of a node (default all)' }) };
   static override flags = {
@@ -18,7 +18,8 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
       env: 'NOKV_FOLLOW',
       default: false,
     }),
-    lines: integer({
+    last: integer({
+      aliases: ['lines'],
       description: 'last lines of each node to begin with',
       env: 'NOKV_LINES',
       default: 50,
@@ -34,7 +35,7 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
     const cluster = Playground.open(this.flags.home);
     const { node } = this.args;
     const names = node === undefined ? cluster.nodes().map(({ name }) => name) : [node];
-    const tails = names.map((name) => new LogTail(name, cluster.logFile(name), this.flags.lines));
+    const tails = names.map((name) => new LogTail(name, cluster.logFile(name), this.flags.last));
     const { signal } = this;
     do {
       for (const tail of tails) {

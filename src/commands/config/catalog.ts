@@ -9,12 +9,13 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     'Writes the catalog of regions of one store. After it `nokv serve` needs no --init, so that a service which is started again and ' +
     'again never takes a lost disk for a first start. A workdir that is a member stays as it is.';
   static override examples = [
-    '<%= config.bin %> config catalog --config raft_config.json --store-id 1',
-    '<%= config.bin %> config catalog --store-id 2 --workdir /var/lib/nokv',
+    '<%= config.bin %> config catalog --config raft_config.json --store 1',
+    '<%= config.bin %> config catalog --store 2 --workdir /var/lib/nokv',
   ];
   static override flags = {
     config: configFlag,
-    'store-id': integer({
+    store: integer({
+      aliases: ['store-id'],
       description: 'which store this is, from 1',
       env: 'NOKV_STORE_ID',
       required: true,
@@ -34,7 +35,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
       import('../../node/store/store-config.js'),
       import('../../node/store/bootstrap-store.js'),
     ]);
-    const { config, scope, 'store-id': storeId } = this.flags;
+    const { config, scope, store: storeId } = this.flags;
     const place = placeInTopology(config, storeId, scope, this.flags.workdir);
     await makeMember(storeId, place);
     await this.text(`${place.workdir} belongs to store ${storeId}`);

@@ -13,13 +13,19 @@ interface Setting {
 export default class ConfigExplain extends InspectingCommand<typeof ConfigExplain> {
   static override summary = 'Say what a store gets from a topology file, and from which field.';
   static override examples = [
-    '<%= config.bin %> config explain --store-id 1 --scope docker',
-    '<%= config.bin %> config explain --store-id 2',
+    '<%= config.bin %> config explain --store 1 --scope docker',
+    '<%= config.bin %> config explain --store 2',
   ];
   static override flags = {
     config: configFlag,
     scope: scopeFlag(),
-    'store-id': integer({ description: 'which store', env: 'NOKV_STORE_ID', default: 1, min: 1 }),
+    store: integer({
+      aliases: ['store-id'],
+      description: 'which store',
+      env: 'NOKV_STORE_ID',
+      default: 1,
+      min: 1,
+    }),
   };
 
   override async run(): Promise<{ settings: readonly Setting[] }> {
@@ -28,7 +34,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
       import('../../config/topology.js'),
     ]);
     const topology = readTopology(this.flags.config);
-    const id = this.flags['store-id'];
+    const id = this.flags.store;
     const store = topology.stores.find((one) => one.store_id === id);
     if (store === undefined) {
       throw new NokvError('NOKV_NOT_FOUND', `${this.flags.config} has no store ${id}`);

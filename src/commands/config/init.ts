@@ -63,7 +63,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
       const id = pdCount === 1 ? '1' : 'N';
       await this.text(`start PD with: nokv pd --config ${config} --id ${id} --init`);
     }
-    await this.text(`start each with: nokv serve --config ${config} --store-id N --init`);
+    await this.text(`start each with: nokv serve --config ${config} --store N --init`);
     return { file: config, topology };
   }
 

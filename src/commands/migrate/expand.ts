@@ -8,12 +8,14 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
   static override description =
     'One after the other, while clients go on. Each node waits with an empty directory: nokv serve --join. Interrupted, run it again.';
   static override examples = [
-    '<%= config.bin %> migrate expand --addr 10.0.0.1:20160 --target 2@10.0.0.2:20160 --target 3@10.0.0.3:20160',
-    '<%= config.bin %> migrate expand --addr 10.0.0.1:20160 --target 2@10.0.0.2:20160 --workdir ./data --json',
+    '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --store 3@10.0.0.3:20160',
+    '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --workdir ./data --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = {
     ...membersFlags,
-    target: string({
+    store: string({
+      aliases: ['target'],
       description: 'a store, and where all nodes reach it; repeatable',
       env: 'NOKV_TARGET',
       helpValue: 'STORE[:PEER][@HOST:PORT]',
@@ -29,26 +31,22 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
   }> {
     const { expandTo, parseTarget } = await import('../../migrate/replicas.js');
     const { flags } = this;
-    const { addr, region, wait: waitMs } = flags;
-    await this.text(`Cluster  ${addr}, region ${region}`);
-    const results = await expandTo(
-      { ...flags, cluster: addr, waitMs },
-      flags.target.map(parseTarget),
-      (end) => {
-        if ('failure' in end) this.note(`store=${end.store_id} has no copy`);
-        else {
-          const { store_id: store, peer_id: peer, target_hosted: hosted } = end;
-          this.note(
-            `store=${store} peer=${peer} hosted=${hosted} applied=${end.target_applied_index}`,
-          );
-        }
-      },
-    );
+    const { cluster, region, wait: waitMs } = flags;
+    await this.text(`Cluster  ${cluster}, region ${region}`);
+    const results = await expandTo({ ...flags, waitMs }, flags.store.map(parseTarget), (end) => {
+      if ('failure' in end) this.note(`store=${end.store_id} has no copy`);
+      else {
+        const { store_id: store, peer_id: peer, target_hosted: hosted } = end;
+        this.note(
+          `store=${store} peer=${peer} hosted=${hosted} applied=${end.target_applied_index}`,
+        );
+      }
+    });
     for (const [i, step] of results.entries()) {
       await this.text(
         `Step[${i}]  store=${step.store_id} peer=${step.peer_id} hosted=${step.target_hosted} applied=${step.target_applied_index}`,
       );
     }
-    return { leader_addr: addr, region_id: region, results };
+    return { leader_addr: cluster, region_id: region, results };
   }
 }

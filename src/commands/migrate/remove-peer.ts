@@ -7,21 +7,22 @@ export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateR
     'Its rows stay on its disk and are served no more. One that leads makes way first. The last other one removed, `migrate rollback` ' +
     'makes the first directory an ordinary database again.';
   static override examples = [
-    '<%= config.bin %> migrate remove-peer --addr 10.0.0.1:20160 --store 3',
-    '<%= config.bin %> migrate remove-peer --addr 10.0.0.1:20160 --peer 301 --json',
+    '<%= config.bin %> migrate remove-peer --cluster 10.0.0.1:20160 --store 3',
+    '<%= config.bin %> migrate remove-peer --cluster 10.0.0.1:20160 --peer 301 --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = { ...membersFlags, ...memberFlags };
 
   override async run(): Promise<object> {
     const { removeMember } = await import('../../migrate/replicas.js');
     const { flags } = this;
-    const { addr, region, store, peer, wait: waitMs } = flags;
-    const removed = await removeMember({ ...flags, cluster: addr, waitMs }, { store, peer });
+    const { cluster, region, store, peer, wait: waitMs } = flags;
+    const removed = await removeMember({ ...flags, waitMs }, { store, peer });
     await this.text(
       `store ${removed.store} is out; members are stores ${removed.voters.join(', ')}`,
     );
     return {
-      leader_addr: addr,
+      leader_addr: cluster,
       region_id: region,
       store_id: removed.store,
       member_store_ids: removed.voters,

@@ -9,8 +9,9 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
     'Everything that `migrate plan` and `migrate status` find, with the commands to go on with. Writes nothing.';
   static override examples = [
     '<%= config.bin %> migrate report --workdir ./data',
-    '<%= config.bin %> migrate report --workdir ./data --addr 127.0.0.1:20160 --json',
+    '<%= config.bin %> migrate report --workdir ./data --cluster 127.0.0.1:20160 --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationReport> {
@@ -18,7 +19,7 @@ export default class MigrateReport extends InspectingCommand<typeof MigrateRepor
       import('../../migrate/status.js'),
       import('../../client/connect-to.js'),
     ]);
-    const { workdir, addr: address, region, timeout: timeoutMs } = this.flags;
+    const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const report = await reportOf(workdir, { address, region, timeoutMs, credentials });
     const { status, plan } = report;

@@ -112,7 +112,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
         flags['let-everybody-in'],
       );
       const [first] = migrated.stores;
-      const place = `--workdir ${shellWord(migrated.workdir)} --store-id ${first?.store_id} --addr ${flags.addr}`;
+      const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
       const start = `${bin} serve ${place}${safetyOf(flags)}`;
       return this.#serveOn(migrated, start, () => node.stop());
     }

@@ -6,11 +6,12 @@ import type { MigrationStatus } from '../../migrate/status.js';
 export default class MigrateStatus extends InspectingCommand<typeof MigrateStatus> {
   static override summary = 'Show how far the migration of a directory is.';
   static override description =
-    'Reads the directory, whoever has it open, and writes nothing. With --addr it also asks the node that serves it.';
+    'Reads the directory, whoever has it open, and writes nothing. With --cluster it also asks the node that serves it.';
   static override examples = [
     '<%= config.bin %> migrate status --workdir ./data',
-    '<%= config.bin %> migrate status --workdir ./data --addr 127.0.0.1:20160 --json',
+    '<%= config.bin %> migrate status --workdir ./data --cluster 127.0.0.1:20160 --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = { workdir: workdirFlag, ...statusFlags };
 
   override async run(): Promise<MigrationStatus> {
@@ -18,7 +19,7 @@ export default class MigrateStatus extends InspectingCommand<typeof MigrateStatu
       import('../../migrate/status.js'),
       import('../../client/connect-to.js'),
     ]);
-    const { workdir, addr: address, region, timeout: timeoutMs } = this.flags;
+    const { workdir, cluster: address, region, wait: timeoutMs } = this.flags;
     const credentials = credentialsOf(this.flags);
     const status = await statusOf(workdir, { address, region, timeoutMs, credentials });
     for (const line of statusLines(status)) await this.text(line);

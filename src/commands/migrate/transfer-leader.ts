@@ -4,19 +4,20 @@ import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
 export default class MigrateTransferLeader extends InspectingCommand<typeof MigrateTransferLeader> {
   static override summary = 'Let another replica lead.';
   static override examples = [
-    '<%= config.bin %> migrate transfer-leader --addr 10.0.0.1:20160 --store 2',
-    '<%= config.bin %> migrate transfer-leader --addr 10.0.0.1:20160 --peer 201 --json',
+    '<%= config.bin %> migrate transfer-leader --cluster 10.0.0.1:20160 --store 2',
+    '<%= config.bin %> migrate transfer-leader --cluster 10.0.0.1:20160 --peer 201 --json',
   ];
+  static readonly combinesTargets = true;
   static override flags = { ...membersFlags, ...memberFlags };
 
   override async run(): Promise<object> {
     const { leadElsewhere } = await import('../../migrate/replicas.js');
     const { flags } = this;
-    const { addr, region, store, peer, wait: waitMs } = flags;
-    const { from, to } = await leadElsewhere({ ...flags, cluster: addr, waitMs }, { store, peer });
+    const { cluster, region, store, peer, wait: waitMs } = flags;
+    const { from, to } = await leadElsewhere({ ...flags, waitMs }, { store, peer });
     await this.text(
       `store ${to} leads region ${region}${from === to ? ' already' : `, not store ${from}`}`,
     );
-    return { leader_addr: addr, region_id: region, from_store_id: from, leader_store_id: to };
+    return { leader_addr: cluster, region_id: region, from_store_id: from, leader_store_id: to };
   }
 }

@@ -1,166 +1,29 @@
-import { NokvError } from '../../base/errors.js';
-import { placeFlags } from '../../cli/flags/common-flags.js';
-import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
-import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { formatKey } from '../../cli/format/key-format.js';
-import { momentFlag } from '../../cli/flags/time-flag.js';
-import { type Progress, startProgress } from '../../cli/io/progress.js';
-import { digestText } from '../../engine/digest/row-digest.js';
-import { openDb } from '../../engine/db.js';
-import { createNodeEnv } from '../../index.js';
-import type { KeySpan } from '../../client/admin/compare-replicas.js';
-import {
-  digestDatabase,
-  FAMILIES,
-  type FamilyTotals,
-  sumOfFamilies,
-} from '../../api/digest-database.js';
-import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
+import { DigestCommand } from '../../cli/command/digest-command.js';
+import { clusterFlags, hiddenFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
+import { digestTimeFlag } from '../../cli/flags/time-flag.js';
 
-export default class Verify extends InspectingCommand<typeof Verify> {
-  static override summary = 'Print one digest of all live rows, to compare.';
+export default class MigrateVerify extends DigestCommand<typeof MigrateVerify> {
+  static override summary = 'Print a digest of all live rows of a workdir.';
   static override description =
-    'Two digests are equal when all rows are: family, key, value, version and time of expiry. Rows expire meanwhile: ' +
-    'give all calls that you compare the same --as-of, a time behind the last of them.\n\n' +
-    'With --workdir it reads a database, or a node of a cluster, that is stopped, has crashed, or runs, and writes ' +
-    'nothing. With --cluster every replica reads its own rows at one moment: status 1 when they differ, 4 when one ' +
-    'does not answer.';
+    'Use it to compare a database before and after a migration, a copy with its original, or the nodes of a stopped cluster. ' +
+    'The workdir is opened read-only, so it may be in use or left by a crash. For a running cluster, use `nokv regions verify`.\n\n' +
+    'Two digests are equal if the live rows have the same column families, keys, values, versions and expiry times. File layout, ' +
+    "deletes, older versions and system rows do not count, except the value of Redis' empty key. Export and import assign new " +
+    'versions and so change the digest.\n\n' +
+    'Rows expire while you compare, so give every call the same --as-of, later than the last call. With a time in the past, rows ' +
+    'that have expired since then may be gone already.';
   static override examples = [
     '<%= config.bin %> migrate verify --as-of 2h --workdir ./data',
-    '<%= config.bin %> migrate verify --cluster 127.0.0.1:20170',
+    '<%= config.bin %> migrate verify --as-of 1798135200000 --workdir ./copy',
   ];
   static override flags = {
-    ...placeFlags,
-    'as-of': momentFlag({
-      description:
-        'count the rows that live at this time: a date, milliseconds since 1970, or from now on like 2h (default: now)',
-      env: 'NOKV_VERIFY_AS_OF',
-    }),
+    workdir: optionalWorkdirFlag,
+    'as-of': digestTimeFlag,
+    // `migrate verify --cluster` is the former name of `regions verify`.
+    ...hiddenFlags(clusterFlags),
   };
 
-  override async run(): Promise<object> {
-    const { cluster, workdir, quiet: isQuiet } = this.flags;
-    const progress = await startProgress({ label: 'Reading', format: formatBytes, isQuiet });
-    try {
-      return cluster === undefined
-        ? await this.#ofWorkdir(workdir as string, progress)
-        : await this.#ofCluster(progress);
-    } finally {
-      progress.stop();
-    }
+  override run(): Promise<object> {
+    return this.digest(this.flags);
   }
-
-  async #ofWorkdir(workdir: string, progress: Progress): Promise<object> {
-    const nowMs = Date.now();
-    const asOf = this.flags['as-of'] ?? nowMs;
-    if (asOf < nowMs) {
-      this.note('The time is past: of the rows that have expired since, some may be gone for good');
-    }
-    const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
-    try {
-      const families = await digestDatabase(db, asOf, (bytes) => {
-        progress.update(bytes);
-        return this.letSignalsIn();
-      });
-      progress.stop();
-      return await this.#show(families, asOf);
-    } finally {
-      await db.close();
-    }
-  }
-
-  async #ofCluster(progress: Progress): Promise<object> {
-    const { digestCluster } = await import('../../client/admin/digest-replicas.js');
-    const asOf = this.flags['as-of'];
-    const found = await digestCluster(this.flags, asOf, this.signal, (bytes) => {
-      progress.update(bytes);
-    });
-    progress.stop();
-    if (!found.isOneMoment) {
-      this.note(
-        'It took longer than old versions are kept: replicas are compared, each part as of one moment, but there is no digest of all',
-      );
-    }
-    const shown = await this.#show(found.isOneMoment ? found.families : undefined, found.asOf);
-    await this.#showReplicas(found);
-    return { ...shown, replicas: found.replicas.map((one) => jsonOf(one, found.isOneMoment)) };
-  }
-
-  async #show(families: FamilyTotals | undefined, asOf: number): Promise<object> {
-    const total = families && sumOfFamilies(families);
-    await this.text(`digest       ${total === undefined ? '-' : digestText(total)}`);
-    await this.text(`as of        ${formatTime(asOf)}`);
-    if (families === undefined || total === undefined) return { digest: null, as_of: asOf };
-    await this.text(`max version  ${total.maxVersion}`);
-    await this.text('');
-    await this.table(
-      [{ name: 'FAMILY' }, { name: 'ROWS', align: 'right' }, { name: 'SIZE', align: 'right' }],
-      [...FAMILIES.map((name) => [name, families[name]] as const), ['all', total] as const].map(
-        ([name, { rows, bytes }]) => [name, formatCount(rows), formatBytes(bytes)],
-      ),
-    );
-    const counts = FAMILIES.map((name) => {
-      const { rows, bytes } = families[name];
-      return [name, { rows, bytes }] as const;
-    });
-    return {
-      digest: digestText(total),
-      as_of: asOf,
-      rows: total.rows,
-      bytes: total.bytes,
-      max_version: total.maxVersion,
-      families: Object.fromEntries(counts),
-    };
-  }
-
-  async #showReplicas({ replicas, isOneMoment }: ClusterDigest): Promise<void> {
-    await this.text('');
-    await this.table(
-      ['REGION', 'NODE', 'DIGEST', 'STATE'].map((name) => ({ name })),
-      replicas.map((one) => {
-        return [one.region, one.node, digestOf(one, isOneMoment) ?? '-', this.#stateOf(one)];
-      }),
-    );
-    const different = replicas.filter(({ difference }) => difference !== undefined);
-    const unknown = replicas.filter(({ problem }) => problem !== '');
-    const namesOf = (some: readonly NodeDigest[]): string =>
-      some.map(({ node }) => node).join(', ');
-    if (different.length > 0) {
-      this.failWith(new NokvError('NOKV_DIFFERENT', `Replicas differ: ${namesOf(different)}`));
-    } else if (unknown.length > 0) {
-      const message = `Cannot compare all replicas: ${namesOf(unknown)}`;
-      this.failWith(new NokvError('NOKV_UNHEALTHY', message));
-    }
-  }
-
-  #stateOf({ difference, problem }: NodeDigest): string {
-    if (difference === undefined) return problem === '' ? 'same' : problem;
-    const { family, start, end } = difference;
-    const isTerminal = process.stdout.isTTY;
-    const from = start === undefined ? '' : ` from ${formatKey(start, 'auto', isTerminal)}`;
-    const to = end === undefined ? '' : ` to before ${formatKey(end, 'auto', isTerminal)}`;
-    return `DIFFERS in ${family}${from}${to}`;
-  }
-}
-
-/** undefined when it is not whole, or not that of one state. */
-function digestOf({ families, problem }: NodeDigest, isOneMoment: boolean): string | undefined {
-  return problem === '' && isOneMoment ? digestText(sumOfFamilies(families)) : undefined;
-}
-
-function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
-  const { region, node, storeId, difference, problem } = replica;
-  return {
-    region,
-    node,
-    store_id: storeId,
-    digest: digestOf(replica, isOneMoment) ?? null,
-    difference: difference === undefined ? null : spanOf(difference),
-    problem,
-  };
-}
-
-/** Keys: the first one, and the first one behind; null: no bound. */
-function spanOf({ family, start, end }: KeySpan): object {
-  return { family, from: start ?? null, to: end ?? null };
 }

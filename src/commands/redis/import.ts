@@ -3,7 +3,7 @@ import { boolean, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
-import { amongFilesFlag, optionsFlag, placeFlags } from '../../cli/flags/common-flags.js';
+import { amongFilesFlag, optionsFlag, targetFlags } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { startProgress } from '../../cli/io/progress.js';
 import { openSource } from '../../cli/io/source.js';
@@ -52,7 +52,7 @@ The workdir is created when it is not there. docs/guides/redis-import.md says mo
     }),
   };
   static override flags = {
-    ...placeFlags,
+    ...targetFlags,
     options: optionsFlag,
     'among-files': amongFilesFlag,
     'keep-existing': boolean({

@@ -8,12 +8,13 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
     'The new store gets a whole copy while clients go on. When it has caught up, it votes and the other one does not, at one moment; ' +
     'then that one leaves. For a node that goes, or whose disk is lost. Its node runs as for add-peer.';
   static override examples = [
-    '<%= config.bin %> regions replace-peer --cluster 127.0.0.1:20170 --store 3 --with 4 --addr 127.0.0.1:20173',
-    '<%= config.bin %> regions replace-peer --store 3 --with 4 --json',
+    '<%= config.bin %> regions replace-peer --cluster 127.0.0.1:20170 --store 3 --new-store 4 --addr 127.0.0.1:20173',
+    '<%= config.bin %> regions replace-peer --store 3 --new-store 4 --json',
   ];
   static override flags = {
     ...memberFlags,
-    with: integer({
+    'new-store': integer({
+      aliases: ['with'],
       description: 'id of the store that takes its place',
       env: 'NOKV_WITH',
       required: true,
@@ -28,7 +29,7 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
 
   override async run(): Promise<object> {
     const { changeMembers } = await import('../../client/admin/conf-change.js');
-    const { store: replaces, with: store } = this.flags;
+    const { store: replaces, 'new-store': store } = this.flags;
     const changed = await changeMembers({ ...this.flags, store, replaces }, true);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return { ...changed, replaced: replaces };

@@ -6,11 +6,12 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   static override summary =
     'Let another store lead: before you stop a node, or to choose where writes go.';
   static override examples = [
-    '<%= config.bin %> regions transfer-leader --cluster 127.0.0.1:20170 --to 2',
-    '<%= config.bin %> regions transfer-leader --to 3 --json',
+    '<%= config.bin %> regions transfer-leader --cluster 127.0.0.1:20170 --store 2',
+    '<%= config.bin %> regions transfer-leader --store 3 --json',
   ];
   static override flags = {
-    to: integer({
+    store: integer({
+      aliases: ['to'],
       description: 'the store that is to lead',
       env: 'NOKV_LEADER_STORE',
       required: true,
@@ -25,7 +26,7 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
       import('../../client/admin/transfer-leader.js'),
       import('../../client/connect-to.js'),
     ]);
-    const { to, region } = this.flags;
+    const { store: to, region } = this.flags;
     const from = await moveLeader(nodesOf(this.flags), credentialsOf(this.flags), region, to);
     const said =
       from === to ? `store ${to} leads already` : `store ${to} leads, not ${from} any more`;

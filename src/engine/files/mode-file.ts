@@ -132,5 +132,5 @@ function nextCommand(
   if (mode === STANDALONE) return `nokv migrate plan ${place}`;
   if (mode === PREPARING) return `nokv migrate status ${place}`;
   if (!MEMBER_MODES.includes(mode) || !supported.includes(STANDALONE)) return '';
-  return `nokv serve ${place} --store-id ${storeId ?? 1}`;
+  return `nokv serve ${place} --store ${storeId ?? 1}`;
 }

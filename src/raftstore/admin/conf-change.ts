@@ -76,7 +76,7 @@ const memberOn = ({ stores }: RegionRow, storeId: number): number | undefined =>
 function leaderStays({ regionId, members, stores, peerId }: RegionRow, storeId: number): string {
   const next = members.voters.find((id) => id !== peerId);
   if (next === undefined) return `store ${storeId} is the only member`;
-  return `store ${storeId} leads; let another one lead first: nokv regions transfer-leader --region ${regionId} --to ${stores.get(next)}`;
+  return `store ${storeId} leads; let another one lead first: nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
 }
 
 /** It gets everything, and does not vote yet. */

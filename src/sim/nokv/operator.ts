@@ -1,4 +1,4 @@
-/** What an operator does to the product in a simulated cluster: by the code of `nokv regions` and `nokv migrate verify --cluster`. */
+/** What an operator does to the product in a simulated cluster: by the code of `nokv regions` and `nokv regions verify`. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { askCluster, askNode, type Asking } from '../../client/admin/ask-node.js';
@@ -62,7 +62,7 @@ async function mustHaveCopy(address: string, region: number, asking: Asking): Pr
   throw new Violation('copy-first', `store ${status.storeId} votes, and has no rows`);
 }
 
-/** As `nokv migrate verify --cluster`. */
+/** As `nokv regions verify`. */
 async function compareReplicas(addresses: readonly string[], asking: Asking): Promise<string> {
   const { signal } = new AbortController();
   const digest = await digestClusterOf(addresses, asking, undefined, signal, () => undefined);

@@ -117,7 +117,7 @@ function replacement(found: RegionCase, { storeId }: MemberState): string {
   const { regionId, cluster } = found.asked;
   const [next] = freeStores(found);
   if (next === undefined) return '';
-  return `nokv regions replace-peer --region ${regionId} --store ${storeId} --with ${next} --cluster ${cluster}`;
+  return `nokv regions replace-peer --region ${regionId} --store ${storeId} --new-store ${next} --cluster ${cluster}`;
 }
 
 function explainCopies(found: RegionCase): readonly Finding[] {

@@ -414,7 +414,7 @@ function storeNode(store: ResolvedStore): KnownNode {
     redis: redis ?? null,
     workdir: workdir ?? '',
     storeId,
-    command: ['serve', '--store-id', String(storeId), '--host', host],
+    command: ['serve', '--store', String(storeId), '--host', host],
   };
 }
 

@@ -53,7 +53,9 @@ describe('a leader', () => {
         [202, 2],
       ]),
     );
-    expect(memberChangeOf(both, removed, knownAt())).toContain('transfer-leader --region 1 --to 2');
+    expect(memberChangeOf(both, removed, knownAt())).toContain(
+      'transfer-leader --region 1 --store 2',
+    );
     const alone = rowOf(new Map([[101, 1]]));
     expect(memberChangeOf(alone, removed, knownAt())).toBe('store 1 is the only member');
   });

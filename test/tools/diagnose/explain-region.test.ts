@@ -50,7 +50,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     'the same where another store has room',
     [[leader()], [follower()], undefined, []],
     [
-      /^trouble: Store 3 at s3 .* > nokv regions replace-peer --region 3 --store 3 --with 4 --cluster s1$/,
+      /^trouble: Store 3 at s3 .* > nokv regions replace-peer --region 3 --store 3 --new-store 4 --cluster s1$/,
     ],
   ],
   [
@@ -172,7 +172,7 @@ describe('regions explain', () => {
     });
     expect(findings(new Map(onOne))).toEqual([
       'note: Several of its replicas are on one machine, rack-1: they may be lost together. > ' +
-        `${REPLACE} --store 1 --with 4 --cluster s1`,
+        `${REPLACE} --store 1 --new-store 4 --cluster s1`,
     ]);
   });
 

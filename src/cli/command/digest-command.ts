@@ -1,0 +1,155 @@
+/** The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares replicas. */
+import type { Command } from '@oclif/core/command';
+import { NokvError } from '../../base/errors.js';
+import { formatBytes, formatCount, formatTime } from '../format/units.js';
+import { InspectingCommand } from './inspecting-command.js';
+import { formatKey } from '../format/key-format.js';
+import { type Progress, startProgress } from '../io/progress.js';
+import { digestText } from '../../engine/digest/row-digest.js';
+import { openDb } from '../../engine/db.js';
+import { createNodeEnv } from '../../index.js';
+import type { KeySpan } from '../../client/admin/compare-replicas.js';
+import {
+  digestDatabase,
+  FAMILIES,
+  type FamilyTotals,
+  sumOfFamilies,
+} from '../../api/digest-database.js';
+import type { ClusterPlace } from '../../client/connect-to.js';
+import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
+
+/** The flags that DigestCommand reads. Exactly one of `workdir` and `cluster` is set. */
+interface DigestFlags extends ClusterPlace {
+  readonly workdir?: string | undefined;
+  readonly 'as-of': number | undefined;
+  readonly quiet: boolean;
+}
+
+export abstract class DigestCommand<T extends typeof Command> extends InspectingCommand<T> {
+  /** Prints the digest of the workdir or of the cluster. Returns the result for --json. */
+  protected async digest(flags: DigestFlags): Promise<object> {
+    const { workdir, quiet: isQuiet } = flags;
+    const progress = await startProgress({ label: 'Reading', format: formatBytes, isQuiet });
+    try {
+      return workdir === undefined
+        ? await this.#digestCluster(flags, progress)
+        : await this.#digestWorkdir(workdir, flags, progress);
+    } finally {
+      progress.stop();
+    }
+  }
+
+  async #digestWorkdir(workdir: string, flags: DigestFlags, progress: Progress): Promise<object> {
+    const nowMs = Date.now();
+    const asOf = flags['as-of'] ?? nowMs;
+    if (asOf < nowMs) {
+      this.note('The time is past: of the rows that have expired since, some may be gone for good');
+    }
+    const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
+    try {
+      const families = await digestDatabase(db, asOf, (bytes) => {
+        progress.update(bytes);
+        return this.letSignalsIn();
+      });
+      progress.stop();
+      return await this.#show(families, asOf);
+    } finally {
+      await db.close();
+    }
+  }
+
+  async #digestCluster(flags: DigestFlags, progress: Progress): Promise<object> {
+    const { digestCluster } = await import('../../client/admin/digest-replicas.js');
+    const asOf = flags['as-of'];
+    const found = await digestCluster(flags, asOf, this.signal, (bytes) => {
+      progress.update(bytes);
+    });
+    progress.stop();
+    if (!found.isOneMoment) {
+      this.note(
+        'It took longer than old versions are kept: replicas are compared, each part as of one moment, but there is no digest of all',
+      );
+    }
+    const shown = await this.#show(found.isOneMoment ? found.families : undefined, found.asOf);
+    await this.#showReplicas(found);
+    return { ...shown, replicas: found.replicas.map((one) => jsonOf(one, found.isOneMoment)) };
+  }
+
+  async #show(families: FamilyTotals | undefined, asOf: number): Promise<object> {
+    const total = families && sumOfFamilies(families);
+    await this.text(`digest       ${total === undefined ? '-' : digestText(total)}`);
+    await this.text(`as of        ${formatTime(asOf)}`);
+    if (families === undefined || total === undefined) return { digest: null, as_of: asOf };
+    await this.text(`max version  ${total.maxVersion}`);
+    await this.text('');
+    await this.table(
+      [{ name: 'FAMILY' }, { name: 'ROWS', align: 'right' }, { name: 'SIZE', align: 'right' }],
+      [...FAMILIES.map((name) => [name, families[name]] as const), ['all', total] as const].map(
+        ([name, { rows, bytes }]) => [name, formatCount(rows), formatBytes(bytes)],
+      ),
+    );
+    const counts = FAMILIES.map((name) => {
+      const { rows, bytes } = families[name];
+      return [name, { rows, bytes }] as const;
+    });
+    return {
+      digest: digestText(total),
+      as_of: asOf,
+      rows: total.rows,
+      bytes: total.bytes,
+      max_version: total.maxVersion,
+      families: Object.fromEntries(counts),
+    };
+  }
+
+  async #showReplicas({ replicas, isOneMoment }: ClusterDigest): Promise<void> {
+    await this.text('');
+    await this.table(
+      ['REGION', 'NODE', 'DIGEST', 'STATE'].map((name) => ({ name })),
+      replicas.map((one) => {
+        return [one.region, one.node, digestOf(one, isOneMoment) ?? '-', this.#stateOf(one)];
+      }),
+    );
+    const different = replicas.filter(({ difference }) => difference !== undefined);
+    const unknown = replicas.filter(({ problem }) => problem !== '');
+    const namesOf = (some: readonly NodeDigest[]): string =>
+      some.map(({ node }) => node).join(', ');
+    if (different.length > 0) {
+      this.failWith(new NokvError('NOKV_DIFFERENT', `Replicas differ: ${namesOf(different)}`));
+    } else if (unknown.length > 0) {
+      const message = `Cannot compare all replicas: ${namesOf(unknown)}`;
+      this.failWith(new NokvError('NOKV_UNHEALTHY', message));
+    }
+  }
+
+  #stateOf({ difference, problem }: NodeDigest): string {
+    if (difference === undefined) return problem === '' ? 'same' : problem;
+    const { family, start, end } = difference;
+    const isTerminal = process.stdout.isTTY;
+    const from = start === undefined ? '' : ` from ${formatKey(start, 'auto', isTerminal)}`;
+    const to = end === undefined ? '' : ` to before ${formatKey(end, 'auto', isTerminal)}`;
+    return `DIFFERS in ${family}${from}${to}`;
+  }
+}
+
+/** undefined when it is not whole, or not that of one state. */
+function digestOf({ families, problem }: NodeDigest, isOneMoment: boolean): string | undefined {
+  return problem === '' && isOneMoment ? digestText(sumOfFamilies(families)) : undefined;
+}
+
+function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
+  const { region, node, storeId, difference, problem } = replica;
+  return {
+    region,
+    node,
+    store_id: storeId,
+    digest: digestOf(replica, isOneMoment) ?? null,
+    difference: difference === undefined ? null : spanOf(difference),
+    problem,
+  };
+}
+
+/** Keys: the first one, and the first one behind; null: no bound. */
+function spanOf({ family, start, end }: KeySpan): object {
+  return { family, from: start ?? null, to: end ?? null };
+}
