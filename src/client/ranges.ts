@@ -17,7 +17,7 @@ import {
   type WriteOptions,
 } from '../engine/requests.js';
 import type { RowRange } from '../rpc/messages/calls.js';
-import type { RangeEstimate } from '../rpc/messages/estimate.js';
+import type { RangeEstimate } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 

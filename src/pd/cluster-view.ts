@@ -2,8 +2,8 @@
  * Builds PD's view of the cluster from the reports of stores: the snapshot that the schedulers work on, and the list of stores
  * that operators see.
  */
-import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
 import type { RegionStatus } from '../rpc/messages/calls.js';
+import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
 import { type Picture, type PicturedRegion, SILENT_MS } from './schedule/snapshot.js';

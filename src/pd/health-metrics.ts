@@ -1,5 +1,5 @@
 /** Computes PD's health metrics: the number of stores in each state, and the number of degraded regions. */
-import type { ReportedStore, StoreState } from '../rpc/messages/stores-report.js';
+import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { KnownRoute } from './routes.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 

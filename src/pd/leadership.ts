@@ -6,7 +6,7 @@
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
 import type { ReportCall, SafePoints, TimestampCall } from '../rpc/messages/calls.js';
-import type { StoresCall, StoresReport } from '../rpc/messages/stores-report.js';
+import type { StoresCall, StoresReport } from '../rpc/messages/pd.js';
 import { Conductor, type StoreCaller } from './operator-controller.js';
 import { healthFigures } from './health-metrics.js';
 import { Numbers } from './tso/allocator.js';

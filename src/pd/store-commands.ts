@@ -1,6 +1,6 @@
 /** Operator commands on whole stores: drain a store, cancel the drain, and remove an empty store from the registry. */
 import { NokvError } from '../base/errors.js';
-import type { ReportedStore, StoresCall } from '../rpc/messages/stores-report.js';
+import type { ReportedStore, StoresCall } from '../rpc/messages/pd.js';
 import { reportStores } from './cluster-view.js';
 import { drainedRow, isDrained, type PdRow, readNumber } from './pd-rows.js';
 import type { Registry } from './registry.js';

@@ -5,11 +5,7 @@ import { diagnoseProcess } from '../../src/cli/doctor/process-checks.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import type { RegionStatus } from '../../src/rpc/messages/calls.js';
-import type {
-  ReportedOperator,
-  StoresReport,
-  StoreState,
-} from '../../src/rpc/messages/stores-report.js';
+import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/messages/pd.js';
 import { clusterSurvey, type ControlPlaneAnswer } from '../../src/tools/diagnose/cluster-survey.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { type OpenedDb, openSim, TINY } from '../engine/db-fixture.js';

@@ -6,7 +6,7 @@ import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import type { Answer, Call, Pd, SafePoints } from '../../src/rpc/messages/calls.js';
-import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import {
   during,

@@ -1,7 +1,7 @@
 /** A cluster on simulated machines whose control plane moves regions: stores come, die and go. */
 import { connectWithEnv, type ClusterClient } from '../../src/client/index.js';
 import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
-import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { askStores, LOOK } from '../../src/client/admin/stores.js';
 import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { startPdMember } from '../../src/node/pd/member.js';

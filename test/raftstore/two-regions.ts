@@ -1,20 +1,8 @@
 /** Three stores with two regions, below and from "m" on, and a control plane that a test can take away. */
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
-import type {
-  Answer,
-  Call,
-  JoinCall,
-  NodeStatus,
-  Pd,
-  ReadMoment,
-  Result,
-  RowOperation,
-  SafePoints,
-  TransactionId,
-  Unchanged,
-} from '../../src/rpc/messages/calls.js';
-import type { StoresReport } from '../../src/rpc/messages/stores-report.js';
+import type { Answer, Call, JoinCall, NodeStatus, Pd, ReadMoment, Result, RowOperation, SafePoints, TransactionId, Unchanged } from '../../src/rpc/messages/calls.js';
+import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { rowName } from '../../src/raftstore/row-name.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';

@@ -2,7 +2,7 @@
 import { hasCode, NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { PD_REGION } from '../../rpc/pd-region.js';
-import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/stores-report.js';
+import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
 import { askCluster, askFor, type Asking } from './ask-node.js';
 

@@ -1,7 +1,7 @@
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import type { ReportedOperator } from '../../rpc/messages/stores-report.js';
+import type { ReportedOperator } from '../../rpc/messages/pd.js';
 
 export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override summary = 'Say what the control plane does with regions, and why.';

@@ -1,9 +1,5 @@
 /** The JSON that PD sends to its dashboard page. The page and views.ts share these types. Keys are formatted for display. */
-import type {
-  ReportedOperator,
-  ReportedStore,
-  StoresReport,
-} from '../../rpc/messages/stores-report.js';
+import type { ReportedOperator, ReportedStore, StoresReport } from '../../rpc/messages/pd.js';
 
 export type { ReportedOperator, ReportedStore };
 

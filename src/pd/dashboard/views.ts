@@ -1,7 +1,7 @@
 /** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
 import { readableKey } from '../../base/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
-import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import type { StoresReport } from '../../rpc/messages/pd.js';
 import type { Registry } from '../registry.js';
 import type { KnownRoute } from '../routes.js';
 import { SILENT_MS } from '../schedule/snapshot.js';

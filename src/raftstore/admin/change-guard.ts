@@ -6,7 +6,7 @@
  * The guard never relies on PD for the health of a replica, and an operator can change the members while PD is down.
  */
 import type { Clock } from '../../base/env.js';
-import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import type { StoresReport } from '../../rpc/messages/pd.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
 import { type Hazard, hazardOf, isScheduled, type ReplicaFacts } from './change-safety.js';
 import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';

@@ -1,5 +1,5 @@
 /** The rules that every change of a region's voters must satisfy. The functions are pure; change-guard.ts collects the facts. */
-import type { ReportedOperator, StoresReport } from '../../rpc/messages/stores-report.js';
+import type { ReportedOperator, StoresReport } from '../../rpc/messages/pd.js';
 
 /** What a configuration change does to the voters, by store id. 0 means that no store joins, or that none leaves. */
 export interface VoterChange {

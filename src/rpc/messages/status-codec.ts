@@ -1,10 +1,10 @@
-/** How a node is doing, and moments, as fields of calls and answers (docs/internals/formats/rpc.md). */
-import type { Member, NodeStatus, ReadMoment, RegionStatus, Traffic } from './calls.js';
+/** The wire format of a node's status (docs/internals/formats/rpc.md). */
+import type { Member, NodeStatus, RegionStatus, Traffic } from './status.js';
 import type { FieldReader } from './field-reader.js';
 import { VERSION_OF_CLOCKS } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 
-/** By their numbers on the wire. */
+/** In these lists, the index is the value on the wire. */
 const MEMBER_ROLES = ['voter', 'learner'] as const;
 const REPLICA_ROLES = [
   'leader',
@@ -15,16 +15,6 @@ const REPLICA_ROLES = [
   'waiting',
   'removed',
 ] as const;
-
-export function writeMoment(writer: FrameWriter, at: ReadMoment): void {
-  writer.varint(at.version);
-  writer.varint(at.timeMs);
-  writer.varint(at.regionId);
-}
-
-export function readMoment(reader: FieldReader): ReadMoment {
-  return { version: reader.read(), timeMs: reader.read(), regionId: reader.read() };
-}
 
 export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
   writer.text(status.clusterId);

@@ -11,7 +11,7 @@ import { reserveFor } from '../../engine/write/disk-room.js';
 import { LATE } from '../../raftstore/region/first-start.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
-import type { StoresReport } from '../../rpc/messages/stores-report.js';
+import type { StoresReport } from '../../rpc/messages/pd.js';
 import { REGION_BYTES } from '../../raftstore/admin/split.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';
 import { COPIES_WANTED } from './explain-replicas.js';

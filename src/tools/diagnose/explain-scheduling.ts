@@ -1,5 +1,5 @@
 /** What the control plane does with a region, or wants to, in sentences. Pure. */
-import type { OperatorState, ReportedOperator } from '../../rpc/messages/stores-report.js';
+import type { OperatorState, ReportedOperator } from '../../rpc/messages/pd.js';
 import type { Finding, RegionCase } from './region-case.js';
 
 const WHAT: Readonly<Record<ReportedOperator['kind'], (operator: ReportedOperator) => string>> = {

@@ -1,5 +1,5 @@
 /** A region that somebody asks about, with what the nodes of its cluster say of it; and what may be said about it. */
-import type { ReportedOperator } from '../../rpc/messages/stores-report.js';
+import type { ReportedOperator } from '../../rpc/messages/pd.js';
 import type { MemberState } from '../../client/admin/replica-health.js';
 import type { SeenRegion } from '../../client/admin/cluster-status.js';
 

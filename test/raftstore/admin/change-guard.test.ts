@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { Failure, MembersCall } from '../../../src/rpc/messages/calls.js';
-import type { ReportedOperator, ReportedStore } from '../../../src/rpc/messages/stores-report.js';
+import type { ReportedOperator, ReportedStore } from '../../../src/rpc/messages/pd.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { addressOf, type GroupOptions, IDS, StoreGroup } from '../store-group.js';
 import { TestPd } from '../two-regions.js';

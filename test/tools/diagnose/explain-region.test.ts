@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { LATE } from '../../../src/raftstore/region/first-start.js';
 import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
 import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
-import type { ReportedOperator } from '../../../src/rpc/messages/stores-report.js';
+import type { ReportedOperator } from '../../../src/rpc/messages/pd.js';
 import { explainRegion } from '../../../src/tools/diagnose/explain-region.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
 

@@ -1,0 +1,178 @@
+/** Key-value calls and their results: writes within one region, point reads, scans and size estimates. kv-codec.ts encodes them. */
+import { MIB } from '../../base/limits.js';
+
+/** The limit on the keys and values of one write, in bytes. */
+export const WRITE_BYTES_MAX = 16 * MIB;
+/** The limit on the operations and conditions of one write. */
+export const WRITE_OPERATIONS_MAX = 100_000;
+/** The limit on the read set of a transaction: the rows that it writes, and as many others. */
+export const UNCHANGED_MAX = 2 * WRITE_OPERATIONS_MAX;
+/** The limit on the keys of a read set, in bytes. */
+export const UNCHANGED_BYTES_MAX = 16 * MIB;
+/** The most rows that one write may clear. */
+export const CLEAR_ROWS_MAX = 50_000;
+/** The limit on the keys that one write may clear, in bytes. */
+export const CLEAR_BYTES_MAX = 4 * MIB;
+/** The `details.reason` of a write that is refused because it clears more than these limits. */
+export const CLEAR_REFUSED = 'too many rows to clear';
+
+/** A put or a delete of one row. In all calls, `family` is the column family byte of engine/key.ts. */
+export type RowOperation = PutOperation | DeleteOperation;
+
+export interface PutOperation {
+  readonly type: 'put';
+  readonly family: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** The time to live in milliseconds, counted from when the leader accepts the write. 0 means that `expiresAt` applies. */
+  readonly ttlMs: number;
+  /** The expiry time in milliseconds since 1970. If both fields are 0, the row does not expire. */
+  readonly expiresAt: number;
+}
+
+export interface DeleteOperation {
+  readonly type: 'del';
+  readonly family: number;
+  readonly key: Uint8Array;
+}
+
+/** A precondition of a write: the row has this value, or is absent if `value` is undefined. */
+export interface Condition {
+  readonly family: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array | undefined;
+}
+
+/** One key, or the range from `start` up to but excluding `end`. An undefined bound is open. */
+export type KeyOrRange =
+  | { readonly key: Uint8Array }
+  | { readonly start: Uint8Array | undefined; readonly end: Uint8Array | undefined };
+
+/** An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was found has not expired. */
+export interface Unchanged {
+  readonly family: number;
+  readonly rows: KeyOrRange;
+  /** The version of the snapshot at which the rows were read. */
+  readonly since: number;
+  /** The expiry time of the row that was found, in milliseconds since 1970. It is 0 if the row was absent or does not expire. */
+  readonly expiresAt: number;
+}
+
+/** The rows from `start` up to but excluding `end`. An undefined bound is open. */
+export interface RowRange {
+  readonly family: number;
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
+
+/** An atomic write within one region. A transaction that touches only one region commits with this call, in one phase. */
+export interface WriteCall {
+  readonly kind: 'write';
+  readonly conditions: readonly Condition[];
+  /** The read set. In `WriteResult.unmet`, its entries are numbered after the conditions. */
+  readonly unchanged?: readonly Unchanged[] | undefined;
+  /** Ranges that are emptied before the operations are applied. */
+  readonly clears?: readonly RowRange[] | undefined;
+  readonly operations: readonly RowOperation[];
+  /** The startTs of the transaction, if it has read at a timestamp from PD. */
+  readonly start?: number | undefined;
+}
+
+export interface WriteResult {
+  readonly kind: 'write';
+  /** The index of the first condition that did not hold, or -1 if the write was applied. A refused write is never applied later. */
+  readonly unmet: number;
+}
+
+/** An MVCC snapshot: reads see the versions up to `version`, and `timeMs` decides which rows have expired. */
+export interface ReadMoment {
+  /** 0 in a request asks for the state at the time `timeMs`. The response then names the version. */
+  readonly version: number;
+  readonly timeMs: number;
+  /**
+   * The only region in which the snapshot is valid: the region that named it, or that is asked to resolve `timeMs`. It is 0 for a
+   * timestamp from PD or a wall time, which are valid in all regions.
+   */
+  readonly regionId: number;
+}
+
+export interface GetCall {
+  readonly kind: 'get';
+  readonly family: number;
+  readonly keys: readonly Uint8Array[];
+  /** The response ends after the value that exceeds this size. The client requests the remaining keys at the same snapshot. */
+  readonly bytesMax: number;
+  /** The snapshot to read. Undefined reads the latest state. */
+  readonly at: ReadMoment | undefined;
+}
+
+export interface FoundValue {
+  readonly value: Uint8Array;
+  /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
+  readonly expiresAt: number;
+}
+
+export interface GetResult {
+  readonly kind: 'get';
+  /** The values of the leading keys: of all keys if they fit, and of at least one. */
+  readonly values: readonly (FoundValue | undefined)[];
+  readonly at: ReadMoment;
+  /** The leader's current time, from which the client computes remaining TTLs. */
+  readonly nowMs: number;
+}
+
+/** Reads one page of a scan. The response to the first page names a snapshot, and all later pages read that snapshot. */
+export interface ScanCall {
+  readonly kind: 'scan';
+  readonly family: number;
+  /** Inclusive. */
+  readonly start: Uint8Array | undefined;
+  /** Exclusive. */
+  readonly end: Uint8Array | undefined;
+  readonly isReverse: boolean;
+  readonly rowsMax: number;
+  /** The page ends after the row that exceeds this size. */
+  readonly bytesMax: number;
+  readonly isKeysOnly: boolean;
+  /** The snapshot to read. Undefined reads the latest state. */
+  readonly at: ReadMoment | undefined;
+}
+
+export interface FoundRow extends FoundValue {
+  readonly key: Uint8Array;
+}
+
+export interface ScanResult {
+  readonly kind: 'scan';
+  readonly rows: readonly FoundRow[];
+  /** True if the requested range has no further rows. */
+  readonly isEnd: boolean;
+  readonly at: ReadMoment;
+  /** The leader's current time, as in GetResult. */
+  readonly nowMs: number;
+}
+
+/** Estimates the size of a range from table metadata. It goes to the leader of the region that contains `start`. */
+export interface EstimateCall {
+  readonly kind: 'estimate';
+  readonly family: number;
+  /** Inclusive. */
+  readonly start: Uint8Array | undefined;
+  /** Exclusive. */
+  readonly end: Uint8Array | undefined;
+}
+
+export interface RangeEstimate {
+  readonly rows: number;
+  /** The size of the keys and values. */
+  readonly bytes: number;
+}
+
+export interface EstimateResult extends RangeEstimate {
+  readonly kind: 'estimate';
+  /** The key at which the range continues in the next region, or undefined if it ends in this region. */
+  readonly next: Uint8Array | undefined;
+}
+
+export type KvCall = WriteCall | GetCall | ScanCall | EstimateCall;
+export type KvResult = WriteResult | GetResult | ScanResult | EstimateResult;

@@ -1,0 +1,121 @@
+/** The status of a node and of its replicas. Clients route by it, admin tools show it, and stores report it to PD. */
+
+/** One peer of a region. */
+export interface Member {
+  readonly peerId: number;
+  readonly storeId: number;
+  readonly role: 'voter' | 'learner';
+}
+
+/**
+ * The state of a replica. Besides the Raft roles, `waiting` is an uninitialized peer, `failed` is a replica that stopped after an error,
+ * and `removed` is a peer that was removed from its region and may be added again.
+ */
+export type ReplicaRole =
+  'leader' | 'follower' | 'candidate' | 'learner' | 'failed' | 'waiting' | 'removed';
+
+/** A region as one store's replica sees it. */
+export interface RegionStatus {
+  readonly regionId: number;
+  /** The range of user keys. An undefined bound is open. */
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+  /** The region's epoch. Splits and merges raise the first number, and configuration changes raise the second. */
+  readonly rangeVersion: number;
+  readonly memberVersion: number;
+  readonly members: readonly Member[];
+  readonly peerId: number;
+  readonly role: ReplicaRole;
+  readonly term: number;
+  /** The store id of the leader, or 0 if it is unknown. */
+  readonly leaderStore: number;
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  readonly committed: number;
+  readonly applied: number;
+  /** The replication progress of the other peers. Only a leader has it. */
+  readonly progress: readonly {
+    readonly storeId: number;
+    readonly match: number;
+    readonly isActive: boolean;
+  }[];
+  /** True while the region keeps all versions from before a migration. An operator ends that with `nokv regions drop-history`. */
+  readonly keepsHistory: boolean;
+  /** The highest version of any row. */
+  readonly maxVersion: number;
+  readonly safePoint: number;
+  /** The lowest startTs of the locks in the region, or 0 if there are none. */
+  readonly oldestLock: number;
+  /** The target region of a prepared merge, or 0. The region accepts no writes while a merge is prepared. */
+  readonly mergesInto: number;
+  /** The approximate size of the replica on this store. */
+  readonly bytes: number;
+  readonly traffic: Traffic;
+  /** Why the replica does not take part in its Raft group, or an empty string if it does. */
+  readonly problem: string;
+}
+
+/** The client traffic of a replica per second, averaged over the last ten seconds. The leader serves nearly all of it. */
+export interface Traffic {
+  readonly reads: number;
+  readonly writes: number;
+  readonly readBytes: number;
+  readonly writtenBytes: number;
+}
+
+export const NO_TRAFFIC: Traffic = { reads: 0, writes: 0, readBytes: 0, writtenBytes: 0 };
+
+/** The status of a region about which nothing is known. */
+export const NO_REPLICA: RegionStatus = {
+  regionId: 0,
+  start: undefined,
+  end: undefined,
+  rangeVersion: 0,
+  memberVersion: 0,
+  members: [],
+  peerId: 0,
+  role: 'failed',
+  term: 0,
+  leaderStore: 0,
+  firstIndex: 0,
+  lastIndex: 0,
+  committed: 0,
+  applied: 0,
+  progress: [],
+  keepsHistory: false,
+  maxVersion: 0,
+  safePoint: 0,
+  oldestLock: 0,
+  mergesInto: 0,
+  bytes: 0,
+  traffic: NO_TRAFFIC,
+  problem: '',
+};
+
+export interface StoreAddress {
+  readonly storeId: number;
+  readonly address: string;
+}
+
+/** The clocks of a node, in milliseconds. See docs/operations/time.md. */
+export interface NodeClock {
+  readonly wallMs: number;
+  /** Cluster time minus wall time, as an operator has accepted it; 0 unless the cluster was realigned. */
+  readonly offsetMs: number;
+  /** The latest cluster time that the node knows; 0: it has no replica and has not heard from PD. */
+  readonly timeMs: number;
+}
+
+export interface NodeStatus {
+  readonly clusterId: string;
+  readonly storeId: number;
+  /** The name of the machine. Stores on the same host may fail together. */
+  readonly host: string;
+  /** The free disk space, or 0 if it is unknown. */
+  readonly freeBytes: number;
+  /** The addresses of all stores that the node knows, starting with its own. */
+  readonly stores: readonly StoreAddress[];
+  readonly regions: readonly RegionStatus[];
+  /** Absent for PD and for stores of older releases. */
+  readonly clock?: NodeClock | undefined;
+}

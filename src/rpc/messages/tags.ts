@@ -1,0 +1,44 @@
+/** The tag bytes of calls and results on the wire (docs/internals/formats/rpc.md). A tag is never reused. */
+
+export const CALL_WRITE = 1;
+export const CALL_GET = 2;
+export const CALL_SCAN = 3;
+export const CALL_STATUS = 4;
+export const CALL_LEAD = 5;
+export const CALL_MEMBERS = 6;
+export const CALL_JOIN = 7;
+export const CALL_DIGEST = 8;
+export const CALL_DROP_HISTORY = 9;
+export const CALL_LOCK = 10;
+export const CALL_SETTLE = 11;
+export const CALL_VALIDATE = 12;
+export const CALL_TIMESTAMP = 13;
+export const CALL_IDS = 14;
+export const CALL_REPORT = 15;
+export const CALL_SPLIT = 16;
+export const CALL_FORGET = 17;
+export const CALL_MERGE = 18;
+export const CALL_STORES = 19;
+/** A JoinCall for a split, which also names the parent region. */
+export const CALL_JOIN_FROM = 20;
+export const CALL_VIEW = 21;
+export const CALL_CHANGES = 22;
+export const CALL_ESTIMATE = 23;
+export const CALL_RECORD = 24;
+export const CALL_REALIGN_TIME = 25;
+
+export const RESULT_FAILURE = 0;
+export const RESULT_WRITE = 1;
+export const RESULT_GET = 2;
+export const RESULT_SCAN = 3;
+export const RESULT_STATUS = 4;
+export const RESULT_DIGEST = 5;
+export const RESULT_LOCK = 6;
+export const RESULT_SETTLE = 7;
+export const RESULT_NUMBERS = 8;
+export const RESULT_REPORT = 9;
+export const RESULT_STORES = 10;
+export const RESULT_VIEW = 11;
+export const RESULT_CHANGES = 12;
+export const RESULT_ESTIMATE = 13;
+export const RESULT_RECORD = 14;

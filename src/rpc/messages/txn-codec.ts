@@ -1,0 +1,95 @@
+/** The wire format of transaction calls and results (docs/internals/formats/rpc.md). */
+import type { FrameWriter } from '../net/frame-writer.js';
+import type { FieldReader } from './field-reader.js';
+import { readUnchanged, writeUnchanged, writeWrite } from './kv-codec.js';
+import { CALL_LOCK, CALL_SETTLE, CALL_VALIDATE, RESULT_LOCK, RESULT_SETTLE } from './tags.js';
+import type { SettleStep, TransactionId, TxnCall, TxnResult } from './txn.js';
+
+/** In these lists, the index is the value on the wire. */
+const SETTLE_STEPS: readonly SettleStep[] = ['commit', 'roll-back', 'ask', 'extend'];
+const TRANSACTION_STATES = ['open', 'committed', 'rolled-back'] as const;
+
+export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
+  switch (call.kind) {
+    case 'lock':
+      writer.u8(CALL_LOCK);
+      writeTransaction(writer, call.transaction);
+      writeWrite(writer, call);
+      return;
+    case 'settle':
+      writer.u8(CALL_SETTLE);
+      writeTransaction(writer, call.transaction);
+      writer.sized(call.key);
+      writer.u8(SETTLE_STEPS.indexOf(call.step));
+      writer.varint(call.version);
+      writer.bool(call.isOverdue);
+      return;
+    case 'validate':
+      writer.u8(CALL_VALIDATE);
+      writer.varint(call.start);
+      writer.varint(call.version);
+      writeUnchanged(writer, call.unchanged);
+  }
+}
+
+/** Reads the call that follows `tag`, or returns undefined if the tag belongs to another group. */
+export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefined {
+  switch (tag) {
+    case CALL_LOCK:
+      return { transaction: readTransaction(reader), ...readWrite(reader), kind: 'lock' };
+    case CALL_SETTLE:
+      return {
+        kind: 'settle',
+        transaction: readTransaction(reader),
+        key: reader.sized(),
+        step: reader.oneOf(SETTLE_STEPS),
+        version: reader.read(),
+        isOverdue: reader.bool(),
+      };
+    case CALL_VALIDATE:
+      return {
+        kind: 'validate',
+        start: reader.read(),
+        version: reader.read(),
+        unchanged: reader.list(readUnchanged),
+      };
+    default:
+      return undefined;
+  }
+}
+
+export function writeTxnResult(writer: FrameWriter, result: TxnResult): void {
+  switch (result.kind) {
+    case 'lock':
+      writer.u8(RESULT_LOCK);
+      writer.varint(result.unmet + 1);
+      writer.varint(result.version);
+      return;
+    case 'settle':
+      writer.u8(RESULT_SETTLE);
+      writer.u8(TRANSACTION_STATES.indexOf(result.state));
+      writer.varint(result.version);
+  }
+}
+
+/** Reads the result that follows `tag`, or returns undefined if the tag belongs to another group. */
+export function readTxnResult(reader: FieldReader, tag: number): TxnResult | undefined {
+  switch (tag) {
+    case RESULT_LOCK:
+      return { kind: 'lock', unmet: reader.read() - 1, version: reader.read() };
+    case RESULT_SETTLE:
+      return { kind: 'settle', state: reader.oneOf(TRANSACTION_STATES), version: reader.read() };
+    default:
+      return undefined;
+  }
+}
+
+function writeTransaction(writer: FrameWriter, { start, primary }: TransactionId): void {
+  writer.varint(start);
+  writer.u8(primary.family);
+  writer.sized(primary.key);
+}
+
+function readTransaction(reader: FieldReader): TransactionId {
+  return { start: reader.read(), primary: { family: reader.u8(), key: reader.sized() } };
+}

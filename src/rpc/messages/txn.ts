@@ -1,0 +1,81 @@
+/**
+ * The calls of a Percolator transaction over several regions, and their results. txn-codec.ts encodes them. The `kind` strings appear
+ * as labels of request metrics, so they keep their released names: 'lock' is a prewrite, and 'settle' covers the steps after it.
+ */
+import type { Unchanged, WriteCall } from './kv.js';
+
+/** Identifies a row by its column family byte and its user key. */
+export interface RowKey {
+  readonly family: number;
+  readonly key: Uint8Array;
+}
+
+/** Identifies a transaction. Each of its locks carries this id. */
+export interface TransactionId {
+  /** The transaction's startTs, which is unique. */
+  readonly start: number;
+  /** The primary row. The commit record in its region decides whether the transaction has committed. */
+  readonly primary: RowKey;
+}
+
+/**
+ * The first phase of a commit. The region checks the call like a write, and then locks the rows instead of changing them. Each lock holds
+ * the new value, which stays invisible until the commit. The call is idempotent.
+ */
+export interface LockCall extends Omit<WriteCall, 'kind'> {
+  readonly kind: 'lock';
+  readonly transaction: TransactionId;
+}
+
+export interface PrewriteResult {
+  readonly kind: 'lock';
+  /** As in WriteResult. If a condition did not hold, no row was locked. */
+  readonly unmet: number;
+  /** The highest version in the region. The commitTs must be greater. */
+  readonly version: number;
+}
+
+/**
+ * A step after the prewrite. The primary's region decides the outcome exactly once, and the other regions follow that decision.
+ *
+ *   commit     turns the locks into rows at the commitTs
+ *   roll-back  removes the locks
+ *   ask        checks the transaction status, and rolls back a transaction whose locks have expired; for the primary's region only
+ *   extend     is the heartbeat that keeps the locks from expiring; for the primary's region only
+ */
+export interface SettleCall {
+  readonly kind: 'settle';
+  readonly transaction: TransactionId;
+  /** A key of the intended region. A region that no longer contains the key refuses the call, because it may lack some of the locks. */
+  readonly key: Uint8Array;
+  readonly step: SettleStep;
+  /** For `commit`, the commitTs, which was allocated after all prewrites had succeeded. Otherwise 0. */
+  readonly version: number;
+  /** For `ask`: a secondary lock has expired. If the primary lock is missing, the region records a rollback, so that a late prewrite fails. */
+  readonly isOverdue: boolean;
+}
+
+export type SettleStep = 'commit' | 'roll-back' | 'ask' | 'extend';
+
+/** `open` means that the outcome has not been decided. */
+export type TransactionState = 'open' | 'committed' | 'rolled-back';
+
+export interface TxnStatusResult {
+  readonly kind: 'settle';
+  readonly state: TransactionState;
+  /** The commitTs of a committed transaction. Otherwise 0. */
+  readonly version: number;
+}
+
+/** Checks at the commitTs that the read set of a serializable transaction is unchanged. The result is a WriteResult. */
+export interface ValidateCall {
+  readonly kind: 'validate';
+  readonly unchanged: readonly Unchanged[];
+  /** The transaction's startTs. Its own locks are not conflicts. */
+  readonly start: number;
+  /** The transaction's commitTs. */
+  readonly version: number;
+}
+
+export type TxnCall = LockCall | SettleCall | ValidateCall;
+export type TxnResult = PrewriteResult | TxnStatusResult;
