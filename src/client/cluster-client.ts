@@ -22,7 +22,17 @@ import {
   type WriteOptions,
 } from '../engine/requests.js';
 import { shownKey, unmetCondition } from '../engine/shown-key.js';
-import { type Condition, type FoundValue, type NodeStatus, type ReadMoment, type Result, type RowOperation, type ScanCall, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../rpc/messages/calls.js';
+import {
+  type Condition,
+  type FoundValue,
+  type NodeStatus,
+  type ReadMoment,
+  type Result,
+  type RowOperation,
+  type ScanCall,
+  WRITE_BYTES_MAX,
+  WRITE_OPERATIONS_MAX,
+} from '../rpc/messages/calls.js';
 import type { RangeEstimate } from '../rpc/messages/kv.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';

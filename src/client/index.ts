@@ -83,7 +83,7 @@ export type {
   ClusterReadOptions,
   ClusterScanOptions,
 } from './options.js';
-export type { RangeEstimate } from '../rpc/messages/estimate.js';
+export type { RangeEstimate } from '../rpc/messages/kv.js';
 export type { ClusterSavepoint } from './txn/write-buffer.js';
 export type {
   ClusterBeginOptions,

@@ -8,7 +8,13 @@
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
 import { hasCode, NokvError } from '../base/errors.js';
-import type { ForgetCall, JoinCall, LeadCall, MembersCall, NodeStatus } from '../rpc/messages/calls.js';
+import type {
+  ForgetCall,
+  JoinCall,
+  LeadCall,
+  MembersCall,
+  NodeStatus,
+} from '../rpc/messages/calls.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { PastRegions, pictureOf } from './cluster-view.js';
 import type { Registry } from './registry.js';

@@ -1,4 +1,4 @@
-/** Addresses of nodes as people write them. */
+/** Parses node addresses of the form HOST:PORT. */
 import type { ListenAddress } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 
@@ -11,7 +11,7 @@ export function isAddress(text: string): boolean {
   }
 }
 
-/** "10.0.0.7:20170", "[::1]:20170", "node-1:20170". @throws NokvError NOKV_INVALID */
+/** Parses an address such as "10.0.0.7:20170", "[::1]:20170" or "node-1:20170". @throws NokvError NOKV_INVALID */
 export function addressOf(text: string): ListenAddress {
   const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:/\s[\]]+)):(\d{1,5})$/.exec(text.trim());
   const [host, port] = [match?.[1] ?? match?.[2], Number(match?.[3])];
@@ -22,14 +22,14 @@ export function addressOf(text: string): ListenAddress {
   });
 }
 
-/** "10.0.0.7" of "10.0.0.7:20170"; '' of what is no address. */
+/** Returns the host of an address, or an empty string if the text is not an address. */
 export function hostOf(text: string): string {
   if (!isAddress(text)) return '';
   const at = addressOf(text);
   return 'host' in at ? at.host : '';
 }
 
-/** Good to listen at, and no place to go to: "0.0.0.0:20170", "[::]:20170". */
+/** True for a wildcard address such as "0.0.0.0:20170". A node can listen on it, but other nodes cannot connect to it. */
 export function isEverywhere(text: string): boolean {
   return /^(0\.0\.0\.0|\[::\]):/.test(text.trim());
 }

@@ -1,17 +1,17 @@
-/** Numbers that reach the wire, and its limits. docs/internals/formats/rpc.md */
+/** The constants of the wire protocol: versions, message kinds, size limits and timeouts. See docs/internals/formats/rpc.md. */
 import { NokvError } from '../base/errors.js';
 import { KIB, MIB } from '../base/limits.js';
 
-/** The first bytes of what a caller says. */
+/** The first bytes of a hello message. */
 export const MAGIC = Uint8Array.from('NoKV-RPC', (letter) => letter.charCodeAt(0));
-/** The versions that this build speaks. */
+/** The range of protocol versions that this build supports. */
 export const VERSION_MIN = 1;
 export const VERSION_MAX = 4;
-/** From this version on a node tells changes. */
+/** From this version on, a node serves change feeds. */
 export const VERSION_OF_CHANGES = 2;
-/** From this version on a store estimates ranges, */
+/** From this version on, a store estimates the size of ranges. */
 export const VERSION_OF_ESTIMATES = 3;
-/** and passes views on to the control plane. */
+/** From this version on, a store forwards requests for dashboard views to PD. */
 export const VERSION_OF_RELAYED_VIEWS = 3;
 /** From this version on every store can apply a write of the empty key. */
 export const VERSION_OF_EMPTY_KEY = 3;
@@ -22,9 +22,9 @@ export const VERSION_OF_CLOCKS = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
-/** Length and checksum. */
+/** A frame header holds the length and the checksum. */
 export const FRAME_HEADER_BYTES = 8;
-/** Length and kind. */
+/** A message header holds the length and the kind. */
 export const MESSAGE_HEADER_BYTES = 5;
 
 export const KIND_HELLO = 1;
@@ -47,27 +47,27 @@ export const KIND_RECORD = 17;
 export const KIND_IDENTITY = 18;
 export const KIND_CLOCK = 19;
 
-/** Of a frame, while nobody knows who calls. */
+/** The frame size limit during the handshake, when the other side is not yet authenticated. */
 export const FRAME_BYTES_MAX_OPENING = 4 * KIB;
-/** To a node: a proposal of 16 MiB, the keys of as much that it depends on, and what goes with them. */
+/** The size limit of a frame to a node. It fits a write of 16 MiB, a read set of 16 MiB, and their overhead. */
 export const FRAME_BYTES_MAX_CALL = 40 * MIB;
-/** To a caller: the largest value of an embedded database, and more. */
+/** The size limit of a frame to a caller. It fits the largest value that a migrated embedded database can hold. */
 export const FRAME_BYTES_MAX_ANSWER = 576 * MIB;
-/** A frame that has so much takes no further message. */
+/** Once a frame has reached this size, the next message starts a new frame. */
 export const FRAME_BYTES_FULL = 256 * KIB;
 
 export const OPENING_MS_MAX = 5_000;
-/** A caller that waits for something says something at least this often; one that does not, this often. */
+/** A caller pings a silent node after this long while it waits for a response, and after the longer interval when it is idle. */
 export const PING_MS = 500;
 export const PING_IDLE_MS = 15_000;
-/** A node that is silent for so long after a ping is gone. */
+/** A caller closes the connection if the node stays silent for this long after a ping. */
 export const NODE_SILENCE_MS_MAX = 3_000;
 export const CALLER_SILENCE_MS_MAX = 60_000;
 
-/** What the other side said makes no sense: its connection is closed, and nothing else. */
+/** Returns the error for a protocol violation by the other side. It closes that connection and has no other effect. */
 export function nonsense(reason: string): NokvError {
   return new NokvError('NOKV_REFUSED', `Cannot understand the other side: ${reason}`, {
-    hint: 'Check that the address is the one of a nokv node, and the versions of both sides',
+    hint: 'Check that the address belongs to a nokv node, and that both sides run compatible versions',
     details: { reason },
   });
 }

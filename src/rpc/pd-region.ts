@@ -1,14 +1,14 @@
 /**
- * The region in which the control plane keeps what it knows. Its members are stores like any others, with a workdir and a raft group of
- * their own. Their ids, and that of the region, lie above all that operators write down and that the control plane gives out: so nobody
- * takes a member for a store of data, or this region for one with rows of users.
+ * The ids of PD's own region and members. A PD member is a store with a workdir, and the members form one Raft group that holds
+ * PD's state. Their ids are above all ids that operators configure or PD allocates, so a member is never mistaken for a data
+ * store, nor PD's region for a data region.
  */
 
 const PD_ID_BASE = 2 ** 40;
 
 export const PD_REGION = PD_ID_BASE;
 
-/** Of a member, by its number, from 1. */
+/** Returns the store id of a PD member. Members are numbered from 1. */
 export const pdStoreId = (member: number): number => PD_ID_BASE + member;
 
 export const pdMemberOf = (storeId: number): number => storeId - PD_ID_BASE;

@@ -1,10 +1,11 @@
 /**
- * Regions in the order of their keys, as somebody has heard of them: their ranges do not overlap, and may leave gaps. Of two regions with a
- * key in common the one with the greater range version is the later one: a split or a merge has made it. There may be thousands.
+ * A sorted map of region ranges, used for the routing tables of clients and PD. The ranges never overlap, but may leave gaps. If
+ * two regions claim the same key, the one with the higher epoch version wins, because a split or merge has produced it. Lookups
+ * use binary search, since there may be thousands of regions.
  */
 import { compareArrays } from '../base/bytes.js';
 
-/** User keys [start, end); undefined: no bound. The range changes only together with its version. */
+/** The user keys [start, end) of a region. An undefined bound is open. The range changes only together with the epoch version. */
 export interface RegionRange {
   readonly regionId: number;
   readonly start: Uint8Array | undefined;
@@ -14,7 +15,7 @@ export interface RegionRange {
 
 const FIRST_KEY: Uint8Array = new Uint8Array(0);
 
-/** `T`: what is known of a region. */
+/** `T` is the caller's information about one region. */
 export class RegionMap<T> {
   readonly #rangeOf: (known: T) => RegionRange;
   readonly #list: T[];
@@ -26,7 +27,7 @@ export class RegionMap<T> {
     this.#byId = new Map();
   }
 
-  /** Changes with `place`. */
+  /** All regions in key order. `place` modifies this array. */
   get all(): readonly T[] {
     return this.#list;
   }
@@ -35,7 +36,10 @@ export class RegionMap<T> {
     return this.#byId.get(regionId);
   }
 
-  /** Takes the place of what was known of this region, and of earlier regions with its keys. False: a later one has some of them. */
+  /**
+   * Inserts a region, replacing its previous entry and all older regions that overlap it. Returns false, and changes nothing, if
+   * a newer region overlaps it.
+   */
   place(next: T): boolean {
     const { regionId, start, end, rangeVersion } = this.#rangeOf(next);
     const known = this.#byId.get(regionId);
@@ -59,7 +63,7 @@ export class RegionMap<T> {
     this.#byId.delete(regionId);
   }
 
-  /** Those with a key of the range. */
+  /** Returns the regions that overlap a range. */
   #within(start: Uint8Array | undefined, end: Uint8Array | undefined): readonly T[] {
     const first = this.find(start) === undefined ? 0 : 1;
     const from = this.#countBefore(start, true) - first;
@@ -67,7 +71,7 @@ export class RegionMap<T> {
     return this.#list.slice(from, to);
   }
 
-  /** The region that has a key. */
+  /** Returns the region that contains a key. */
   find(key = FIRST_KEY): T | undefined {
     const found = this.#list[this.#countBefore(key, true) - 1];
     if (found === undefined) return undefined;
@@ -75,19 +79,19 @@ export class RegionMap<T> {
     return end === undefined || compareArrays(key, end) < 0 ? found : undefined;
   }
 
-  /** The region that has the last keys below `end`; undefined: the last keys of all. */
+  /** Returns the region that contains the keys just below `end`, for reverse scans. Undefined stands for the end of the key space. */
   findBelow(end: Uint8Array | undefined): T | undefined {
     const count = end === undefined ? this.#list.length : this.#countBefore(end);
     const found = this.#list[Math.max(0, count - 1)];
     if (found === undefined) return undefined;
     const { start, end: last } = this.#rangeOf(found);
     if (end === undefined) return last === undefined ? found : undefined;
-    // Nothing lies below the first key: its region says so.
+    // No key is below the empty key. The first region is returned for that bound, and it responds with an empty page.
     const isAbove = start !== undefined && compareArrays(end, start) <= 0;
     return isAbove || (last !== undefined && compareArrays(end, last) > 0) ? undefined : found;
   }
 
-  /** How many begin before a key; `isWith`: or with it. */
+  /** Counts the regions that start before a key, or also at the key if `isWith` is set. */
   #countBefore(key = FIRST_KEY, isWith = false): number {
     let [low, high] = [0, this.#list.length];
     while (low < high) {

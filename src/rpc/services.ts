@@ -3,29 +3,30 @@ import type { Answer, Request } from './messages/calls.js';
 import type { RecordHolder, Remote } from './messages/cluster-record.js';
 import type { PeerNote } from './messages/peer.js';
 
-/** What a node's server calls; raft/store implements it. */
+/** The interface that a node's RPC server calls. A store and a PD member implement it. */
 export interface StoreService {
-  /** '': it belongs to none yet. */
+  /** The name of the cluster, or an empty string if the node has not joined one. */
   readonly clusterId: string;
   /** Decides which nodes may connect. Without it, all nodes with the right cluster id may. */
   readonly records?: RecordHolder;
-  /** Another store has called, and says where it is reached; '': it does not say. Called again when its record changes. */
+  /** Called when another store has connected, and again when its cluster record changes. `address` is empty if it advertises none. */
   greeted(storeId: number, address: string, caller?: Remote): void;
-  /** Never throws. */
+  /** Delivers peer messages from another store. Never throws. */
   receive(fromStore: number, notes: readonly PeerNote[]): void;
   /** Never rejects. `isGone` is true once the caller has stopped waiting. `caller` is absent for a call within the process. */
   handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer>;
 }
 
-/** How a store reaches the others. Never throws, never waits; what cannot be sent is lost. */
+/** Sends peer messages to other stores. It never throws and never blocks: a message that cannot be sent is dropped. */
 export interface Transport {
   /** The transport talks only to nodes with this cluster id. '' means that the store does not know it yet. */
   clusterId: string;
-  /** A store that it did not know, or that has moved. Requires an address that `addressOf` reads. */
+  /** Sets the address of a new store, or of one that has moved. The address must be valid for `addressOf`. */
   reach(toStore: number, address: string): void;
-  /** Sent together with what else comes in this turn. */
+  /** Queues a message. All messages of one turn of the event loop are sent together. */
   send(toStore: number, note: PeerNote): void;
-  /** Can messages to this store be expected to arrive? */
+  /** True if the connection to this store is open. */
   isConnected(toStore: number): boolean;
-  versionOf?(toStore: number): number | undefined; // of the protocol, at the last connection
+  /** The protocol version of the most recent connection to this store. */
+  versionOf?(toStore: number): number | undefined;
 }

@@ -1,7 +1,19 @@
 /** Three stores with two regions, below and from "m" on, and a control plane that a test can take away. */
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
-import type { Answer, Call, JoinCall, NodeStatus, Pd, ReadMoment, Result, RowOperation, SafePoints, TransactionId, Unchanged } from '../../src/rpc/messages/calls.js';
+import type {
+  Answer,
+  Call,
+  JoinCall,
+  NodeStatus,
+  Pd,
+  ReadMoment,
+  Result,
+  RowOperation,
+  SafePoints,
+  TransactionId,
+  Unchanged,
+} from '../../src/rpc/messages/calls.js';
 import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { rowName } from '../../src/raftstore/row-name.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';

@@ -34,10 +34,10 @@ it('a client and a node speak over sockets with mutual TLS, and nobody else does
   await client.close();
   await expect(open({ tls: { ca: cert } })).rejects.toMatchObject({
     errno: 'ECONNRESET',
-    hint: 'The node has gone, or asks for a certificate',
+    hint: 'The node has closed the connection, or asks for a certificate',
   });
   await expect(open({})).rejects.toMatchObject({
     errno: 'ECONNRESET',
-    hint: 'The node has gone, or speaks TLS only',
+    hint: 'The node has closed the connection, or speaks TLS only',
   });
 });

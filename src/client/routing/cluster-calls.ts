@@ -6,7 +6,18 @@ import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../../base/errors.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import type { Call, FoundValue, GetCall, ReadMoment, Result, ScanCall, SettleCall, TimestampCall, TransactionId, WriteCall } from '../../rpc/messages/calls.js';
+import type {
+  Call,
+  FoundValue,
+  GetCall,
+  ReadMoment,
+  Result,
+  ScanCall,
+  SettleCall,
+  TimestampCall,
+  TransactionId,
+  WriteCall,
+} from '../../rpc/messages/calls.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
 import type { CallQueue } from './call-queue.js';
 import { LockResolver, type MetLock } from '../txn/lock-resolver.js';

@@ -7,7 +7,15 @@
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
-import type { Answer, Call, Failure, NodeStatus, Pd, Result, SafePoints } from '../../rpc/messages/calls.js';
+import type {
+  Answer,
+  Call,
+  Failure,
+  NodeStatus,
+  Pd,
+  Result,
+  SafePoints,
+} from '../../rpc/messages/calls.js';
 import type { ClusterRecord, RecordHolder } from '../../rpc/messages/cluster-record.js';
 import type { StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';

@@ -4,7 +4,14 @@
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { IdsCall, NodeStatus, Pd, SafePoints, TimestampCall, ViewCall } from '../../rpc/messages/calls.js';
+import type {
+  IdsCall,
+  NodeStatus,
+  Pd,
+  SafePoints,
+  TimestampCall,
+  ViewCall,
+} from '../../rpc/messages/calls.js';
 import type { StoresCall, StoresReport } from '../../rpc/messages/pd.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
 import { wallMsOf } from '../region/timestamp.js';

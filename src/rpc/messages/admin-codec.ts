@@ -5,7 +5,23 @@ import type { AdminCall, AdminResult, DigestTotals, MembersCall } from './admin.
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readMoment, writeMoment, writeRange } from './kv-codec.js';
 import { readStatus, withNodeClock, writeStatus } from './status-codec.js';
-import { CALL_DIGEST, CALL_DROP_HISTORY, CALL_FORGET, CALL_JOIN, CALL_JOIN_FROM, CALL_LEAD, CALL_MEMBERS, CALL_MERGE, CALL_REALIGN_TIME, CALL_RECORD, CALL_SPLIT, CALL_STATUS, RESULT_DIGEST, RESULT_RECORD, RESULT_STATUS } from './tags.js';
+import {
+  CALL_DIGEST,
+  CALL_DROP_HISTORY,
+  CALL_FORGET,
+  CALL_JOIN,
+  CALL_JOIN_FROM,
+  CALL_LEAD,
+  CALL_MEMBERS,
+  CALL_MERGE,
+  CALL_REALIGN_TIME,
+  CALL_RECORD,
+  CALL_SPLIT,
+  CALL_STATUS,
+  RESULT_DIGEST,
+  RESULT_RECORD,
+  RESULT_STATUS,
+} from './tags.js';
 
 /** The first byte of a MembersCall is 0 for a removal, 1 for an addition, and this value for a replacement. */
 const REPLACES = 2;

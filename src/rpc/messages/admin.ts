@@ -112,5 +112,16 @@ export interface RealignTimeCall {
   readonly kind: 'realign-time';
 }
 
-export type AdminCall = StatusCall | LeadCall | MembersCall | SplitCall | MergeCall | DropHistoryCall | JoinCall | ForgetCall | DigestCall | RealignTimeCall | RecordCall;
+export type AdminCall =
+  | StatusCall
+  | LeadCall
+  | MembersCall
+  | SplitCall
+  | MergeCall
+  | DropHistoryCall
+  | JoinCall
+  | ForgetCall
+  | DigestCall
+  | RealignTimeCall
+  | RecordCall;
 export type AdminResult = StatusResult | DigestResult | RecordResult;

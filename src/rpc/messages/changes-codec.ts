@@ -1,4 +1,4 @@
-/** Questions for changes, and their answers, as fields of a message (docs/internals/formats/rpc.md). */
+/** The wire format of change feed calls and results (docs/internals/formats/rpc.md). */
 import type { ChangedRow, ChangePlace, ChangesCall, ChangesResult } from './changes.js';
 import type { FieldReader } from './field-reader.js';
 import type { FrameWriter } from '../net/frame-writer.js';
@@ -27,7 +27,7 @@ export function readChangesCall(reader: FieldReader): ChangesCall {
   };
 }
 
-/** Versions of a page lie close together: each is told by its distance from the one before. */
+/** The versions of a page are close together, so each is encoded as the difference from the previous one. */
 export function writeChanges(writer: FrameWriter, { rows, to, closed }: ChangesResult): void {
   writePlace(writer, to);
   writer.varint(closed);

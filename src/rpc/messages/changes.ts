@@ -1,55 +1,59 @@
 /**
- * The changes of a range, as a region tells them: in the order of their versions, and of keys within one. Who asks says how far it is, and
- * goes on behind what the answer names, whoever leads by then.
+ * The calls of the change feed. A region returns the changes of a range ordered by version, and by key within a version. The
+ * region keeps no state per watcher: each request names the position to continue from, so any later leader can serve it.
  */
 
-/** Behind all changes of earlier versions, and of this one up to `key`; undefined: behind all of them. */
+/**
+ * A position in the feed: after all changes of earlier versions, and after those of `version` up to `key`, or all of them if
+ * `key` is undefined.
+ */
 export interface ChangePlace {
   readonly version: number;
   readonly key: Uint8Array | undefined;
 }
 
-/** Of the leader, for rows of its region. */
+/** Requests the next changes of a range from the leader of its region. */
 export interface ChangesCall {
   readonly kind: 'changes';
   readonly family: number;
-  /** Inclusive; undefined: no bound. */
+  /** Inclusive. An undefined bound is open. */
   readonly start: Uint8Array | undefined;
   /** Exclusive. */
   readonly end: Uint8Array | undefined;
-  /** Behind it; undefined: what was written since `sinceMs`. */
+  /** The position to continue from. If it is undefined, the call only asks for the position that corresponds to `sinceMs`. */
   readonly after: ChangePlace | undefined;
-  /** Not after the moment that is meant, in `Answer.clockMs` of the store that is asked. The answer only says the place. */
+  /** A lower bound for when the watch began, on the receiving store's monotonic clock (`clockMs` of its responses). */
   readonly sinceMs: number;
-  /** All changes up to this version: from then on nothing more is written at it. 0: those that there are. */
+  /** Requests all changes up to this version. The region then accepts no more writes at or below it. 0 requests whatever exists. */
   readonly upTo: number;
-  /** Answered with nothing when there is nothing for so long. */
+  /** The long-poll timeout: if no change arrives within this time, the response is empty. */
   readonly waitMs: number;
-  /** The answer ends behind the change that passes it. 0: it only says that there is something. */
+  /** The response ends after the change that exceeds this size. With 0, it only shows whether changes exist. */
   readonly bytesMax: number;
 }
 
 export interface ChangedRow {
   readonly version: number;
   readonly key: Uint8Array;
-  /** undefined: it was deleted. */
+  /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
-  /** Wall milliseconds; 0: never. */
+  /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;
 }
 
 export interface ChangesResult {
   readonly kind: 'changes';
   readonly rows: readonly ChangedRow[];
-  /** Everything up to there was told. */
+  /** The position up to which the feed has been delivered. */
   readonly to: ChangePlace;
   /**
-   * Nothing more is written to the range at versions up to this one. When it is behind `to`, there is more. In the answer that names a
-   * beginning, a value other than `to.version` is a version before all changes and locks that the region has had since then.
-   * There, 0 means that the replica started later, and that `to` is only the oldest version that it keeps.
+   * The resolved timestamp: the range gets no more writes at or below this version. If it is beyond `to`, more changes are waiting.
+   *
+   * In the response that names a starting position, a value other than `to.version` is a version below all changes and locks that the
+   * region has had since then. There, 0 means that the replica started later, and that `to` is only the oldest version that it keeps.
    */
   readonly closed: number;
 }
 
-/** A change in an answer, beside its key and value. */
+/** The bytes that a change counts for in a response, in addition to its key and value. */
 export const CHANGE_COST = 16;

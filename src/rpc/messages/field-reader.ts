@@ -1,4 +1,4 @@
-/** Reads the fields of a message: those of byte-reader.ts, and what only the wire has. */
+/** Reads the fields of a message. It adds the field types of the wire protocol to ByteReader. A malformed field clears `ok`. */
 import { ByteReader } from '../../base/byte-reader.js';
 import { nonsense } from '../format.js';
 
@@ -6,7 +6,7 @@ import { nonsense } from '../format.js';
 const LIST_ITEMS_MAX = 2 ** 21;
 
 export class FieldReader extends ByteReader {
-  /** Begins with another message. */
+  /** Starts to read another message. */
   reset(bytes: Uint8Array, start: number, end: number): void {
     this.bytes = bytes;
     this.at = start;
@@ -14,9 +14,9 @@ export class FieldReader extends ByteReader {
     this.ok = true;
   }
 
-  /** Before anything is done with what was read. @throws NokvError NOKV_REFUSED unless that is the message, whole */
+  /** Checks that all fields were valid and no bytes are left. Call it before using the fields. @throws NokvError NOKV_REFUSED */
   finish(): void {
-    if (!this.isDone) throw nonsense('a message whose fields are not whole');
+    if (!this.isDone) throw nonsense('a message with malformed fields');
   }
 
   bool(): boolean {
@@ -35,20 +35,20 @@ export class FieldReader extends ByteReader {
     }
   }
 
-  /** Milliseconds. */
+  /** Reads a clock reading in milliseconds. */
   clock(): number {
     const value = this.read();
     return (value % 2 === 0 ? value / 2 : -(value + 1) / 2) / 1000;
   }
 
-  /** A position in `names`. */
+  /** Reads a byte as an index into `names`. */
   oneOf<T>(names: readonly T[]): T {
     const value = names[this.u8()];
     if (value === undefined) this.ok = false;
     return value ?? (names[0] as T);
   }
 
-  /** So many as it says; ends early where the bytes do. */
+  /** Reads a length and that many items. It stops early if the message ends. */
   list<T>(item: (reader: FieldReader) => T): T[] {
     const items: T[] = [];
     const length = this.read();

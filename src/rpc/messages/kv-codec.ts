@@ -1,8 +1,29 @@
 /** The wire format of key-value calls and results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import type { Condition, FoundRow, FoundValue, KvCall, KvResult, ReadMoment, RowOperation, RowRange, ScanCall, Unchanged, WriteCall } from './kv.js';
-import { CALL_ESTIMATE, CALL_GET, CALL_SCAN, CALL_WRITE, RESULT_ESTIMATE, RESULT_GET, RESULT_SCAN, RESULT_WRITE } from './tags.js';
+import type {
+  Condition,
+  FoundRow,
+  FoundValue,
+  KvCall,
+  KvResult,
+  ReadMoment,
+  RowOperation,
+  RowRange,
+  ScanCall,
+  Unchanged,
+  WriteCall,
+} from './kv.js';
+import {
+  CALL_ESTIMATE,
+  CALL_GET,
+  CALL_SCAN,
+  CALL_WRITE,
+  RESULT_ESTIMATE,
+  RESULT_GET,
+  RESULT_SCAN,
+  RESULT_WRITE,
+} from './tags.js';
 
 const OPERATION_PUT = 1;
 const OPERATION_DELETE = 2;

@@ -1,9 +1,28 @@
 /** The wire format of calls to PD and their results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import type { OperatorState, PdCall, PdResult, ReportedOperator, ReportedStore, StoresReport, StoresStep, StoreState } from './pd.js';
+import type {
+  OperatorState,
+  PdCall,
+  PdResult,
+  ReportedOperator,
+  ReportedStore,
+  StoresReport,
+  StoresStep,
+  StoreState,
+} from './pd.js';
 import { readStatus, withNodeClock, writeStatus } from './status-codec.js';
-import { CALL_IDS, CALL_REPORT, CALL_STORES, CALL_TIMESTAMP, CALL_VIEW, RESULT_NUMBERS, RESULT_REPORT, RESULT_STORES, RESULT_VIEW } from './tags.js';
+import {
+  CALL_IDS,
+  CALL_REPORT,
+  CALL_STORES,
+  CALL_TIMESTAMP,
+  CALL_VIEW,
+  RESULT_NUMBERS,
+  RESULT_REPORT,
+  RESULT_STORES,
+  RESULT_VIEW,
+} from './tags.js';
 
 /** In these lists, the index is the value on the wire. */
 const STORES_STEPS: readonly StoresStep[] = ['look', 'drain', 'return', 'remove'];

@@ -1,4 +1,4 @@
-/** What stores tell each other, as fields of a message (docs/internals/formats/rpc.md). Data of entries are views of the frame. */
+/** The wire format of peer messages (docs/internals/formats/rpc.md). The data of decoded Raft entries is a view of the frame. */
 import {
   ConfState,
   Entry,
@@ -36,10 +36,9 @@ import type { FrameWriter } from '../net/frame-writer.js';
 
 const FLAG_REJECT = 1;
 const FLAG_SNAPSHOT = 2;
-/** In the order of their numbers. */
+/** In these lists, the index is the value on the wire. */
 const PIECE_STATES: readonly PieceState[] = ['gone', 'waits', 'data'];
 const PIECE_STATE_NUMBERS = [0, 1, 2] as const;
-/** Likewise. */
 const MERGE_STATES: readonly MergeNoteState[] = ['ready', 'waiting', 'over', 'taken', 'free'];
 const ENTRY_TYPES: readonly EntryType[] = [0, 1, 2];
 const NO_ENTRIES: readonly Entry[] = [];
@@ -82,7 +81,7 @@ export function writeNote(writer: FrameWriter, note: PeerNote): void {
   }
 }
 
-/** undefined: it is not one of these kinds. */
+/** Reads a peer message, or returns undefined if `kind` is another kind of message. */
 export function readNote(kind: number, reader: FieldReader): PeerNote | undefined {
   switch (kind) {
     case KIND_RAFT:

@@ -1,7 +1,7 @@
-/** What stores tell each other, one way, as plain data; note-codec.ts has the bytes. */
+/** The one-way messages between stores. peer-codec.ts encodes them. */
 import type { Message } from '../../raft/core/index.js';
 
-/** A raft message with what the receiver needs to find its replica; one for another peer id is dropped. */
+/** A Raft message with its region and the sender's epoch. The receiver drops a message that is addressed to another peer id. */
 export interface RaftEnvelope {
   readonly regionId: number;
   readonly rangeVersion: number;
@@ -10,69 +10,69 @@ export interface RaftEnvelope {
   readonly message: Message;
 }
 
-/** First start of a region: what a member knows of the peer ids of all (raft/region/first-start.ts). */
+/** Part of the bootstrap of a new region, in which its stores agree on each other's peer ids (raftstore/region/first-start.ts). */
 export interface FirstStartNote {
   readonly regionId: number;
   readonly storeId: number;
   readonly peerId: number;
-  /** Peer ids by store id, as this member keeps them; undefined: it has not heard of all yet. */
+  /** The peer ids by store id that the sender has persisted. Undefined until it has heard from all stores. */
   readonly kept: ReadonlyMap<number, number> | undefined;
-  /** It has started, and tells this as an answer to one that has not. */
+  /** True if the sender has finished the bootstrap, and is replying to a store that has not. */
   readonly isStarted: boolean;
 }
 
 /**
- * A live replica to which no leader speaks asks the others whether it is still a member. Who has applied a later change of members, and
- * does not find it there, tells it so: ids are never used again.
+ * A peer that hears from no leader asks the other stores whether it has been removed. A store replies if it has applied a later
+ * configuration that lacks the peer. That reply is final, because peer ids are never reused.
  */
 export interface RemovalNote {
   readonly regionId: number;
-  /** Of who asks. */
+  /** The peer that may have been removed. */
   readonly peerId: number;
-  /** As who says this has applied it. */
+  /** The configuration version that the sender has applied. */
   readonly memberVersion: number;
-  /** The answer; there is none for a member. */
+  /** False in the request and true in the reply. A peer that is still a member gets no reply. */
   readonly isRemoved: boolean;
 }
 
 /**
- * What a store has of a region that waits for another one to decide about it (raft/store/merges.ts).
+ * Coordinates a prepared merge of the source `regionId` into the target `into` (raftstore/admin/merge.ts). The states are:
  *
- *   ready    it has all of its rows, and the other region at that version
- *   waiting  it cannot say whether it has
- *   over     it has waited long enough: the other region shall have a later version
- *   taken    the answer of one that knows: the region is part of the other one
- *   free     likewise: it never will be
+ *   ready    the sender has all rows of the source, and has the target at the expected epoch version
+ *   waiting  the sender cannot confirm that
+ *   over     the merge has timed out, so the target should raise its epoch version, which makes the merge impossible
+ *   taken    a reply: the merge was committed
+ *   free     a reply: the merge can never be committed, so the source may roll it back
  */
 export interface MergeNote {
   readonly regionId: number;
   readonly into: number;
-  /** Of the range of the other region. */
+  /** The epoch version of the target region that the merge expects. */
   readonly version: number;
-  /** Of the entry since which it waits. */
+  /** The log index of the source's prepare-merge entry. */
   readonly index: number;
   readonly state: MergeNoteState;
 }
 
 export type MergeNoteState = 'ready' | 'waiting' | 'over' | 'taken' | 'free';
 
-/** A store asks for the next piece of a copy of a region that was offered to it (raft/store/copy-receiver.ts). */
+/** Requests the next chunk of a Raft snapshot that the leader has offered (raftstore/snapshot/receive.ts). */
 export interface PullNote {
   readonly regionId: number;
-  /** As the offer names it. */
+  /** The id of the snapshot, from the offer. */
   readonly ticket: number;
   readonly file: number;
   readonly at: number;
-  /** It is installed, or not needed: nothing more is asked for. */
+  /** True if the snapshot has been installed or is no longer needed, so that the sender can delete it. */
   readonly isDone: boolean;
 }
 
 export interface PieceNote {
   readonly regionId: number;
   readonly ticket: number;
-  /** `gone`: there is no such copy any more; `waits`: it is being written. */
+  /** `gone` means that the snapshot no longer exists, and `waits` that the sender is still generating it. */
   readonly state: PieceState;
-  /** How many there are. */
+  /** The number of files in the snapshot. */
   readonly files: number;
   readonly file: number;
   readonly fileBytes: number;
@@ -82,16 +82,22 @@ export interface PieceNote {
 
 export type PieceState = 'gone' | 'waits' | 'data';
 
-/** All members have what the leader has, and nobody uses the region: it rests until something comes (raft/store/resting.ts). */
+/**
+ * The leader tells its followers that the idle region hibernates until the next request or message
+ * (raftstore/lifecycle/hibernate.ts).
+ */
 export interface RestNote {
-  /** 0: the store says only that it is there. */
+  /** With 0, the message is only a heartbeat of the sending store. */
   readonly regionId: number;
   readonly term: number;
-  /** Of the last entry. */
+  /** The index of the leader's last log entry. */
   readonly index: number;
 }
 
-/** A store without a cluster identity asks another member of a region for it, or gets the answer (raft/store/identity-search.ts). */
+/**
+ * A store without a cluster identity requests it from another peer of a region, or gets the reply
+ * (raftstore/cluster/identity-search.ts).
+ */
 export interface IdentityNote {
   readonly regionId: number;
   /** The peer ids of the sender and the receiver. Only a store of the same cluster knows both. */
@@ -102,13 +108,13 @@ export interface IdentityNote {
   readonly isDecided: boolean;
 }
 
-/** The wall clock of the sender and the time offset of the cluster, in milliseconds (raft/store/clock-exchange.ts). */
+/** The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts). */
 export interface ClockNote {
   readonly wallMs: number;
   readonly offsetMs: number;
 }
 
-/** One-way, between stores; may be lost. */
+/** A one-way message between stores. It may be lost. */
 export type PeerNote =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
   | { readonly kind: 'first-start'; readonly note: FirstStartNote }

@@ -90,7 +90,11 @@ function readCommand(reader: FieldReader): CommandId {
 function readCall(reader: FieldReader): Call {
   const tag = reader.u8();
   if (tag === CALL_CHANGES) return readChangesCall(reader);
-  const call = readKvCall(reader, tag) ?? readTxnCall(reader, tag) ?? readPdCall(reader, tag) ?? readAdminCall(reader, tag);
+  const call =
+    readKvCall(reader, tag) ??
+    readTxnCall(reader, tag) ??
+    readPdCall(reader, tag) ??
+    readAdminCall(reader, tag);
   if (call === undefined) reader.ok = false;
   return call ?? { kind: 'status' };
 }

@@ -122,7 +122,11 @@ function readDetails(reader: FieldReader): Details {
 
 function readResult(reader: FieldReader, tag: number): Result {
   if (tag === RESULT_CHANGES) return readChanges(reader);
-  const result = readKvResult(reader, tag) ?? readTxnResult(reader, tag) ?? readPdResult(reader, tag) ?? readAdminResult(reader, tag);
+  const result =
+    readKvResult(reader, tag) ??
+    readTxnResult(reader, tag) ??
+    readPdResult(reader, tag) ??
+    readAdminResult(reader, tag);
   if (result === undefined) reader.ok = false;
   return result ?? { kind: 'write', unmet: -1 };
 }

@@ -1,7 +1,7 @@
 /** The wire format of transaction calls and results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import { readUnchanged, writeUnchanged, writeWrite } from './kv-codec.js';
+import { readUnchanged, readWrite, writeUnchanged, writeWrite } from './kv-codec.js';
 import { CALL_LOCK, CALL_SETTLE, CALL_VALIDATE, RESULT_LOCK, RESULT_SETTLE } from './tags.js';
 import type { SettleStep, TransactionId, TxnCall, TxnResult } from './txn.js';
 

@@ -1,6 +1,6 @@
 /**
- * A connection as who calls has it: greets the node, proves the secret, and then speaks for a host. It sends pings when it
- * hears nothing, closes when they stay unanswered, and keeps the node's clock as it was heard last.
+ * The client side of a connection to a node. It performs the handshake, and then carries the messages of its host. It pings a
+ * silent node, closes the connection if the pings get no reply, and keeps an estimate of the node's monotonic clock.
  */
 import type { ClientTls, Env, ListenAddress, SharedSecret, Timer } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
@@ -37,15 +37,15 @@ import {
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
-/** Who calls whom. */
+/** The identity and credentials of a caller, and the node that it expects. */
 export interface CallerIdentity {
-  /** '': any cluster. */
+  /** An empty string accepts any cluster. */
   readonly clusterId: string;
-  /** 0: a client. */
+  /** The caller's store id, or 0 for a client. */
   readonly storeId: number;
-  /** 0: any store. */
+  /** The store that the caller expects at the address. 0 accepts any store. */
   readonly wantedStoreId: number;
-  /** Where others reach the caller; absent: nobody calls it. */
+  /** The address that the caller advertises to other stores. Clients have none. */
   readonly address?: string;
   /** Checks the cluster record of the node. Without it, every identity is accepted. */
   readonly records?: RecordHolder | undefined;
@@ -53,23 +53,23 @@ export interface CallerIdentity {
   readonly secret: SharedSecret | undefined;
 }
 
-/** Who has something to say. */
+/** The user of a connection, which supplies the outgoing messages and handles the incoming ones. */
 export interface CallerHost {
-  /** Somebody waits for the node: its silence matters. */
+  /** True while the host waits for the node. The connection then pings more often. */
   readonly isWaiting: boolean;
   compose(writer: FrameWriter): void;
-  /** @throws NokvError to end the connection */
+  /** Handles one message. @throws NokvError to close the connection */
   receive(kind: number, fields: FieldReader): void;
-  /** The last call. */
+  /** Called once when an open connection has closed. No other method is called afterwards. */
   onClosed(reason: Error): void;
 }
 
-/** Clocks of two machines differ by less than this in their pace. */
+/** The assumed upper bound of the relative drift between the clocks of two machines. */
 const DRIFT = 0.001;
 
 /**
- * Connects, and resolves when the node may be asked.
- * @throws IoError; NokvError NOKV_REFUSED when they do not belong together, NOKV_BUSY
+ * Connects to a node, and resolves when the handshake is complete.
+ * @throws IoError; NokvError NOKV_REFUSED for the wrong cluster, store or secret; NokvError NOKV_BUSY
  */
 export async function openCaller(
   env: Env,
@@ -94,13 +94,13 @@ export async function openCaller(
 }
 
 export class Caller implements ChannelHost {
-  /** Set before anything happens. */
+  /** `openCaller` sets it before any other use. */
   channel!: Channel;
   readonly #env: Env;
   readonly #identity: CallerIdentity;
   readonly #host: CallerHost;
   #hello: Uint8Array;
-  /** undefined until the node has said who it is. */
+  /** Undefined until the node's welcome message has arrived. */
   #welcome: Welcome | undefined;
   #expectedProof: Uint8Array | undefined;
   /** Set when the connection opens. */
@@ -108,10 +108,10 @@ export class Caller implements ChannelHost {
   #opening: { readonly resolve: () => void; readonly reject: (reason: Error) => void } | undefined;
   #isOpen: boolean;
   #timer: Timer | undefined;
-  /** When the ping was sent that is unanswered; 0: there is none. */
+  /** When the outstanding ping was sent, or 0 if there is none. */
   #pingedMs: number;
   #hasPing: boolean;
-  /** What had not gone out at the last look. */
+  /** The size of the socket's send buffer at the previous liveness check. */
   #waitingBytes: number;
   #nodeClockMs: number;
   #nodeClockHeardMs: number;
@@ -134,7 +134,7 @@ export class Caller implements ChannelHost {
     this.#nodeClockHeardMs = 0;
   }
 
-  /** Who answers. Requires: open. */
+  /** The node's welcome message. Requires an open connection. */
   get node(): Welcome {
     return this.#welcome as Welcome;
   }
@@ -144,13 +144,13 @@ export class Caller implements ChannelHost {
     return (this.#records as RecordExchange).remote.record;
   }
 
-  /** A moment of our monotonic clock in the node's, never later than it was. */
+  /** Converts a time of the local monotonic clock to the node's monotonic clock. The result is a lower bound. */
   nodeClockAt(ms: number): number {
     const since = ms - this.#nodeClockHeardMs;
     return this.#nodeClockMs + since * (since > 0 ? 1 - DRIFT : 1 + DRIFT);
   }
 
-  /** The node said this in what has just arrived. */
+  /** Records a reading of the node's clock from the input that has just arrived. */
   hearClock(clockMs: number): void {
     this.#nodeClockMs = clockMs;
     this.#nodeClockHeardMs = this.channel.heardMs;
@@ -227,7 +227,7 @@ export class Caller implements ChannelHost {
     this.channel.allow(FRAME_BYTES_MAX_ANSWER);
     this.#isOpen = true;
     this.#timer?.cancel();
-    this.#lookSoon();
+    this.#scheduleCheck();
     this.#opening?.resolve();
   }
 
@@ -240,7 +240,7 @@ export class Caller implements ChannelHost {
     if (this.#records.isDue) this.speak();
   }
 
-  /** The own record may have changed: the node gets it, and must still fit it. */
+  /** The local record may have changed. Checks the node against it again, and sends it to the node. */
   #recheckRecords(): void {
     try {
       this.#records?.check();
@@ -264,7 +264,7 @@ export class Caller implements ChannelHost {
       throw refused('the node asks for a secret', 'Give the secret of the cluster');
     }
     if (!needsProof && secret !== undefined) {
-      const hint = 'Check the address; give the secret to the node, or to nobody';
+      const hint = 'Check the address; configure the secret on both sides or on neither';
       throw refused('the node asks for no secret', hint);
     }
   }
@@ -275,16 +275,19 @@ export class Caller implements ChannelHost {
     return new IoError({ op: 'connect', path: remoteAddress, errno: 'ETIMEDOUT' }, { hint });
   }
 
-  #lookSoon(): void {
+  #scheduleCheck(): void {
     this.#timer = this.#env.clock.setTimer(PING_MS, () => {
-      this.#look();
+      this.#checkLiveness();
       if (!this.channel.isClosed) this.#recheckRecords();
-      if (!this.channel.isClosed) this.#lookSoon();
+      if (!this.channel.isClosed) this.#scheduleCheck();
     });
   }
 
-  /** Has the node been silent for too long? What still goes out may keep its answer back. */
-  #look(): void {
+  /**
+   * Pings a silent node, and closes the connection if the ping times out. While the send buffer drains, the ping may still be
+   * queued behind other data, so its timeout restarts.
+   */
+  #checkLiveness(): void {
     const nowMs = this.#env.clock.monotonicMs();
     const waiting = this.channel.connection.bufferedBytes;
     const isMoving = waiting < this.#waitingBytes;
@@ -326,9 +329,12 @@ export class Caller implements ChannelHost {
 
   #lost(): Error {
     const path = this.channel.connection.remoteAddress;
-    // A node that misses TLS, or a certificate, says no more than this.
-    const wish = this.#identity.tls === undefined ? 'speaks TLS only' : 'asks for a certificate';
-    const hint = this.#isOpen ? 'The node has gone' : `The node has gone, or ${wish}`;
+    // A node that requires TLS or a client certificate just resets the connection, so the hint names that cause.
+    const requirement =
+      this.#identity.tls === undefined ? 'speaks TLS only' : 'asks for a certificate';
+    const hint = this.#isOpen
+      ? 'The node has closed the connection'
+      : `The node has closed the connection, or ${requirement}`;
     return new IoError({ op: 'read', path, errno: 'ECONNRESET' }, { hint });
   }
 }

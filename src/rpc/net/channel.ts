@@ -1,6 +1,6 @@
 /**
- * One end of a connection that speaks messages (docs/internals/formats/rpc.md): what arrives goes to a host as kind and fields, what
- * the host has to say goes out with the turn. Bytes that make no sense end the connection, and nothing else.
+ * One end of a framed connection (docs/internals/formats/rpc.md). It passes each incoming message to its host, and sends the
+ * host's outgoing messages once per turn of the event loop. Malformed input closes the connection and has no other effect.
  */
 import type { Clock, Connection, ConnectionHandler, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -17,14 +17,14 @@ import type { FrameWriter } from './frame-writer.js';
 import type { Speaker, TurnOutbox } from './turn-outbox.js';
 
 export interface ChannelHost {
-  /** `fields.finish()` comes before anything is done. @throws NokvError to end the connection */
+  /** Handles one message. The host calls `fields.finish()` before it acts on the fields. @throws NokvError to close the connection */
   receive(kind: number, fields: FieldReader): void;
-  /** All messages of a piece of input have been received. */
+  /** Called after the last message of each chunk of input. */
   received(): void;
-  /** Writes what waits to be said. */
+  /** Writes the host's pending messages. */
   compose(writer: FrameWriter): void;
   onDrain(): void;
-  /** The last call; once. */
+  /** Called exactly once, when the connection has closed. */
   onClosed(reason: Error | undefined): void;
 }
 
@@ -33,14 +33,14 @@ const NOTHING = new Uint8Array(0);
 export class Channel implements ConnectionHandler, Speaker {
   readonly connection: Connection;
   isSlow: boolean;
-  /** When something came last, monotonic milliseconds. */
+  /** When data last arrived, in monotonic milliseconds. */
   heardMs: number;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
   readonly #host: ChannelHost;
   readonly #frames: FrameReader;
   readonly #fields: FieldReader;
-  #isSpeaking: boolean;
+  #isFlushScheduled: boolean;
   #isClosed: boolean;
   #lingering: Timer | undefined;
 
@@ -53,7 +53,7 @@ export class Channel implements ConnectionHandler, Speaker {
     this.#host = host;
     this.#frames = new FrameReader(FRAME_BYTES_MAX_OPENING);
     this.#fields = new FieldReader(NOTHING, 0, 0);
-    this.#isSpeaking = false;
+    this.#isFlushScheduled = false;
     this.#isClosed = false;
     this.#lingering = undefined;
   }
@@ -62,20 +62,20 @@ export class Channel implements ConnectionHandler, Speaker {
     return this.#isClosed;
   }
 
-  /** The other side is known now: it may send more at once. */
+  /** Raises the frame size limit after the handshake. */
   allow(frameBytesMax: number): void {
     this.#frames.bytesMax = frameBytesMax;
   }
 
-  /** The host has something to say: it is asked for it when the turn ends. */
+  /** Schedules a call of the host's `compose` for the end of this turn. */
   speak(): void {
-    if (this.#isSpeaking || this.#isClosed) return;
-    this.#isSpeaking = true;
+    if (this.#isFlushScheduled || this.#isClosed) return;
+    this.#isFlushScheduled = true;
     this.#outbox.add(this);
   }
 
   compose(writer: FrameWriter): void {
-    this.#isSpeaking = false;
+    this.#isFlushScheduled = false;
     if (!this.#isClosed) this.#host.compose(writer);
   }
 
@@ -87,7 +87,7 @@ export class Channel implements ConnectionHandler, Speaker {
       while (!this.#isClosed && this.#frames.next()) this.#readMessages();
       if (!this.#isClosed) this.#host.received();
     } catch (error) {
-      // Anything else is a defect of ours.
+      // Any other error is a bug in this process, and must not be blamed on the other side.
       if (!(error instanceof NokvError)) throw error;
       this.close(error);
     }
@@ -96,9 +96,10 @@ export class Channel implements ConnectionHandler, Speaker {
   #readMessages(): void {
     const { bytes, start, end } = this.#frames;
     for (let at = start; at < end && !this.#isClosed;) {
-      if (end - at < MESSAGE_HEADER_BYTES) throw nonsense('a message without a kind');
+      if (end - at < MESSAGE_HEADER_BYTES) throw nonsense('a truncated message header');
       const next = at + 4 + readU32(bytes, at);
-      if (next > end || next < at + MESSAGE_HEADER_BYTES) throw nonsense('a message of no length');
+      if (next > end || next < at + MESSAGE_HEADER_BYTES)
+        throw nonsense('a message with an invalid length');
       this.#fields.reset(bytes, at + MESSAGE_HEADER_BYTES, next);
       this.#host.receive(bytes[at + 4] as number, this.#fields);
       at = next;
@@ -109,7 +110,7 @@ export class Channel implements ConnectionHandler, Speaker {
     if (!this.#isClosed) this.#host.onDrain();
   }
 
-  /** Nobody has anything to say to who does not listen, and who says nothing more wants no answers. */
+  /** The protocol has no half-closed state: a side that has stopped sending expects no more responses. */
   onEnd(): void {
     this.close(undefined);
   }
@@ -119,13 +120,13 @@ export class Channel implements ConnectionHandler, Speaker {
     this.#end(reason);
   }
 
-  /** At once; what waits is lost. */
+  /** Closes the connection at once, and discards unsent data. */
   close(reason: Error | undefined): void {
     this.connection.destroy();
     this.#end(reason);
   }
 
-  /** Says a last thing first, and leaves the other side some time to hear it. */
+  /** Sends a last frame, and gives the other side some time to read it before the connection is destroyed. */
   closeWith(bytes: Uint8Array, reason: Error): void {
     this.connection.write(bytes);
     this.connection.end();

@@ -1,4 +1,4 @@
-/** A client's connection to one node: requests side by side, each with an id, answered in any order. */
+/** A client's connection to one node. It multiplexes requests by id, and responses may arrive in any order. */
 import type { Clock, Env, ListenAddress } from '../../base/env.js';
 import { readAnswer } from '../messages/response-codec.js';
 import type { Answer, Request } from '../messages/calls.js';
@@ -9,19 +9,19 @@ import type { FrameWriter } from './frame-writer.js';
 import { writeRequest } from '../messages/request-codec.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
-/** Who asks. One of the two is called, once, unless it was cancelled. */
+/** A pending request. Unless it is cancelled, exactly one of the two callbacks is called, once. */
 export interface Asker {
-  /** Made when it goes out: what it says of time is right then. */
+  /** Builds the request at the time when it is sent, so that its timeout and clock fields are current. */
   request(caller: Caller): Request;
   answered(answer: Answer): void;
-  /** The connection is gone; the node may have done it, and may do it yet. */
+  /** The connection was lost. The node may have executed the request, or may still execute it. */
   unanswered(reason: Error): void;
 }
 
 export class ClientConnection implements CallerHost {
   #caller: Caller | undefined;
-  /** By id; undefined: was cancelled, its id is still taken. */
-  readonly #askers: Map<number, Asker | undefined>;
+  /** The pending requests by id. A cancelled request keeps its id, with the value undefined, until its response arrives. */
+  readonly #pending: Map<number, Asker | undefined>;
   #unsent: number[];
   #cancelled: number[];
   #lastId: number;
@@ -31,7 +31,7 @@ export class ClientConnection implements CallerHost {
 
   private constructor(clock: Clock, onGone: (connection: ClientConnection, reason: Error) => void) {
     this.#caller = undefined;
-    this.#askers = new Map();
+    this.#pending = new Map();
     this.#unsent = [];
     this.#cancelled = [];
     this.#lastId = 0;
@@ -40,7 +40,7 @@ export class ClientConnection implements CallerHost {
     this.#onGone = onGone;
   }
 
-  /** @throws as openCaller. `onGone` is called once, after those who asked were told. */
+  /** Opens a connection. `onGone` is called once when it closes, after the pending requests have failed. @throws as openCaller */
   static async open(
     env: Env,
     outbox: TurnOutbox,
@@ -62,29 +62,29 @@ export class ClientConnection implements CallerHost {
   }
 
   get isWaiting(): boolean {
-    return this.#askers.size > 0;
+    return this.#pending.size > 0;
   }
 
-  /** For how long somebody has waited here while the node said nothing at all; 0 when nobody waits. */
+  /** Returns how long requests have been pending without any data from the node, or 0 if none is pending. */
   silenceMs(nowMs: number): number {
     if (!this.isWaiting) return 0;
     return nowMs - Math.max(this.caller.channel.heardMs, this.#waitingSinceMs);
   }
 
-  /** Returns what `cancel` takes. Requires: open. */
-  ask(asker: Asker): number {
-    if (this.#askers.size === 0) this.#waitingSinceMs = this.#clock.monotonicMs();
+  /** Queues a request, and returns its id for `cancel`. Requires an open connection. */
+  ask(pending: Asker): number {
+    if (this.#pending.size === 0) this.#waitingSinceMs = this.#clock.monotonicMs();
     const id = ++this.#lastId;
-    this.#askers.set(id, asker);
+    this.#pending.set(id, pending);
     this.#unsent.push(id);
     this.caller.speak();
     return id;
   }
 
-  /** Nobody waits any more; it may be done all the same. */
+  /** Tells the node that the caller has stopped waiting. The node may execute the request anyway. */
   cancel(id: number): void {
-    if (this.#askers.get(id) === undefined || !this.isOpen) return;
-    this.#askers.set(id, undefined);
+    if (this.#pending.get(id) === undefined || !this.isOpen) return;
+    this.#pending.set(id, undefined);
     this.#cancelled.push(id);
     this.caller.speak();
   }
@@ -93,12 +93,12 @@ export class ClientConnection implements CallerHost {
     const unsent = this.#unsent;
     this.#unsent = [];
     for (const id of unsent) {
-      const asker = this.#askers.get(id);
-      if (asker === undefined) this.#askers.delete(id);
-      else writeRequest(writer, id, asker.request(this.caller), this.caller.node.version);
+      const pending = this.#pending.get(id);
+      if (pending === undefined) this.#pending.delete(id);
+      else writeRequest(writer, id, pending.request(this.caller), this.caller.node.version);
     }
     for (const id of this.#cancelled.splice(0)) {
-      if (!this.#askers.has(id)) continue;
+      if (!this.#pending.has(id)) continue;
       writer.begin(KIND_CANCEL);
       writer.varint(id);
       writer.end();
@@ -110,17 +110,17 @@ export class ClientConnection implements CallerHost {
     const id = fields.read();
     const answer = readAnswer(fields);
     fields.finish();
-    if (!this.#askers.has(id)) throw nonsense('an answer to no question');
+    if (!this.#pending.has(id)) throw nonsense('a response to an unknown request');
     this.caller.hearClock(answer.clockMs);
-    const asker = this.#askers.get(id);
-    this.#askers.delete(id);
-    asker?.answered(answer);
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    pending?.answered(answer);
   }
 
   onClosed(reason: Error): void {
-    const askers = [...this.#askers.values()];
-    this.#askers.clear();
-    for (const asker of askers) asker?.unanswered(reason);
+    const requests = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const pending of requests) pending?.unanswered(reason);
     this.#onGone(this, reason);
   }
 }

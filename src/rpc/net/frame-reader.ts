@@ -1,7 +1,7 @@
 /**
- * Finds the frames in what arrives, checked by length and checksum. A frame that lies whole in one piece of input is read
- * there; another is put together in memory of its own, which grows as it arrives: a length alone takes no more than
- * FIRST_BYTES.
+ * Splits incoming bytes into frames, and verifies their length and checksum. A frame that is complete within one chunk of input
+ * is read in place. Any other frame is assembled in its own buffer, which grows as data arrives, so a forged length allocates at
+ * most FIRST_BYTES.
  *
  *   frames.add(bytes);
  *   while (frames.next()) ... frames.bytes, from frames.start to frames.end
@@ -15,15 +15,15 @@ const FIRST_BYTES = 256 * KIB;
 const NOTHING = new Uint8Array(0);
 
 export class FrameReader {
-  /** The messages of the frame; views of them stay valid. */
+  /** The buffer of the current frame. It is never reused, so views of it stay valid. */
   bytes: Uint8Array;
   start: number;
   end: number;
-  /** Of one frame; changes when the other side is known. */
+  /** The frame size limit. It is raised after the handshake. */
   bytesMax: number;
   #input: Uint8Array;
   #at: number;
-  /** The beginning of a frame that is not whole: its first #heldBytes, header included. */
+  /** The buffer of an incomplete frame. Its first #heldBytes bytes are filled, including the header. */
   #held: Uint8Array;
   #heldBytes: number;
 
@@ -38,16 +38,16 @@ export class FrameReader {
     this.#heldBytes = 0;
   }
 
-  /** Requires: next() has returned false. */
+  /** Supplies the next chunk of input. Requires that `next` has returned false. */
   add(input: Uint8Array): void {
     this.#input = input;
     this.#at = 0;
   }
 
-  /** False when there is no whole frame any more. @throws NokvError NOKV_REFUSED for bytes that are none */
+  /** Advances to the next frame. Returns false if no complete frame is left. @throws NokvError NOKV_REFUSED for a malformed frame */
   next(): boolean {
     const isWhole = this.#heldBytes > 0 ? this.#nextHeld() : this.#nextOfInput();
-    // An idle connection keeps nothing.
+    // Releases the input, so that an idle connection holds no buffer.
     if (!isWhole) this.#input = NOTHING;
     return isWhole;
   }
@@ -93,7 +93,7 @@ export class FrameReader {
     this.#at += count;
   }
 
-  /** Room for what is there, and as much again. */
+  /** Grows the buffer to twice the data that has arrived, but not beyond the size of the frame. */
   #grow(total: number): void {
     const arrived = this.#heldBytes + this.#input.length - this.#at;
     const grown = Buffer.allocUnsafeSlow(Math.min(total, Math.max(FIRST_BYTES, 2 * arrived)));

@@ -1,6 +1,6 @@
 /**
- * Puts messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one buffer, which is used again; long values
- * go out from where they lie, and must not change until then.
+ * Encodes messages into frames (docs/internals/formats/rpc.md). Small fields are copied into one reused buffer. Large values are
+ * sent by reference, and must not change until they have been written.
  *
  *   writer.begin(KIND_PING); writer.varint(7); writer.end();   any number of messages
  *   const pieces = writer.take();                              frames; valid until the next begin()
@@ -12,18 +12,18 @@ import { crc32, crc32Of } from '../../base/crc32.js';
 import { KIB } from '../../base/limits.js';
 import { FRAME_BYTES_FULL, FRAME_HEADER_BYTES } from '../format.js';
 
-/** A copy of this costs as much as another piece of a write. */
+/** Values of this size or more are sent by reference. Below it, a copy is cheaper than another buffer in the socket write. */
 const REFERENCE_BYTES_MIN = 16 * KIB;
-/** A buffer that has grown beyond is not kept. */
+/** A buffer that has grown beyond this size is released after use. */
 const KEPT_BYTES_MAX = 1024 * KIB;
 const FIRST_BYTES = 64 * KIB;
 
 export class FrameWriter extends ByteWriter {
-  /** outside[i] belongs before the byte at cuts[i]. */
+  /** The values that are sent by reference. outside[i] is inserted before the byte at cuts[i] of the buffer. */
   readonly #outside: Uint8Array[];
   readonly #cuts: number[];
   #outsideBytes: number;
-  /** Where the frame begins that is being filled; -1: there is none. */
+  /** The offset of the open frame, or -1 if there is none. */
   #frameAt: number;
   #frameOutside: number;
   #frameOutsideBytes: number;
@@ -89,13 +89,13 @@ export class FrameWriter extends ByteWriter {
     this.sized(Buffer.from(value, 'utf8'));
   }
 
-  /** Rounded down to a thousandth of a millisecond. */
+  /** Writes a clock reading in milliseconds, rounded down to a microsecond. It may be negative. */
   clock(ms: number): void {
     const thousandths = Math.floor(ms * 1000);
     this.varint(thousandths >= 0 ? 2 * thousandths : -2 * thousandths - 1);
   }
 
-  /** Everything since the last call, ready to be sent in this order. */
+  /** Ends the open frame, and returns everything since the previous call as buffers to send in order. */
   take(): Uint8Array[] {
     if (this.#frameAt >= 0) this.#endFrame();
     const pieces: Uint8Array[] = [];
@@ -114,12 +114,12 @@ export class FrameWriter extends ByteWriter {
     return pieces;
   }
 
-  /** What was taken is somebody else's now. */
+  /** Switches to a new buffer, because the socket still holds the one that `take` returned. */
   giveUpBuffer(): void {
     this.bytes = new Uint8Array(FIRST_BYTES);
   }
 
-  /** Lets go of a buffer that one large message has made. */
+  /** Releases the buffer if a large message has made it grow. */
   shrink(): void {
     if (this.bytes.length > KEPT_BYTES_MAX) this.giveUpBuffer();
   }

@@ -1,4 +1,7 @@
-/** How a connection is opened: who calls whom, and proofs of a secret that both know (docs/internals/formats/rpc.md). */
+/**
+ * The messages of the connection handshake (docs/internals/formats/rpc.md). The caller sends a hello and the node replies with a
+ * welcome. If the cluster has a secret, both sides then prove that they know it.
+ */
 import { equalBytes } from '../../base/bytes.js';
 import type { Random, SharedSecret } from '../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
@@ -28,13 +31,13 @@ import { FrameWriter } from './frame-writer.js';
 export interface Hello {
   readonly versionMin: number;
   readonly versionMax: number;
-  /** '': any. */
+  /** The cluster that the caller expects. An empty string accepts any cluster. */
   readonly clusterId: string;
-  /** 0: a client. */
+  /** The caller's store id, or 0 for a client. */
   readonly storeId: number;
-  /** Who is meant; 0: any. */
+  /** The store that the caller expects. 0 accepts any store. */
   readonly wantedStoreId: number;
-  /** Where others reach the caller; '': a client, or one that cannot say it. */
+  /** The address that the caller advertises. It is empty for a client, and for a store that listens on a wildcard address. */
   readonly address: string;
 }
 
@@ -50,7 +53,7 @@ export interface Welcome {
 
 export type Prover = 'caller' | 'node';
 
-/** One frame with one message; the message, as proofs are over it, begins after the header. */
+/** Encodes a frame with a single message. */
 function frameOf(kind: number, write: (writer: FrameWriter) => void): Uint8Array {
   const writer = new FrameWriter(512);
   writer.begin(kind);
@@ -59,7 +62,7 @@ function frameOf(kind: number, write: (writer: FrameWriter) => void): Uint8Array
   return writer.take()[0] as Uint8Array;
 }
 
-/** A frame as `proofOf` takes it. */
+/** Returns the message of a single-message frame, which is the input of `proofOf`. */
 export function messageOf(frame: Uint8Array): Uint8Array {
   return frame.subarray(FRAME_HEADER_BYTES);
 }
@@ -124,25 +127,25 @@ export function readWelcome(fields: FieldReader): Welcome {
   return { ...welcome, record };
 }
 
-/** Of the messages `hello` and `welcome`, each with its length and kind. */
+/** Computes one side's proof of the secret. It covers both handshake messages, including their nonces, so it cannot be replayed. */
 export function proofOf(
   secret: SharedSecret,
   prover: Prover,
   hello: Uint8Array,
   welcome: Uint8Array,
 ): Uint8Array {
-  const said = new Uint8Array(1 + hello.length + welcome.length);
-  said[0] = prover === 'caller' ? 1 : 2;
-  said.set(hello, 1);
-  said.set(welcome, 1 + hello.length);
-  return secret.proof(said);
+  const transcript = new Uint8Array(1 + hello.length + welcome.length);
+  transcript[0] = prover === 'caller' ? 1 : 2;
+  transcript.set(hello, 1);
+  transcript.set(welcome, 1 + hello.length);
+  return secret.proof(transcript);
 }
 
 export function proofFrame(proof: Uint8Array): Uint8Array {
   return frameOf(KIND_PROOF, (writer) => writer.raw(proof));
 }
 
-/** Is it the expected one? Takes the same time whatever differs. */
+/** Reads a proof and compares it with the expected one in constant time. */
 export function readProof(fields: FieldReader, expected: Uint8Array): boolean {
   const proof = fields.raw(PROOF_BYTES);
   fields.finish();

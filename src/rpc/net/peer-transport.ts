@@ -1,6 +1,7 @@
 /**
- * How a store reaches the others: one connection to each, made again when it breaks. What is said in a turn goes out
- * together. Nobody waits: what cannot go now is dropped, and raft says it again.
+ * The transport of Raft and other peer messages. It keeps one connection to each other store, and reconnects when one breaks. The
+ * messages of one turn are sent together. Sending never blocks: a message that cannot be sent now is dropped, and Raft
+ * retransmits it.
  */
 import type { Clock, Env, ListenAddress } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -21,13 +22,13 @@ export interface PeerTransportOptions extends Omit<
 > {
   /** Connections wait for it, so that a node never calls another one before it has read its own cluster record. */
   readonly records?: Promise<RecordHolder>;
-  /** Of the other stores, and where they reach this one. */
+  /** The addresses of the other stores, and the address that this store advertises. */
   readonly stores: readonly StoreAddress[];
 }
 
-/** A store that has not taken so much is not sent more. */
+/** Messages to a store are dropped while its connection has this much unsent data. */
 const WAITING_BYTES_MAX = 16 * MIB;
-/** Between two attempts to connect; each wait is twice as long as the one before. */
+/** The pause between connection attempts starts here and doubles up to the maximum. */
 const BACKOFF_MS_MIN = 50;
 const BACKOFF_MS_MAX = 1_000;
 
@@ -39,7 +40,7 @@ export class PeerTransport implements Transport {
   readonly #links: Map<number, PeerLink>;
   #isClosed: boolean;
 
-  /** Connects to all of them at once, and until `close`. */
+  /** Starts to connect to all stores, and reconnects until `close`. */
   constructor(env: Env, options: PeerTransportOptions) {
     this.clusterId = options.clusterId;
     this.#env = env;
@@ -84,7 +85,7 @@ export class PeerTransport implements Transport {
     return this.#links.get(toStore)?.version;
   }
 
-  /** What was sent in this turn is lost. Idempotent. */
+  /** Closes all connections, and drops the messages of this turn. Idempotent. */
   close(): void {
     this.#isClosed = true;
     for (const link of this.#links.values()) link.close();
@@ -92,22 +93,22 @@ export class PeerTransport implements Transport {
 }
 
 class PeerLink implements CallerHost {
-  /** Raft is always waiting for the others. */
+  /** Always true, so that a dead store is detected quickly even when no messages flow. */
   readonly isWaiting = true;
-  /** Of the protocol, at the last connection. */
+  /** The protocol version of the most recent connection. */
   version: number | undefined;
   readonly #env: Env;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
-  /** The one that is tried next comes first; one more may be left from before the store said that it had moved. */
+  /** The address to try next, followed by at most one previous address of the store. */
   #addresses: readonly ListenAddress[];
   readonly #identity: () => CallerIdentity;
   readonly #records: Promise<RecordHolder> | undefined;
   #caller: Caller | undefined;
   #notes: PeerNote[];
   #backoffMs: number;
-  /** The last reason that was logged: each is told once. */
-  #toldReason: string;
+  /** The last failure that was logged. The same failure is not logged again. */
+  #loggedReason: string;
   #isClosed: boolean;
 
   constructor(
@@ -127,7 +128,7 @@ class PeerLink implements CallerHost {
     this.#caller = undefined;
     this.#notes = [];
     this.#backoffMs = BACKOFF_MS_MIN;
-    this.#toldReason = '';
+    this.#loggedReason = '';
     this.#isClosed = false;
     void this.#connect();
   }
@@ -136,7 +137,7 @@ class PeerLink implements CallerHost {
     return this.#caller !== undefined;
   }
 
-  /** From the next connection on: one that is open may be to the right store, and this be a mistake. */
+  /** Uses a new address from the next connection on. An open connection stays, because the new address may be a mistake. */
   moveTo(address: ListenAddress): void {
     const text = JSON.stringify(address);
     if (this.#addresses.some((known) => JSON.stringify(known) === text)) return;
@@ -159,7 +160,7 @@ class PeerLink implements CallerHost {
   }
 
   receive(): void {
-    throw nonsense('an answer to what was no question');
+    throw nonsense('an unexpected message on a one-way connection');
   }
 
   async #connect(): Promise<void> {
@@ -176,15 +177,15 @@ class PeerLink implements CallerHost {
       this.#caller = caller;
       this.version = caller.node.version;
       this.#backoffMs = BACKOFF_MS_MIN;
-      this.#tell('info', '');
+      this.#logOnce('info', '');
     } catch (error) {
-      this.#tell('warn', error instanceof Error ? error.message : String(error));
+      this.#logOnce('warn', error instanceof Error ? error.message : String(error));
       if (this.#addresses[0] === address) this.#addresses = [...others, address];
       this.#connectLater();
     }
   }
 
-  /** Half of the wait is drawn, so that stores do not call in step. */
+  /** Schedules a reconnect. Half of the pause is random, so that the stores do not all reconnect at once. */
   #connectLater(): void {
     if (this.#isClosed) return;
     const half = this.#backoffMs / 2;
@@ -198,13 +199,13 @@ class PeerLink implements CallerHost {
   onClosed(reason: Error): void {
     this.#caller = undefined;
     this.#notes = [];
-    this.#tell('warn', reason.message);
+    this.#logOnce('warn', reason.message);
     this.#connectLater();
   }
 
-  #tell(level: 'info' | 'warn', reason: string): void {
-    if (reason === this.#toldReason || this.#isClosed) return;
-    this.#toldReason = reason;
+  #logOnce(level: 'info' | 'warn', reason: string): void {
+    if (reason === this.#loggedReason || this.#isClosed) return;
+    this.#loggedReason = reason;
     const event = level === 'info' ? 'connected to a store' : 'no connection to a store';
     this.#env.log.write(level, event, { store: this.#identity().wantedStoreId, reason });
   }

@@ -1,4 +1,4 @@
-/** How long a node took for the requests of others, by their kinds, and which errors it answered: for metrics. */
+/** The request metrics of a node: latency by kind of call, and failures by error code. */
 import { type DurationFigures, DurationHistogram } from '../../base/duration-histogram.js';
 import type { Answer, Call } from '../messages/calls.js';
 
@@ -6,7 +6,7 @@ export class RequestTimes {
   readonly #byKind = new Map<Call['kind'], DurationHistogram>();
   readonly #failures = new Map<string, number>();
 
-  /** `ms`: from its arrival to its answer. */
+  /** Records a request. `ms` is the time from its arrival to its response. */
   record(kind: Call['kind'], ms: number, { failure }: Answer): void {
     let times = this.#byKind.get(kind);
     if (times === undefined) this.#byKind.set(kind, (times = new DurationHistogram()));
@@ -19,7 +19,7 @@ export class RequestTimes {
     return Object.fromEntries([...this.#byKind].map(([kind, times]) => [kind, times.figures()]));
   }
 
-  /** By the code of the error. */
+  /** The number of failed requests by error code. */
   failures(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#failures);
   }

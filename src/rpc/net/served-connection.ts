@@ -1,6 +1,6 @@
 /**
- * A connection as the node has it: finds out who calls, passes requests on and sends the answers. States: hello -> (proof
- * ->) open -> closed.
+ * The server side of a connection. It authenticates the caller, passes requests and peer messages to the StoreService, and sends
+ * the responses. Its states are hello, proof (only with a secret), open and closed.
  */
 import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -51,7 +51,7 @@ import { readRequest } from '../messages/request-codec.js';
 import type { RequestTimes } from './request-times.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
-/** What the connections of a server share. */
+/** The settings and counters that all connections of a server share. */
 export interface ServerState {
   readonly env: Env;
   readonly service: StoreService;
@@ -64,23 +64,23 @@ export interface ServerState {
   readonly times: RequestTimes;
   clients: number;
   stores: number;
-  /** Of requests under way, all connections. */
+  /** The total size of the requests in progress on all connections. */
   requestBytes: number;
-  /** When the log last told of a refusal, by caller and reason. */
+  /** When each refusal was last logged, by caller and reason. */
   readonly refusals: Map<string, number>;
   readonly forget: (connection: ServedConnection) => void;
 }
 
-/** Answers that nobody reads: with so many bytes no further request is read. */
+/** Backpressure: when this many bytes of responses are unsent, the server stops reading requests from the connection. */
 const UNREAD_BYTES_MAX = 64 * MIB;
 const UNREAD_MS_MAX = 30_000;
-/** The log says the same of the same caller once in this time. */
+/** The same refusal of the same caller is logged at most once in this interval. */
 const SAME_LINE_MS = 60_000;
 const REFUSALS_MAX = 1000;
-/** A get or a scan is cut after so much. */
+/** The page size limit of a get, a scan or a change feed request. */
 const RESULT_BYTES_MAX = 4 * MIB;
 
-/** A request under way. */
+/** A request in progress. */
 class Served {
   readonly id: number;
   readonly bytes: number;
@@ -103,7 +103,7 @@ export class ServedConnection implements ChannelHost {
   readonly channel: Channel;
   readonly #state: ServerState;
   readonly #openedMs: number;
-  /** undefined until it has said who it is, and proved it. */
+  /** Undefined until the caller has completed the handshake. */
   #caller: Hello | undefined;
   #expected: { readonly hello: Hello; readonly proof: Uint8Array; own: Uint8Array } | undefined;
   /** The cluster record that the welcome carried. */
@@ -116,7 +116,7 @@ export class ServedConnection implements ChannelHost {
   #answered: Served[];
   #pings: number[];
   #notes: PeerNote[];
-  /** Since when it reads nothing, and what waited then. */
+  /** When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that time. */
   #unreadMs: number;
   #unreadBytes: number;
 
@@ -150,7 +150,7 @@ export class ServedConnection implements ChannelHost {
     if (!this.#isAdmitted) throw nonsense('a message of a node before its cluster record');
     const note = readNote(kind, fields);
     if (note !== undefined) {
-      if (this.#caller.storeId === 0) throw nonsense('a client that speaks as a store');
+      if (this.#caller.storeId === 0) throw nonsense('a peer message from a client');
       fields.finish();
       this.#notes.push(note);
       return;
@@ -194,7 +194,7 @@ export class ServedConnection implements ChannelHost {
       return;
     }
     if (kind !== KIND_HELLO) throw nonsense('a message before the connection is open');
-    const said = fields.bytes.slice(fields.at - 5, fields.end);
+    const helloMessage = fields.bytes.slice(fields.at - 5, fields.end);
     const hello = readHello(fields);
     if (this.#isRefused(hello)) return;
     const { env, service, storeId, secret } = this.#state;
@@ -215,8 +215,12 @@ export class ServedConnection implements ChannelHost {
       this.#enter(hello);
       return;
     }
-    const proof = proofOf(secret, 'caller', said, messageOf(welcome));
-    this.#expected = { hello, proof, own: proofOf(secret, 'node', said, messageOf(welcome)) };
+    const proof = proofOf(secret, 'caller', helloMessage, messageOf(welcome));
+    this.#expected = {
+      hello,
+      proof,
+      own: proofOf(secret, 'node', helloMessage, messageOf(welcome)),
+    };
   }
 
   #isRefused(hello: Hello): boolean {
@@ -278,7 +282,7 @@ export class ServedConnection implements ChannelHost {
     if (storeId !== 0) this.#state.service.greeted(storeId, address, this.#records?.remote);
   }
 
-  /** The own record may have changed: the caller gets it, and must still fit it. */
+  /** The local record may have changed. Checks the caller against it again, and sends it to the caller. */
   #recheckRecords(): void {
     try {
       if (this.#isAdmitted) this.#records?.check();
@@ -293,23 +297,24 @@ export class ServedConnection implements ChannelHost {
     const state = this.#state;
     const bytes = fields.end - fields.at;
     const request = new Served(fields.read(), bytes, state.env.clock.monotonicMs());
-    if (this.#requests.has(request.id)) throw nonsense('a request with an id that is under way');
-    const asked = readRequest(fields);
+    if (this.#requests.has(request.id))
+      throw nonsense('a request with an id that is already in use');
+    const decoded = readRequest(fields);
     fields.finish();
-    request.kind = asked.call.kind;
+    request.kind = decoded.call.kind;
     this.#requests.set(request.id, request);
     state.requestBytes += bytes;
     if (this.#requests.size > state.requestsMax || state.requestBytes > state.requestBytesMax) {
-      this.#answer(request, this.#failed('none', BUSY));
+      this.#respond(request, this.#failed('none', BUSY));
       return;
     }
     state.service
-      .handle(withinLimits(asked), () => request.isGone, this.#records?.remote)
+      .handle(withinLimits(decoded), () => request.isGone, this.#records?.remote)
       .then(
-        (answer) => this.#answer(request, answer),
+        (answer) => this.#respond(request, answer),
         (error: unknown) => {
           state.env.log.write('error', 'a request failed', { message: String(error) });
-          this.#answer(request, this.#failed('unknown', DEFECT));
+          this.#respond(request, this.#failed('unknown', INTERNAL_ERROR));
         },
       );
   }
@@ -319,7 +324,7 @@ export class ServedConnection implements ChannelHost {
     return { outcome, clockMs, leaderStore: 0, term: 0, result: undefined, failure };
   }
 
-  #answer(request: Served, answer: Answer): void {
+  #respond(request: Served, answer: Answer): void {
     const { env, times } = this.#state;
     this.#state.requestBytes -= request.bytes;
     times.record(request.kind, env.clock.monotonicMs() - request.beganMs, answer);
@@ -352,7 +357,10 @@ export class ServedConnection implements ChannelHost {
     this.channel.connection.resume();
   }
 
-  /** Now and then: has it anything to say, and does it listen? */
+  /**
+   * The periodic check. It closes a connection that is stuck in the handshake, is silent or does not read, and applies
+   * backpressure.
+   */
   look(nowMs: number): void {
     const { channel } = this;
     const silentMs = nowMs - channel.heardMs;
@@ -387,13 +395,13 @@ export class ServedConnection implements ChannelHost {
     this.#requests.clear();
     if (!(reason instanceof NokvError) || reason.code !== 'NOKV_REFUSED') return;
     const { remoteAddress } = this.channel.connection;
-    if (!this.#isNews(`${remoteAddress.replace(/:\d+$/, '')} ${reason.message}`)) return;
+    if (!this.#shouldLog(`${remoteAddress.replace(/:\d+$/, '')} ${reason.message}`)) return;
     const fields = { address: remoteAddress, store: this.#caller?.storeId, reason: reason.message };
     state.env.log.write('warn', 'a connection was closed', fields);
   }
 
-  /** Who was given a wrong address or cluster comes again and again. */
-  #isNews(text: string): boolean {
+  /** True if this refusal should be logged. A misconfigured caller reconnects constantly, and would otherwise flood the log. */
+  #shouldLog(text: string): boolean {
     const { env, refusals } = this.#state;
     const nowMs = env.clock.monotonicMs();
     if (nowMs - (refusals.get(text) ?? Number.NEGATIVE_INFINITY) < SAME_LINE_MS) return false;
@@ -410,7 +418,10 @@ function remoteOf({ storeId, versionMax }: Hello): Remote {
   return { storeId, protocol, record };
 }
 
-/** One answer must not take all memory: who wants more asks again. */
+/**
+ * Caps the page size of a request, so that one response cannot exhaust the memory. The client fetches the rest with further
+ * requests.
+ */
 function withinLimits(request: Request): Request {
   const { call } = request;
   if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'changes') return request;
@@ -420,15 +431,15 @@ function withinLimits(request: Request): Request {
 
 const BUSY: Failure = {
   code: 'NOKV_BUSY',
-  message: 'Cannot take more: too much is under way',
-  hint: 'Ask again after a moment, or with less at once',
+  message: 'Cannot accept the request: too many requests are in progress',
+  hint: 'Retry after a moment, or send fewer requests at once',
   isRetryable: true,
   details: { queue: 'requests' },
 };
 
-const DEFECT: Failure = {
+const INTERNAL_ERROR: Failure = {
   code: 'NOKV_IO',
-  message: 'Cannot answer: the node failed, its log says how',
+  message: 'Cannot serve the request: internal error in the node',
   hint: 'See the log of the node',
   isRetryable: false,
   details: {},

@@ -1,7 +1,7 @@
 /**
- * The port of a node: takes the connections of clients and of other stores, and hands what they ask to a StoreService. Who
- * is connected, and what is under way, has limits (docs/internals/formats/rpc.md); beyond them the answer is "busy", and nothing was
- * done.
+ * The RPC server of a node. It accepts connections from clients and other stores, and passes their requests to a StoreService.
+ * Connections and requests in progress are limited (docs/internals/formats/rpc.md). A request beyond the limits fails with
+ * NOKV_BUSY and has no effect.
  */
 import type {
   Connection,
@@ -21,19 +21,19 @@ import { TurnOutbox } from './turn-outbox.js';
 
 export interface RpcServerOptions {
   readonly storeId: number;
-  /** Without `ca` it hides what is said, and keeps nobody out. */
+  /** Without `ca`, TLS encrypts the traffic but does not authenticate callers. */
   readonly tls?: TlsMaterial | undefined;
   readonly secret?: SharedSecret | undefined;
   /**
-   * Listens for other machines without TLS and without a secret: whoever reaches the port may read, change and delete everything, and pose
-   * as a store.
+   * Allows a non-loopback address without TLS or a secret. Anyone who reaches the port can then read, change and delete all data,
+   * and impersonate a store.
    */
   readonly allowEverybody?: boolean;
-  /** Of clients; default 4096. Stores always come in. */
+  /** The limit on client connections. Connections from stores are always accepted. Default: 4096. */
   readonly connectionsMax?: number;
-  /** Under way, of one connection; default 4096. */
+  /** The limit on requests in progress per connection. Default: 4096. */
   readonly requestsMax?: number;
-  /** Of all requests under way, bytes; default 256 MiB. */
+  /** The limit on the total size of requests in progress. Default: 256 MiB. */
   readonly requestBytesMax?: number;
 }
 
@@ -41,24 +41,24 @@ export interface RpcServer {
   /** "10.0.0.7:20170" */
   readonly address: string;
   readonly port: number;
-  /** Connections that are open: of clients, and of stores. */
+  /** The number of open connections from clients and from stores. */
   readonly connections: { readonly clients: number; readonly stores: number };
   readonly times: RequestTimes;
-  /** Takes no more connections, and closes those that are open; what is under way on them goes on without anybody. */
+  /** Stops listening and closes all connections. Requests in progress still complete, but their responses are dropped. */
   close(): Promise<void>;
 }
 
-/** Connections that have not said yet who they are, at most. */
+/** The limit on connections that have not completed the handshake. */
 const OPENING_MAX = 512;
-/** Between two looks at who is silent. */
-const LOOK_MS = 1_000;
+/** The interval of the liveness check of connections. */
+const CHECK_MS = 1_000;
 
 export const isLoopback = (host: string): boolean =>
   host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host);
 
 /**
- * @throws IoError when the address cannot be taken; NokvError NOKV_INVALID for bad certificates, and for an address that others reach when
- * nothing keeps anybody out
+ * Starts the server.
+ * @throws IoError if the address cannot be bound; NokvError NOKV_INVALID for bad certificates, and as `checkReach`
  */
 export async function serveRpc(
   env: Env,
@@ -76,7 +76,7 @@ export async function serveRpc(
   return server;
 }
 
-/** May a node listen there? @throws NokvError NOKV_INVALID for an address that others reach when nothing keeps anybody out */
+/** Checks that a node may listen on an address. @throws NokvError NOKV_INVALID for a non-loopback address without TLS or a secret */
 export function checkReach(
   address: ListenAddress,
   options: Pick<RpcServerOptions, 'tls' | 'secret' | 'allowEverybody'>,
@@ -122,7 +122,7 @@ class Server implements RpcServer {
       refusals: new Map(),
       forget: (connection) => void this.#connections.delete(connection),
     };
-    this.#lookSoon();
+    this.#scheduleCheck();
   }
 
   get address(): string {
@@ -150,12 +150,12 @@ class Server implements RpcServer {
     return served.channel;
   }
 
-  #lookSoon(): void {
-    this.#state.env.clock.setTimer(LOOK_MS, () => {
+  #scheduleCheck(): void {
+    this.#state.env.clock.setTimer(CHECK_MS, () => {
       if (this.#isClosed) return;
       const nowMs = this.#state.env.clock.monotonicMs();
       for (const connection of [...this.#connections]) connection.look(nowMs);
-      this.#lookSoon();
+      this.#scheduleCheck();
     });
   }
 

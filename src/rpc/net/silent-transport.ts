@@ -1,4 +1,4 @@
-/** A way to nobody: for a store that is opened and tells nothing yet. */
+/** A transport that drops every message, for a store that is opened without joining the network. */
 import type { Transport } from '../services.js';
 
 export const silentTransport = (): Transport => ({

@@ -1,58 +1,58 @@
 /**
- * Sends what the connections of one owner have to say, once in each turn of the event loop: one write for all that came
- * together. Nothing is put into bytes before that, so that all of them share one buffer.
+ * Batches the output of a group of connections: each connection gets one socket write per turn of the event loop. Messages are
+ * encoded only at that point, so all connections share one buffer.
  */
 import type { Clock, Connection } from '../../base/env.js';
 import { FrameWriter } from './frame-writer.js';
 
 export interface Speaker {
   readonly connection: Connection;
-  /** Its last write was not taken at once: the next one will hardly be. */
+  /** True if the socket did not accept the previous write at once. The next write is then copied out of the shared buffer. */
   isSlow: boolean;
-  /** Writes what it has to say. */
+  /** Writes the connection's pending messages. */
   compose(writer: FrameWriter): void;
 }
 
 export class TurnOutbox {
   readonly #clock: Clock;
   readonly #writer: FrameWriter;
-  #speakers: Speaker[];
-  readonly #flush = (): void => this.#speak();
+  #senders: Speaker[];
+  readonly #flush = (): void => this.#flushAll();
 
   constructor(clock: Clock) {
     this.#clock = clock;
     this.#writer = new FrameWriter();
-    this.#speakers = [];
+    this.#senders = [];
   }
 
-  /** Once for each speaker and turn. */
-  add(speaker: Speaker): void {
-    this.#speakers.push(speaker);
-    if (this.#speakers.length === 1) void this.#clock.nextTurn().then(this.#flush);
+  /** Schedules a connection for the next flush. Call it at most once per connection and turn. */
+  add(sender: Speaker): void {
+    this.#senders.push(sender);
+    if (this.#senders.length === 1) void this.#clock.nextTurn().then(this.#flush);
   }
 
-  #speak(): void {
-    const speakers = this.#speakers;
-    this.#speakers = [];
-    for (const speaker of speakers) {
-      speaker.compose(this.#writer);
-      if (!this.#writer.isEmpty) this.#send(speaker);
+  #flushAll(): void {
+    const senders = this.#senders;
+    this.#senders = [];
+    for (const sender of senders) {
+      sender.compose(this.#writer);
+      if (!this.#writer.isEmpty) this.#send(sender);
     }
     this.#writer.shrink();
   }
 
-  #send(speaker: Speaker): void {
-    const { connection } = speaker;
+  #send(sender: Speaker): void {
+    const { connection } = sender;
     const own = this.#writer.bytes.buffer;
     const pieces = this.#writer.take();
-    const isCopied = speaker.isSlow || connection.bufferedBytes > 0;
+    const isCopied = sender.isSlow || connection.bufferedBytes > 0;
     if (pieces.length > 1) connection.cork();
     for (const piece of pieces) {
       connection.write(isCopied && piece.buffer === own ? piece.slice() : piece);
     }
     if (pieces.length > 1) connection.uncork();
-    speaker.isSlow = connection.bufferedBytes > 0;
-    // The system has taken everything, or the connection keeps the buffer.
-    if (speaker.isSlow && !isCopied) this.#writer.giveUpBuffer();
+    sender.isSlow = connection.bufferedBytes > 0;
+    // The socket still references the shared buffer, so the writer needs a new one.
+    if (sender.isSlow && !isCopied) this.#writer.giveUpBuffer();
   }
 }
