@@ -1,9 +1,16 @@
 /**
- * Applies committed entries to the engine: one batch for all regions at a time, with the region rows that say how far it went and with
- * the place up to which the raft log is synced. The engine keeps a prefix of its batches, so rows and data never disagree; what a crash
- * takes is applied again.
+ * Applies committed Raft entries to the engine.
  *
- * A batch that fails is repeated, unchanged, before any other: cut down to what fits it would leave a gap that nobody sees.
+ * The applier writes one engine batch at a time, for all regions together. Besides the data, each batch contains the new metadata
+ * and apply state of its regions, and the position up to which the Raft log is synced. After a crash the engine has a prefix of
+ * its batches, so metadata and data always agree, and the lost entries are applied again from the log. Only a batch that changes
+ * an epoch is synced.
+ *
+ * Splits, merges and configuration changes take effect here. The pure functions in region/ compute the new metadata, and the host
+ * creates or destroys peers once the batch is visible.
+ *
+ * A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave a silent
+ * gap.
  */
 import { assert } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
@@ -28,18 +35,18 @@ export interface ApplierHost {
   readonly clock: Clock;
   readonly log: Log;
   readonly db: ClusterDb;
-  /** How far the raft log is durable. */
+  /** The position up to which the Raft log is durable. */
   position(): LogPosition;
-  /** The entries are visible: their acknowledgement goes to the core. */
+  /** The entries of `message` are visible in the engine. The host passes the message's responses to the Raft core. */
   onApplied(peer: Peer, message: Message): void;
-  /** The replica of a region that waits here for its beginning; 0: there is none. */
+  /** The peer id of this store's replica of a region if that replica has no data yet, or else 0. */
   waitingPeer(regionId: number): number;
-  /** A region was split off, and its row says so. `from`: the replica that had its rows. */
+  /** A split of `parent` has created a region, and its metadata is durable. */
   onSplit(row: RegionRow, from: Peer): void;
   peerOf(regionId: number): Peer | undefined;
-  /** Another region has taken in that of this replica, and its row says so. */
+  /** The region of `source` has been merged into another one, and its `gone` metadata is durable. */
   onMerged(peer: Peer): void;
-  /** The engine takes nothing more until it is opened again. */
+  /** The applier has stopped for good, after a permanent error of the engine or an entry that it cannot apply. */
   onFailure(error: unknown): void;
 }
 
@@ -51,35 +58,35 @@ interface Work {
 interface AppliedWork extends Work {
   readonly row: RegionRow;
   readonly entries: readonly Entry[];
-  /** Of entries with an effect. */
+  /** The entries that took effect, decoded. */
   readonly decoded: readonly RegionEntry[];
-  /** Regions that were split off. */
+  /** The regions that splits created. */
   readonly born: readonly RegionRow[];
-  /** Replicas of regions that were taken in, by their regions. */
+  /** The peers of the regions that were merged into this one, by region id. */
   readonly taken: ReadonlyMap<number, Peer>;
 }
 
-/** What a batch makes of the replicas that it is about. */
+/** An engine batch under construction, with the metadata that each peer will have after it. */
 interface Batch {
   readonly rows: Map<Peer, RegionRow>;
   readonly operations: BatchOperation[];
   peerOf(regionId: number): Peer | undefined;
 }
 
-/** Data of one batch: others wait behind it. */
+/** A batch takes no more work beyond this size, because all other regions wait for it. */
 const BATCH_BYTES = 8 * MIB;
 const RETRY_MS = 100;
 
 export class Applier {
   readonly #host: ApplierHost;
   #queue: Work[];
-  /** Of the batch under way. */
+  /** The work in the batch that is being written. */
   #underWay: readonly Work[];
   #isRunning: boolean;
   #isStopped: boolean;
-  /** Since when a batch fails, by the monotonic clock; undefined: none does. */
+  /** The monotonic time since which the current batch has been failing, or undefined. */
   stuckSinceMs: number | undefined;
-  /** What it waits for then. */
+  /** The message of that failure. */
   stuckBy: string;
 
   constructor(host: ApplierHost) {
@@ -100,19 +107,19 @@ export class Applier {
     return !this.#isRunning && this.#queue.length === 0;
   }
 
-  /** Is something of this replica on its way? */
+  /** True if entries of this peer are queued or being written. */
   holds(peer: Peer): boolean {
     return [...this.#underWay, ...this.#queue].some((work) => work.peer === peer);
   }
 
-  /** Goes on with what is there, when nothing is under way. */
+  /** Starts to apply the queued entries, unless the applier is running already. */
   kick(): void {
     if (this.#isRunning || this.#isStopped || this.#queue.length === 0) return;
     this.#isRunning = true;
     void this.#run();
   }
 
-  /** Nothing new is begun. */
+  /** Drops the queue. A batch that is being written still completes. */
   stop(): void {
     this.#isStopped = true;
     this.#queue = [];
@@ -136,12 +143,12 @@ export class Applier {
     const works: AppliedWork[] = [];
     let bytes = 0;
     let count = 0;
-    // Of a replica that was removed nothing may come behind the row that says so.
+    // Nothing may be written for a replica after its `gone` metadata.
     this.#queue = this.#queue.filter(({ peer }) => peer.row.state !== 'gone');
     for (const { peer, message } of this.#queue) {
       if (bytes > BATCH_BYTES) break;
       count++;
-      // Also when that comes with this batch.
+      // An earlier entry of this same batch may have removed the replica.
       const before = rows.get(peer) ?? peer.row;
       if (before.state === 'gone') continue;
       const work = build(peer, message, before, batch);
@@ -153,7 +160,8 @@ export class Applier {
     for (const row of rows.values()) {
       operations.push(systemPut(regionKey(row.regionId), encodeRegionRow(row)));
     }
-    // One that the store has lost, or was removed from meanwhile, stays as it is.
+    // A new region starts here only if the replica that the split names still waits for it. That replica may have been forgotten
+    // or removed in the meantime, and must then stay as it is.
     const born = works.flatMap((work) => work.born.map((row) => ({ row, from: work.peer })));
     const own = born.filter(({ row }) => this.#host.waitingPeer(row.regionId) === row.peerId);
     for (const { row } of own) {
@@ -196,7 +204,7 @@ export class Applier {
   }
 }
 
-/** Logs the members by the ids of their stores. */
+/** Logs a configuration change. The voters and learners are listed by store id. */
 function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
   const storesOf = ({ stores, members }: RegionRow, role: 'voters' | 'learners'): string =>
     members[role].map((id) => stores.get(id)).join(', ');
@@ -209,7 +217,10 @@ function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
   });
 }
 
-/** Adds the changes of the entries to the batch. @throws RaftError when the replica must not go on */
+/**
+ * Adds the writes of the entries in `message` to the batch, and computes the new metadata. @throws RaftError if the replica must
+ * stop
+ */
 function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): AppliedWork {
   let { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused } = before;
   let { keepsHistory } = before;
@@ -222,13 +233,13 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
     assert(entry.index === applied + 1, 'applier: entries follow each other');
     applied = entry.index;
     appliedTerm = entry.term;
-    // Also without data: the end of a joint configuration.
+    // This check comes first, because the entry that leaves a joint configuration has no data.
     const memberChange = decodeEntryChange(entry);
     if (memberChange !== undefined) {
       changed = changedRow(changed, memberChange, peer.node.applyConfChange(memberChange));
       continue;
     }
-    // A leader's first one, or a change of members that came too early.
+    // An empty entry is the first one of a leader, or a configuration change that the core rejected while another was pending.
     if (entry.data.length === 0) continue;
     const change = decodeRegionEntry(entry.data, `entry ${entry.index} of region ${peer.regionId}`);
     nowMs = Math.max(nowMs, change.timeMs);
@@ -263,7 +274,7 @@ function isStorable({ family, key }: BatchOperation): boolean {
   return key.length <= KEY_BYTES_MAX && REGION_FAMILIES.includes(family);
 }
 
-/** Returns the row behind a split, or a step of a merge. @throws RaftError when the rows of a region that is taken in are not here */
+/** Returns the metadata after a split or a merge step. @throws RaftError if the data of a merge source is not on this store */
 function changeRange(
   now: RegionRow,
   { split, merge }: RegionEntry,
@@ -281,7 +292,7 @@ function changeRange(
   const { regionId, tie } = merge.source;
   const source = batch.peerOf(regionId);
   const row = source && (batch.rows.get(source) ?? source.row);
-  // Every replica has said that it was there: what is missing here would be lost.
+  // Every store reported the source as ready before the commit was proposed. To continue without the source would lose its data.
   if (source === undefined || row?.state !== 'live' || row.tie?.index !== tie?.index) {
     const message = `region ${now.regionId} takes in region ${regionId}, whose rows are not here`;
     throw new RaftError('failed', message);

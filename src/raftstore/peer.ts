@@ -1,9 +1,12 @@
 /**
- * A replica of one region: the consensus core with the requests that wait for it. Synchronous; the store calls it in turns.
+ * A peer is the Raft participant of one replica: the Raft core, the region metadata, and the queues of requests that wait for
+ * them. All its methods are synchronous, and the store calls them in turns (store.ts).
  *
- * A write is decided by the leader, behind an applied entry of its own term: what earlier leaders left is decided then. It is answered
- * when its entry is applied here. A read is answered when a quorum has confirmed the leadership after it came, and everything that was
- * committed by then is applied.
+ * The leader evaluates a write only after it has applied an entry of its own term, because only then are the entries of earlier
+ * leaders known to be committed or lost. It replies when it has applied the write's entry (write/).
+ *
+ * The leader answers a read through ReadIndex: a quorum confirms its leadership after the read has arrived, and all entries that
+ * were committed by then are applied (read/).
  */
 import { assert } from '../base/assert.js';
 import type { Env } from '../base/env.js';
@@ -67,7 +70,7 @@ export interface RaftTimes {
   readonly tickMs: number;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** A region that nobody uses for so long rests (resting.ts); 0 or absent: none does. */
+  /** A region hibernates after this many idle ticks (lifecycle/hibernate.ts). 0 or absent disables hibernation. */
   readonly restTicks?: number | undefined;
 }
 
@@ -78,14 +81,14 @@ export interface PeerHost {
   readonly logShare: LogShare;
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
-  /** Of a cluster with a control plane. */
+  /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
-  /** Something has come for a replica outside of its turn. */
+  /** Asks the store to process the peer in its next turn. */
   readonly onWork: (peer: Peer) => void;
 }
 
 const NEWS_MS = 1000;
-/** From so much data in the log on it matters which entries somebody may need. */
+/** The leader proposes a new `keepFrom` only when the slowest follower has advanced by at least this many entries. */
 const KEEP_FROM_STEP = 100;
 
 /** Why the last Raft snapshot could not be installed, and the applied index of the replica at that time. */
@@ -101,7 +104,7 @@ export class Peer {
   readonly clock: RegionClock;
   readonly locks: RegionLocks;
   readonly traffic: TrafficMeter;
-  /** Store ids of members that the row does not know yet, by peer id. */
+  /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
   readonly #joined: Map<number, number>;
   readonly #host: PeerHost;
   readonly #known: KnownCommands;
@@ -123,12 +126,15 @@ export class Peer {
   #hibernateUntilMs: number;
   /** Ticks since the last request, proposal or message. */
   #idleTicks: number;
-  /** As RegionReadsHost has it. */
+  /** The engine's visible sequence number when `#region` was applied, or 0 if the engine also shows later entries. */
   #rowSeq: number;
-  /** When there may be news again, monotonic. */
+  /** The monotonic time before which `proposeMaintenance` does nothing. */
   #newsMs: number;
 
-  /** `from`: the replica of the region from which this one is split off now. */
+  /**
+   * `parent` is the peer from which a split is creating this region. The new peer inherits its deduplication table and recent
+   * changes.
+   */
   constructor(host: PeerHost, log: RegionLog, row: RegionRow, from?: Peer) {
     const { env, db, times } = host;
     this.#host = host;
@@ -179,7 +185,7 @@ export class Peer {
     this.#term = status.hardState.term;
   }
 
-  /** Who says the order of writes; undefined: the region itself. */
+  /** The source of timestamps for writes, or undefined if the region assigns its own. */
   get #timestamps(): StoreTimestamps | undefined {
     return isOrderedAlone(this.#region) ? undefined : this.#host.timestamps;
   }
@@ -312,14 +318,14 @@ export class Peer {
     return this.#role === STATE_LEADER;
   }
 
-  /** Is there something for the next turn? */
+  /** True if the peer needs a turn. */
   get hasWork(): boolean {
     if (this.#problem !== '') return false;
     if (this.#writes.hasWork || this.#reads.count > 0 || this.node.hasReady()) return true;
     return !this.isLeader && this.#changes.count > 0;
   }
 
-  /** It takes part in everything from now on. */
+  /** Ends hibernation, and restarts the count of idle ticks. */
   wake(): void {
     this.#hibernateUntilMs = 0;
     this.#idleTicks = 0;
@@ -392,12 +398,12 @@ export class Peer {
     this.#host.env.log.write('info', 'region has a leader', { region, term, store, isHere, peer });
   }
 
-  /** Has it applied the last entry of its log, which is this one? */
+  /** True if the log ends at `index`, and the peer has applied all of it. */
   hasAllUpTo(index: number): boolean {
     return this.#problem === '' && this.#region.applied === index && this.log.lastIndex() === index;
   }
 
-  /** Of a leader: has every member all that it has, and does nobody wait for anything? */
+  /** True if this leader may hibernate: all followers have caught up, and no request, lock or admin command is pending. */
   get isAtRest(): boolean {
     const { row, log } = this;
     const { learners, votersOutgoing } = row.members;
@@ -409,10 +415,10 @@ export class Peer {
     return leadTransferee === 0 && progress.all.every(({ match }) => match === row.applied);
   }
 
-  /** Takes a request; it is answered later, or at once. */
+  /** Queues a client request, or answers it at once with a stale read or a rejection. */
   handle(pending: PendingRequest): void {
     const { term, rangeVersion, call } = pending.request;
-    // Who only waits for changes does not keep it awake.
+    // A changefeed polls all the time, so it must not keep the region from hibernating.
     if (call.kind !== 'changes') this.wake();
     if (!this.isLeader && !this.#isInstallingSnapshot && this.#reads.answerPast(pending)) return;
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
@@ -430,9 +436,9 @@ export class Peer {
     }
   }
 
-  /** Takes a message of another member. */
+  /** Passes a Raft message to the core. */
   step(message: Message): void {
-    // That one answers what was said before it went to rest.
+    // A heartbeat response may answer the last heartbeat before hibernation, so it does not wake the leader.
     if (message.type !== MSG_HEARTBEAT_RESP) this.wake();
     this.#attempt(() => {
       this.node.step(message);
@@ -446,18 +452,21 @@ export class Peer {
     const nowMs = this.#host.env.clock.monotonicMs();
     this.traffic.tick(nowMs);
     this.#expire(nowMs);
-    // Transactions can come back when the order is that of all again.
+    // A region that fell back to local timestamps rejects cross-region transactions until it gets one from PD again.
     if (this.#order.isAlone && this.isLeader) this.#writes.wantTimestamp();
   }
 
-  /** Hands leadership over: this store cannot write. Who waits here asks the next leader, which knows what was done. */
+  /**
+   * Transfers leadership away, because this store cannot write. Waiting requests time out at once. Their clients retry at the
+   * next leader, whose deduplication table knows which writes were applied.
+   */
   stepAside(): void {
     if (!this.isLeader) return;
     this.#expire(Number.POSITIVE_INFINITY);
     const { progress, leadTransferee } = this.node.status();
     if (leadTransferee !== 0) return;
     const { voters } = this.#region.members;
-    // Who answers, and needs the least.
+    // Prefer an active follower, and among those the one with the longest log.
     const [next] = progress.all
       .filter(({ id }) => id !== this.#region.peerId && voters.includes(id))
       .sort((a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match);
@@ -467,14 +476,15 @@ export class Peer {
     });
   }
 
-  /** Is what `row` tells of in the log or in the engine already? */
+  /** True if the log or the engine already has everything that a snapshot with this metadata would bring. */
   has({ applied, appliedTerm, tie }: RegionRow): boolean {
-    // Behind the same tie nothing has changed; and once it has told others of it, its rows may be taken in at any moment.
+    // A merge source does not change after its prepare entry. Once this store has reported the source as ready, the target may
+    // take over the data at any moment, so a snapshot must not replace it.
     if (tie !== undefined && tie.index === this.#region.tie?.index) return true;
     return this.#region.applied >= applied || this.log.matches(applied, appliedTerm);
   }
 
-  /** Of a leader: a member has a whole copy now, or not. */
+  /** Tells the core of a leader whether a follower has installed the Raft snapshot that was sent to it. */
   reportCopy(peerId: number, isDone: boolean): void {
     if (!this.isLeader) return;
     this.attempt(() => {
@@ -482,17 +492,20 @@ export class Peer {
     });
   }
 
-  /** Where a member is that joined behind what is applied here, as its messages show. The row stays as its entries make it. */
+  /**
+   * Remembers the store of a peer whose message carries a newer conf version, so that this peer can reply. The region metadata is
+   * not touched, because only applied entries may change it.
+   */
   meet(peerId: number, storeId: number): void {
     this.#joined.set(peerId, storeId);
   }
 
-  /** Where a member is; 0: it is none, or nobody has said so yet. */
+  /** The store id of a peer, or 0 if that peer is unknown. */
   storeOf(peerId: number): number {
     return this.#region.stores.get(peerId) ?? this.#joined.get(peerId) ?? 0;
   }
 
-  /** What waits goes to the core: one entry, or a few, for all writes; one ReadIndex for all reads. */
+  /** Hands the queued requests to the core: all writes as one or a few entries, and all reads as one ReadIndex. */
   propose(): void {
     if (this.#problem !== '') return;
     if (!this.isLeader) {
@@ -501,7 +514,7 @@ export class Peer {
     }
     // After a restart, requests wait until other nodes have confirmed the time.
     if (!this.clock.isSet) return;
-    // What earlier leaders left is not decided before that.
+    // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#region.appliedTerm === this.#term) {
       this.#writes.propose();
       this.#changes.goOn();
@@ -509,7 +522,10 @@ export class Peer {
     this.#reads.askIndex();
   }
 
-  /** Of a leader, at every tick: has something come about that the others should know? At most once a second. */
+  /**
+   * Runs on a leader at every tick, and acts at most once a second. It proposes a new safe point, a new bound for log truncation,
+   * and a closed timestamp for stale reads, when these are due.
+   */
   tellNews(): void {
     const nowMs = this.#host.env.clock.monotonicMs();
     if (nowMs < this.#newsMs) return;
@@ -522,7 +538,7 @@ export class Peer {
     let keepFrom = 0;
     if (this.#host.logShare.isLong(log)) {
       const { progress } = this.node.status();
-      // Nobody is followed by a leader that has just been overruled.
+      // A leader that has just been deposed tracks no progress, and the minimum is then Infinity.
       const behind = Math.min(...progress.all.map(({ match }) => match));
       if (Number.isFinite(behind) && behind >= row.keepFrom + KEEP_FROM_STEP) keepFrom = behind + 1;
     }
@@ -530,39 +546,39 @@ export class Peer {
     if (this.#reads.hasPast(nowMs) && row.appliedTerm === this.#term) this.#writes.closePast();
   }
 
-  /** Of a leader: versions that an application wrote before a migration may go. Returns why not. */
+  /** Allows garbage collection of the versions that an application wrote before a migration. Returns a rejection, or undefined. */
   dropHistory(): Reply | undefined {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
-    // The first safe point that a region has says it, and leaves all versions for now.
+    // Any safe point clears `keepsHistory`. The value 1 does so without releasing a version yet.
     if (this.#region.keepsHistory) this.proposeNews(1, 0);
     return undefined;
   }
 
-  /** Of a leader: the region becomes two. Returns why not. */
+  /** Proposes a split. Returns a rejection, or undefined. */
   split(split: Split): Reply | undefined {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
     return this.#writes.split(split);
   }
 
-  /** Of a leader: a step of a merge. False: it is none, or cannot propose it now. */
+  /** Proposes a step of a merge. Returns false if this peer is not the leader, or cannot propose the step now. */
   merge(step: MergeStep): boolean {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return false;
     return this.#writes.merge(step);
   }
 
-  /** Its range is about to change, or another region decides about it: until then nothing else is proposed. */
+  /** True while a split is in flight or the region is a prepared merge source. The leader proposes nothing else meanwhile. */
   get isHeld(): boolean {
     return this.#writes.isSplitting || this.#region.tie !== undefined;
   }
 
-  /** Tries to lead at once. */
+  /** Starts an election without waiting for the election timeout. */
   campaign(): void {
     this.attempt(() => {
       this.node.campaign();
     });
   }
 
-  /** Lets all replicas know of a time, and of what may go. */
+  /** Proposes an entry that carries the leader's time, a safe point and a bound for log truncation. 0 leaves a value unchanged. */
   proposeNews(safePoint: number, keepFrom: number): void {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return;
     this.#writes.proposeNews(safePoint, keepFrom);
@@ -579,19 +595,22 @@ export class Peer {
     }
   }
 
-  /** The core wrote these into the log. */
+  /** Records the log indexes and terms that the core has assigned to the proposals. */
   place(entries: Entries): void {
     this.#proposals.place(entries);
   }
 
-  /** A quorum has confirmed reads. */
+  /** Records the read indexes that a quorum has confirmed. */
   confirm(states: readonly ReadState[]): void {
     this.#reads.confirm(states);
   }
 
   /**
-   * `entries` are applied, and `row` says so: both are visible in the engine. `taken`: replicas of regions that it has taken in, by their
-   * regions. `isLast`: and nothing later.
+   * Called by the applier when `entries` and the resulting metadata `region` are visible in the engine. Updates the in-memory
+   * state, and answers the requests that waited for these entries.
+   *
+   * `sources` has the peers of the regions that the entries merged into this one, by region id. `isLast` is false if the same
+   * engine batch also contains later entries of this region.
    */
   applied(
     entries: readonly Entry[],
@@ -603,7 +622,7 @@ export class Peer {
     assertAdvances(this.#region, row);
     const { rangeVersion, memberVersion, appliedTerm } = this.#region;
     this.#region = row;
-    // It knows by now who is none any more.
+    // The new metadata is the authority on membership again.
     if (row.memberVersion !== memberVersion) this.#joined.clear();
     this.#rowSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
     this.clock.hear(row.nowMs);
@@ -624,7 +643,7 @@ export class Peer {
     this.#changes.applied(decoded, row.rangeVersion !== rangeVersion);
   }
 
-  /** What the other region has told its clients holds here from now on, too. */
+  /** Takes over the in-memory state of a merge source, so that this region keeps the promises that the source made to its clients. */
   #takeIn(source: Peer): void {
     this.#known.takeIn(source.#known);
     this.locks.takeIn(source.locks);
@@ -633,7 +652,7 @@ export class Peer {
     this.#writes.beginAnew();
   }
 
-  /** Leadership is gone: what was not proposed is not done. */
+  /** Rejects all queued requests. The queued writes were never proposed, so clients can safely retry them. */
   #refuseAll(): void {
     this.#writes.refuseAll();
     this.#reads.refuseAll();
@@ -650,7 +669,7 @@ export class Peer {
     });
   }
 
-  /** The store stops: nobody is left without an answer. */
+  /** Stops the peer, and answers every request that still waits. */
   close(): void {
     this.#role = 0;
     this.#writes.refuseAll();
@@ -659,7 +678,7 @@ export class Peer {
     this.#changes.refuseAll();
   }
 
-  /** Calls the core. Anything else than a refusal makes the replica stop. */
+  /** Wakes the peer and runs a call into the Raft core. A rejection by the core is ignored; any other error stops the peer. */
   attempt(call: () => void): void {
     this.wake();
     this.#attempt(call);
@@ -690,7 +709,7 @@ export class Peer {
   }
 }
 
-/** The control plane may not know yet that an operator has to agree first. */
+/** PD's safe point for a region. It does not apply to a region that keeps its history, which PD may not have heard of yet. */
 function toldSafePoint({ keepsHistory }: RegionRow, { safePoint }: SafePoints): number {
   return keepsHistory ? 0 : safePoint;
 }

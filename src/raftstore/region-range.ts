@@ -1,4 +1,4 @@
-/** What lies in a region. Who asks for something else has to find out which regions there are by now. */
+/** Checks that a request fits the current range and epoch of its region. NOKV_EPOCH makes the client refresh its routes. */
 import { NokvError } from '../base/errors.js';
 import { isEmptyRange } from '../engine/key-range.js';
 import type { GetCall, ReadMoment, ScanCall, Unchanged } from '../rpc/messages/calls.js';
@@ -10,7 +10,7 @@ export function mustHoldKey(row: RegionRow, key: Uint8Array): void {
   if (!holdsKey(row, key)) throw elsewhere();
 }
 
-/** All of a range. @throws NokvError NOKV_EPOCH */
+/** Checks that the region contains the whole range. @throws NokvError NOKV_EPOCH */
 export function mustHold(row: RegionRow, range: Range): void {
   if (!holds(row, range)) throw elsewhere();
 }
@@ -39,7 +39,9 @@ const elsewhere = (): NokvError =>
   new NokvError('NOKV_EPOCH', 'Cannot answer: some of the rows are in another region');
 
 /**
- * One that is about to become part of another region neither reads nor writes: others may do so there already. @throws NokvError NOKV_BUSY
+ * Checks that the region is not a prepared merge source. Such a region serves neither reads nor writes, because the target may
+ * already serve its keys on other stores.
+ * @throws NokvError NOKV_BUSY
  */
 export function mustBeFree({ tie }: RegionRow): void {
   if (tie !== undefined) throw isTied(tie);
@@ -51,7 +53,8 @@ export function isTied({ regionId }: Tie): NokvError {
 }
 
 /**
- * A moment that a region has named means something to it, to those that were split off from it later, and to one that has taken it in.
+ * Checks that a read snapshot is valid in this region. A snapshot that a region issued from its own versions is valid only in
+ * that region, in the regions split off from it later, and in a region into which it was merged.
  * @throws NokvError NOKV_CHANGED
  */
 export function mustKnow({ regionId, parents }: RegionRow, at: ReadMoment): void {

@@ -1,13 +1,13 @@
-/** Answers of a store, and why it has none: in one shape, so that a client can decide by code and outcome. */
+/** Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and outcome. */
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
 import type { Answer, Failure, Result } from '../rpc/messages/calls.js';
 
-/** What a replica says of an answer; the store adds its clock. */
+/** A response without the fields that the request router adds: the store's clock, the leader and the term. */
 export type Reply = Omit<Answer, 'clockMs' | 'leaderStore' | 'term'>;
 
 const WRITTEN = found({ kind: 'write', unmet: -1 });
 
-/** Of a write whose entry is applied. `unmet`: as of NamedCommand. */
+/** The reply to a write whose entry is applied. `unmet` is the index of the first failed condition, or -1 if all held. */
 export function written(unmet: number): Reply {
   return unmet < 0 ? WRITTEN : found({ kind: 'write', unmet });
 }
@@ -16,7 +16,7 @@ export function found(result: Result): Reply {
   return { outcome: 'done', result, failure: undefined };
 }
 
-/** `outcome` none: nothing was done, and nothing will be. */
+/** An error reply. The default outcome, `none`, promises that the request had no effect and never will. */
 export function refused(
   code: NokvErrorCode,
   message: string,
@@ -26,14 +26,14 @@ export function refused(
   return { outcome, result: undefined, failure: { code, message, hint, isRetryable, details } };
 }
 
-/** Of an error that was thrown before anything was done. */
+/** Converts a thrown error to a reply. Unless the error has its own outcome, the reply says that the request had no effect. */
 export function refusedFor(error: unknown): Reply {
   if (!(error instanceof NokvError)) {
     const message = error instanceof Error ? error.message : String(error);
     return refused('NOKV_INVALID', message);
   }
   const { code, message, hint, retryable, details, outcome } = error;
-  // The same request would meet the same conflict.
+  // Resending the same request would hit the same conflict.
   const isRetryable = retryable && code !== 'NOKV_CONFLICT';
   return refused(code, message, { hint, isRetryable, details, outcome });
 }
@@ -51,13 +51,16 @@ export const EXPIRED = refused('NOKV_TIMEOUT', 'Cannot answer in time: no quorum
   isRetryable: true,
 });
 
-/** Also of a store that stops: asked again by the same name, the next leader knows. */
+/**
+ * The write was proposed, but timed out or its store stopped. A retry with the same request id is safe, because leaders
+ * deduplicate.
+ */
 export const EXPIRED_UNKNOWN = refused('NOKV_TIMEOUT', 'Cannot say in time whether it is written', {
   outcome: 'unknown',
   isRetryable: true,
 });
 
-/** The others go on without this store. */
+/** The store is shutting down. The client should retry at another store. */
 export const STOPPING = refused('NOKV_CLOSED', 'Cannot answer: the store stops', {
   hint: 'Ask another node, or start this one again',
   isRetryable: true,

@@ -347,14 +347,14 @@ export class Store implements StoreService {
     return this.regions.peers.values();
   }
 
-  /** Why it cannot write at the moment; '' when it can. It goes on by itself. */
+  /** Why the store temporarily cannot write, such as a full disk. Empty if it can. The store recovers without a restart. */
   get trouble(): string {
     if (this.syncer.isSilent) return DISK_SILENT;
     if (this.#logWriteError !== undefined) return this.#logWriteError;
     return this.#applier.stuckSinceMs === undefined ? '' : this.#applier.stuckBy;
   }
 
-  /** Why it has no replica; '' when it has one. */
+  /** The state of the first pending replica, for the health check. Empty if no replica is pending. */
   get idleness(): string {
     const [waiting] = this.regions.pending.values();
     return waiting === undefined ? '' : `${waiting.role}: ${waiting.problem}`;
@@ -401,9 +401,9 @@ export class Store implements StoreService {
     const peer =
       this.regions.peers.get(regionId) ??
       this.#joiner.createUninitializedPeer(regionId, message.to);
-    // For a former replica, or of one: an old message must not bring it back.
+    // Drop messages to an earlier replica on this store. Messages from a removed peer fail the check of the sender below.
     if (peer?.row.peerId !== message.to) return;
-    // It may have joined behind what is applied here.
+    // The sender may have joined through a configuration change that this replica has not applied yet.
     if (memberVersion > peer.row.memberVersion) peer.meet(message.from, fromStore);
     if (peer.storeOf(message.from) !== fromStore) return;
     if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
@@ -428,7 +428,7 @@ export class Store implements StoreService {
     return refused('NOKV_READ_ONLY', this.#failure, { isRetryable: true });
   }
 
-  /** Before it stops. */
+  /** Transfers the leadership of all regions to other stores, before a graceful shutdown. */
   handOver(): Promise<void> {
     return handOver({
       clock: this.#env.clock,
@@ -452,7 +452,7 @@ export class Store implements StoreService {
     this.#wake();
   }
 
-  /** A turn of the store comes with the next one of the event loop. */
+  /** Schedules a turn for the next iteration of the event loop, unless one is scheduled already. */
   #wake(): void {
     if (this.#isTurnScheduled || this.#isClosed) return;
     this.#isTurnScheduled = true;
@@ -466,7 +466,7 @@ export class Store implements StoreService {
     if (this.#isClosed || this.#failure !== '' || this.#truncator.isRotating) return;
     this.counters.turns++;
     try {
-      // What found no room comes before anything else.
+      // First retry a record whose write failed. If it fails again, no peer gets to add more.
       this.#log.write();
       const due = this.#due;
       this.#due = new Set();
@@ -501,12 +501,12 @@ export class Store implements StoreService {
     }
   }
 
-  /** Another one has taken its place, or is about to. */
+  /** False if the peer has been destroyed or replaced, or if a snapshot is being installed for it. */
   #isAtWork(peer: Peer): boolean {
     return !this.#installer.replaces(peer) && this.regions.isCurrent(peer);
   }
 
-  /** Nothing of it is on its way into the engine any more. */
+  /** Resolves when the applier has no more entries of the peer, or the store has closed. */
   async #drained(peer: Peer): Promise<void> {
     while (this.#applier.holds(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
   }
@@ -526,7 +526,7 @@ export class Store implements StoreService {
     this.#transport.send(storeId, { kind: 'raft', envelope });
   }
 
-  /** Entries, term and vote go into the record of this turn; what follows from them waits for its sync. */
+  /** Adds entries and hard state to the log record of this turn. The responses wait until that record is synced. */
   #append(peer: Peer, message: Message): void {
     const { log } = peer;
     const { entries, term, vote, commit, responses } = message;
@@ -549,7 +549,10 @@ export class Store implements StoreService {
     }
   }
 
-  /** The log takes nothing: it is tried again; meanwhile others must be able to lead. */
+  /**
+   * Handles a failed write to the Raft log. Later turns retry after a transient error, and meanwhile `#tick` gives leadership
+   * away.
+   */
   #onStuck(error: unknown): void {
     if (!(error instanceof NokvError) || !error.retryable) {
       this.#fail(error);
@@ -577,7 +580,7 @@ export class Store implements StoreService {
     this.#sender.tick();
     this.#receiver.tick();
     this.syncer.watch();
-    // Who cannot write neither campaigns nor leads.
+    // A store that cannot write must neither campaign nor lead.
     const isStuck = this.trouble !== '';
     this.#hibernation.tick();
     this.#clocks.tick();
@@ -605,7 +608,10 @@ export class Store implements StoreService {
     }
   }
 
-  /** Leaders tell what may go: versions that are old, and entries that every member has. */
+  /**
+   * Lets leaders advance configuration changes and safe points, reports to PD, and passes the garbage collection limit to the
+   * engine.
+   */
   #tellNews(): void {
     for (const peer of this.peers) {
       if (!peer.isLeader) continue;
@@ -628,7 +634,7 @@ export class Store implements StoreService {
     );
   }
 
-  /** Nobody can say what the disk holds, or a replica met what cannot be: nothing more is acknowledged until the next start. */
+  /** Stops the store until its next start, because the state of the disk is unknown or an invariant is broken. */
   #fail(error: unknown): void {
     if (this.#isClosed || this.#failure !== '') return;
     const message = error instanceof Error ? error.message : String(error);
@@ -638,7 +644,7 @@ export class Store implements StoreService {
     for (const peer of this.peers) peer.close();
   }
 
-  /** After `close`: what was under way has come to its end. */
+  /** Resolves when all background work has ended. Call it after `close`. */
   async idle(): Promise<void> {
     const isBusy = (): boolean =>
       this.syncer.isSyncing ||
@@ -651,7 +657,7 @@ export class Store implements StoreService {
     await this.#sender.close();
   }
 
-  /** Answers everybody, and leaves engine and log to their owner. Idempotent. */
+  /** Stops the store and answers all waiting requests. The engine and the Raft log stay open. Idempotent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

@@ -1,18 +1,18 @@
 /**
- * Where the other stores are, as this one knows now. It starts with what its operator wrote, then come the rows of its regions; a store
- * that says itself where it is counts more than both.
+ * The addresses of the other stores. The book starts with the configured addresses, and region metadata fills the gaps. An
+ * address that a store announces for itself overrides both.
  */
 import { isAddress } from '../../rpc/address.js';
 import type { StoreAddress } from '../../rpc/messages/calls.js';
 import type { Transport } from '../../rpc/services.js';
 
-/** Of whoever says that it is a store. */
+/** Bounds the book, because any caller may claim to be a store. */
 const STORES_MAX = 1000;
 
 export class AddressBook {
   readonly #transport: Transport;
   readonly #storeId: number;
-  /** By an operator: these belong to the cluster whatever happens. */
+  /** The ids of the configured stores. `list` always includes them. */
   readonly #given: ReadonlySet<number>;
   readonly #addresses: Map<number, string>;
 
@@ -23,7 +23,7 @@ export class AddressBook {
     this.#addresses = new Map(given);
   }
 
-  /** '': not known. */
+  /** Returns '' if the address is unknown. */
   addressOf(storeId: number): string {
     return this.#addresses.get(storeId) ?? '';
   }
@@ -32,12 +32,12 @@ export class AddressBook {
     return storeId !== this.#storeId && this.#transport.isConnected(storeId);
   }
 
-  /** Store ids. */
+  /** The ids of all other known stores. */
   get others(): readonly number[] {
     return [...this.#addresses.keys()].filter((id) => id !== this.#storeId);
   }
 
-  /** False: it is no address. */
+  /** Sets the address of a store and connects to it. Returns false if the address is invalid or the book is full. */
   learn(storeId: number, address: string): boolean {
     if (storeId === this.#storeId || address === this.addressOf(storeId)) return true;
     if (!isAddress(address) || this.#addresses.size >= STORES_MAX) return false;
@@ -46,14 +46,14 @@ export class AddressBook {
     return true;
   }
 
-  /** What a row says counts where nothing is known. */
+  /** Adds the addresses from region metadata for the stores that are still unknown. */
   fill(addresses: ReadonlyMap<number, string>): void {
     for (const [storeId, address] of addresses) {
       if (!this.#addresses.has(storeId)) this.learn(storeId, address);
     }
   }
 
-  /** For clients, the own one first. A store that was removed is left out when it is gone. */
+  /** The addresses for clients, with this store first. A store is listed if it is configured, is in `members`, or is connected. */
   list(members: ReadonlySet<number>): StoreAddress[] {
     const isOwn = (id: number): number => Number(id === this.#storeId);
     return [...this.#addresses]

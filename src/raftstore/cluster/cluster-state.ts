@@ -1,6 +1,6 @@
 /**
- * The rows that say who a node is: its store row and its copy of the cluster record. Changes run one at a time, and become visible
- * only when they are durable.
+ * The system rows that identify a node: its store row and its copy of the cluster record. Changes run one at a time, and become
+ * visible only when they are durable.
  */
 import { assert } from '../../base/assert.js';
 import type { Log } from '../../base/env.js';

@@ -1,4 +1,4 @@
-/** What stores and PD members do alike with the cluster records that reach them, from other nodes and from operators. */
+/** Handles the cluster records that other nodes and operators send. Stores and PD members share this code. */
 import type { Clock } from '../../base/env.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
 import type { Answer } from '../../rpc/messages/calls.js';

@@ -1,4 +1,4 @@
-/** Rows of a store and of its regions as they begin. Pure. */
+/** Builds the initial metadata of a store and its regions, and the engine operations that write metadata. Pure. */
 import type { BatchOperation } from '../../engine/batch.js';
 import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
@@ -10,10 +10,13 @@ import { encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../regi
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 
-/** The member version of a region that is as it was begun. */
+/** The conf version of a bootstrapped region before its first configuration change. */
 export const FIRST_MEMBERS = 1;
 
-/** The rows with which a store begins: itself, and a region that has drawn its peer id. `isJoining`: others have the region, or will. */
+/**
+ * The rows of a new store: the store row, a blank cluster record, and a random peer id for each region. With `isJoining` the
+ * replicas wait to be added, and take no part in a bootstrap.
+ */
 export function firstRows(
   store: StoreRow,
   random: { u32(): number },
@@ -41,7 +44,10 @@ export const recordPut = (row: RecordRow): BatchOperation =>
 export const rowPut = (row: RegionRow): BatchOperation =>
   systemPut(regionKey(row.regionId), encodeRegionRow(row));
 
-/** `memberVersion`: of the members from which the store was removed; 0: it was none. `tie`: of one that is to be split off. */
+/**
+ * The metadata of a replica that waits to be added. The conf version is the one at which an earlier replica was removed from this
+ * store, or 0. The last argument names the parent region if a split is to create this one.
+ */
 export function waitingRow(
   regionId: number,
   peerId: number,
@@ -79,7 +85,7 @@ export function emptyRow(regionId: number, peerId: number, ids: IdSet): RegionRo
   };
 }
 
-/** Every member writes the same one, but for its own id. */
+/** The metadata of a region at the end of its bootstrap. It is the same on all stores, except for `peerId`. */
 export function firstRow(
   regionId: number,
   peerId: number,

@@ -1,21 +1,24 @@
 /**
- * Regions that nobody uses rest: their replicas take no ticks and say nothing, so that a store can have very many of them. Any message or
- * request wakes a replica.
+ * Hibernation: the peers of an idle region take no ticks and send no heartbeats, so that a store can hold very many regions.
  *
- * A leader rests when all members have all that it has, and tells them so. It tells it again now and then, and its store says meanwhile
- * that it is there. A follower that misses either wakes up: then it hears of its leader within an election timeout, or looks for another
- * one.
+ * 1. A leader hibernates when it has been idle for a while and all followers have caught up. It sends each follower a hibernate
+ * message with its term and last index, and repeats that message every 20 s.
+ * 2. A follower hibernates if it has the same term, and has applied exactly that index.
+ * 3. In place of per-region heartbeats, the leader's store sends one keepalive message per heartbeat interval to each follower's
+ * store.
+ * 4. Any request or Raft message wakes a peer. A follower also wakes if the leader's store falls silent, or if the hibernate
+ * message is not repeated. It then hears from its leader within an election timeout, or starts an election.
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
 import type { RestNote } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
-/** Between two times that a leader tells it. */
+/** The interval at which a leader repeats its hibernate message. */
 const TOLD_MS = 20_000;
-/** A follower that has not been told again wakes up. */
+/** A follower wakes if the hibernate message is not repeated within this time. */
 const REST_MS_MAX = 65_000;
-/** One that cannot rest yet is asked again after so many ticks. */
+/** If an idle leader cannot hibernate yet, it is checked again after this many ticks. */
 const AGAIN_TICKS = 10;
 
 export interface RestingHost {
@@ -26,14 +29,14 @@ export interface RestingHost {
 
 export class Resting {
   readonly #host: RestingHost;
-  /** When a store was last heard. */
+  /** The monotonic time of the last message from each store. */
   readonly #heardMs: Map<number, number>;
-  /** Stores with followers that rest, of leaders here. */
+  /** The stores with hibernating followers of local leaders. They get the next keepalive. */
   #followers: Set<number>;
   #ticks: number;
-  /** Of this tick. */
+  /** The monotonic time of the current tick. */
   #nowMs: number;
-  /** At some ticks it is found out anew which stores have followers that rest. */
+  /** True during a tick that has sent the keepalives. `shouldSkipTick` then rebuilds `#followerStores`. */
   #isCounting: boolean;
 
   constructor(host: RestingHost) {
@@ -45,19 +48,19 @@ export class Resting {
     this.#isCounting = false;
   }
 
-  /** A store has said something. */
+  /** Records that a message has arrived from a store. */
   heard(storeId: number): void {
     this.#heardMs.set(storeId, this.#host.clock.monotonicMs());
   }
 
-  /** What the leader of `peer` says. */
+  /** Handles a hibernate message. A keepalive has region id 0, and so no peer. */
   hear(fromStore: number, { term, index }: RestNote, peer: Peer | undefined): void {
     if (peer === undefined || peer.isLeader || peer.term !== term) return;
     const isMeant = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
     if (isMeant) peer.hibernateUntil(this.#host.clock.monotonicMs() + REST_MS_MAX);
   }
 
-  /** Before the replicas have theirs. */
+  /** Sends the keepalives when they are due. The store calls this before it ticks the peers. */
   tick(): void {
     const { clock, transport, times } = this.#host;
     this.#nowMs = clock.monotonicMs();
@@ -68,7 +71,7 @@ export class Resting {
     this.#followers = new Set();
   }
 
-  /** At a tick: does the replica rest on, or from now on? */
+  /** Returns true if the peer hibernates during this tick. Starts, renews or ends its hibernation as needed. */
   keeps(peer: Peer): boolean {
     const nowMs = this.#nowMs;
     if (!peer.isLeader) {

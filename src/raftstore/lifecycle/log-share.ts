@@ -1,15 +1,15 @@
 /**
- * How much of its raft log each region of a store may keep: all of them share the limits of the store, for a start reads it all, and it
- * takes room. Below the limits none has to give up anything.
+ * The size budget of the Raft log. The limits apply to the whole store, because the log takes disk space and is read in full at
+ * startup. While the store is below its limits no region is truncated. Above them, each region gets an equal share.
  */
 import { GIB, MIB } from '../../base/limits.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 
-/** Bytes of data, of all regions of a store together. */
+/** Limits on the bytes of entry data of all regions of a store together. */
 export interface LogLimits {
-  /** Kept for members that are a little behind. */
+  /** The amount of log that is kept for followers that lag a little. Truncation starts at twice this size. */
   readonly keptBytes: number;
-  /** Kept for members that are down: one that is further behind gets a whole copy. */
+  /** The amount of log that is kept for followers that are down. A follower that lags further needs a Raft snapshot. */
   readonly keptBytesMax: number;
 }
 
@@ -26,7 +26,7 @@ export class LogShare {
     this.#bytes = 0;
   }
 
-  /** Looks how much there is now. */
+  /** Recomputes the number of regions and the total size. */
   refresh(logs: Iterable<RegionLog>): void {
     let [regions, bytes] = [0, 0];
     for (const { dataBytes } of logs) {
@@ -37,18 +37,18 @@ export class LogShare {
     this.#bytes = bytes;
   }
 
-  /** Of each region, about. */
+  /** Each region's share of `keptBytes`. */
   get bytesEach(): number {
     return this.#limits.keptBytes / this.#regions;
   }
 
-  /** Should the region know how far all of its members are? */
+  /** True if the log is near truncation, so that its leader should publish how far the slowest follower is. */
   isLong({ dataBytes }: RegionLog): boolean {
     const { keptBytes } = this.#limits;
     return this.#bytes > keptBytes && dataBytes > keptBytes / this.#regions;
   }
 
-  /** The last entry that need not be kept; `keepFrom`: the first one that some member may lack. */
+  /** The index through which the log may be truncated, or 0. `keepFrom` is the first index that some follower may lack. */
   truncationOf(log: RegionLog, keepFrom: number): number {
     const { keptBytes, keptBytesMax } = this.#limits;
     const share = keptBytes / this.#regions;

@@ -1,6 +1,6 @@
 /**
- * Syncs the raft log of a store, one sync at a time, and hands on the acknowledgements that wait for it: neither a vote nor an entry is
- * acknowledged before its record is synced here.
+ * Group commit for the Raft log. The syncer runs one sync at a time, and holds back the responses of the peers until the log
+ * record that they depend on is durable. A peer must not acknowledge a vote or an entry before that.
  */
 import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { Clock } from '../../base/env.js';
@@ -11,40 +11,40 @@ import type { Peer } from '../peer.js';
 export interface LogSyncerHost {
   readonly clock: Clock;
   readonly log: RaftLog;
-  /** What the peer has acknowledged may go. */
+  /** Delivers responses whose record is durable. */
   respond(peer: Peer, responses: readonly Message[]): void;
-  /** Something has come for the next turn. */
+  /** Schedules a turn of the store. */
   wake(): void;
-  /** Of a sync: nobody can say what the disk holds. */
+  /** A sync has failed, so the contents of the log on disk are unknown. */
   onFailure(error: unknown): void;
   onSilence(ms: number): void;
 }
 
-/** Acknowledgements that wait for a record to be synced. */
+/** Responses that wait for a log record to be synced. */
 interface Unsynced {
   readonly peer: Peer;
   readonly responses: readonly Message[];
-  /** Number of the record. */
+  /** The number of that record. */
   readonly record: number;
 }
 
-/** A sync that takes longer comes from a disk that is as good as gone. */
+/** If a sync takes longer than this, the disk counts as hung. */
 const SYNC_MS_MAX = 3_000;
 
 export class LogSyncer {
   readonly #host: LogSyncerHost;
   #unsynced: Unsynced[];
-  /** The last record whose sync somebody waits for. */
+  /** The number of the last record that must be synced. */
   #neededRecord: number;
   isSyncing: boolean;
-  /** Since when, by the monotonic clock. */
+  /** The monotonic time at which the running sync started. */
   #sinceMs: number;
-  /** A sync takes so long that others must lead. */
+  /** True while a sync hangs. The store then gives its leaderships away. */
   isSilent: boolean;
   #isClosed: boolean;
-  /** Begun so far. */
+  /** The number of syncs started so far. */
   syncs: number;
-  /** Of those that have ended. */
+  /** The durations of the completed syncs. */
   readonly times: DurationHistogram;
 
   constructor(host: LogSyncerHost) {
@@ -59,9 +59,12 @@ export class LogSyncer {
     this.times = new DurationHistogram();
   }
 
-  /** The record in the making has something for `peer`. `isNeeded`: entries, a term or a vote, which must be durable. */
+  /**
+   * Queues responses that depend on the record under construction. `needsSync` says that the peer added entries, a term or a
+   * vote.
+   */
   expect(peer: Peer, responses: readonly Message[], isNeeded: boolean): void {
-    // A commit index alone need not be durable; but what was written before it must be.
+    // A new commit index alone needs no sync, but its responses still wait for the earlier records that do.
     if (isNeeded) this.#neededRecord = this.#host.log.written + 1;
     if (responses.length > 0) this.#unsynced.push({ peer, responses, record: this.#neededRecord });
   }
@@ -69,7 +72,7 @@ export class LogSyncer {
   sync(): void {
     const { clock, log, wake, onFailure } = this.#host;
     this.#answer();
-    // A record that finds no room is not there to be synced.
+    // The needed record may not have been written yet, if the disk is full.
     const due = Math.min(this.#neededRecord, log.written);
     if (this.isSyncing || due <= log.synced) return;
     this.isSyncing = true;
@@ -81,7 +84,7 @@ export class LogSyncer {
       this.times.record(clock.monotonicMs() - this.#sinceMs);
       this.#answer();
       wake();
-      // Records that came meanwhile need not wait for a turn.
+      // Records that were written during this sync need not wait for the next turn.
       if (!this.#isClosed) this.sync();
     }, onFailure);
   }
@@ -96,7 +99,10 @@ export class LogSyncer {
     this.#host.wake();
   }
 
-  /** At every tick. A disk that hangs reports no error: its store would go on to lead, and acknowledge nothing. */
+  /**
+   * Checks at every tick for a hung sync. A hung disk reports no error, so the store would keep leading without committing
+   * anything.
+   */
   watch(): void {
     if (!this.isSyncing || this.isSilent) return;
     const ms = this.#host.clock.monotonicMs() - this.#sinceMs;
@@ -105,7 +111,7 @@ export class LogSyncer {
     this.#host.onSilence(ms);
   }
 
-  /** Nothing new is begun. */
+  /** Keeps a completed sync from starting the next one. */
   close(): void {
     this.#isClosed = true;
   }

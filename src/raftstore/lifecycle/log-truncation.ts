@@ -1,6 +1,13 @@
 /**
- * Keeps the raft log of a store short: new segments, truncation, removal of old ones. Every replica truncates for itself, and only what
- * is applied and durable in the engine; what a member that is behind may still need stays, up to a stated size.
+ * Raft log truncation: keeps the log of a store within the budget of log-share.ts.
+ *
+ * 1. When a region's log grows long, its leader proposes `keepFrom`, the first index that some follower still lacks (peer.ts).
+ * 2. Each replica decides for itself how far to truncate. It keeps the entries from `keepFrom` on, unless the store exceeds its
+ * hard limit.
+ * 3. The store syncs the engine first, because it may truncate only entries whose effects are durable there.
+ * 4. The log deletes the segments that no region needs.
+ *
+ * This file also starts a new segment when the current one is full.
  */
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { LogPosition } from '../../log/record-log.js';
@@ -15,11 +22,11 @@ export class LogKeeper {
   readonly #log: RaftLog;
   readonly #share: LogShare;
   readonly #isNeeded: (peer: Peer) => boolean;
-  /** A segment is being changed: nothing may be written. */
+  /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
   isRotating: boolean;
   #isTidying: boolean;
 
-  /** `isNeeded`: what the replica has of its log must stay for a while. */
+  /** `isPinned` reports whether a peer's log must not be truncated now, as during a snapshot transfer. */
   constructor(
     db: ClusterDb,
     log: RaftLog,
@@ -34,12 +41,12 @@ export class LogKeeper {
     this.#isTidying = false;
   }
 
-  /** The engine knows from now on that the log reaches to there. @throws IoError */
+  /** Records durably in the engine that the log reaches this position, so that a restart detects a shorter log. @throws IoError */
   async keepPosition(position: LogPosition): Promise<void> {
     await this.#db.db.commit([systemPut(LOG_KEY, encodeLogRow(position))], 'disk');
   }
 
-  /** Begins another segment when this one is full. Nothing may be written until it resolves. @throws IoError */
+  /** Starts a new segment. The store must not write to the log until this resolves. @throws IoError */
   async rotate(): Promise<void> {
     this.isRotating = true;
     try {
@@ -57,7 +64,7 @@ export class LogKeeper {
     return this.#log.isSegmentFull && !this.#isTidying && !this.isRotating;
   }
 
-  /** Truncates what may go, and removes segments that nothing needs. Comes to nothing while another call is under way. @throws IoError */
+  /** Truncates the logs that are too long, and deletes unneeded segments. Does nothing while an earlier call runs. @throws IoError */
   async tidy(peers: Iterable<Peer>): Promise<void> {
     if (this.#isTidying || this.isRotating) return;
     const all = [...peers];
@@ -75,11 +82,11 @@ export class LogKeeper {
 
   async #truncate(due: readonly Peer[]): Promise<void> {
     const applied = new Map(due.map((peer) => [peer, peer.row.applied]));
-    // What is applied by now is durable after it.
+    // The sync makes everything up to the applied indexes above durable.
     await this.#db.db.sync();
     if (this.isRotating) return;
     for (const [peer, through] of applied) {
-      // Another region has taken it in meanwhile.
+      // The region may have been merged away during the sync.
       if (!this.#log.knows(peer.regionId)) continue;
       const index = Math.min(through, this.#truncationOf(peer));
       this.#log.truncate(peer.regionId, index);
@@ -87,7 +94,7 @@ export class LogKeeper {
     this.#log.write();
   }
 
-  /** The last entry that need not be kept. */
+  /** The index through which the peer's log may be truncated, or 0. */
   #truncationOf(peer: Peer): number {
     return this.#isNeeded(peer) ? 0 : this.#share.truncationOf(peer.log, peer.row.keepFrom);
   }

@@ -1,6 +1,8 @@
 /**
- * Opens a workdir as a store of a cluster: engine, raft log, regions, in this order. A workdir becomes a member once, when it is told to;
- * an empty one is never taken for a first start, because it may be a lost disk.
+ * Opens a workdir as a store of a cluster: first the engine, then the Raft log, then the replicas.
+ *
+ * An empty workdir becomes a store only with `--init` or `--join`. Without them it is rejected, because it may be the replacement
+ * of a lost disk, and a store that has forgotten its votes must not pass for a new one.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -36,19 +38,19 @@ import type { Regions } from '../regions.js';
 import { Store, type StoreOptions } from '../store.js';
 
 export interface OpenStoreOptions extends StoreOptions {
-  /** Store ids of the members of the region that covers all keys. */
+  /** The store ids of the replicas of a cluster that starts with a single region. */
   readonly members: readonly number[];
-  /** Those with which the cluster begins, in its place. */
+  /** The regions with which the cluster starts. If present, `members` is ignored. */
   readonly regions?: readonly FirstRegion[] | undefined;
-  /** An empty workdir becomes a member. */
+  /** Initializes an empty workdir, and takes part in the bootstrap of a new cluster (`--init`). */
   readonly isFirstStart: boolean;
-  /** It does, and waits for a cluster that adds it: alone it begins nothing. */
+  /** Initializes an empty workdir, and waits until an existing cluster adds replicas to it (`--join`). */
   readonly isJoining?: boolean | undefined;
   /** A PD member takes the cluster record from the stores, and never creates one. */
   readonly isPdMember?: boolean | undefined;
   readonly engine?: OpenOptions | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
-  /** Those in which the workdir may be. Default: that of a replica. */
+  /** The workdir modes that are accepted. Defaults to the modes of a cluster store. */
   readonly modes?: readonly string[] | undefined;
 }
 
@@ -84,7 +86,7 @@ export async function openStore(
     const position = db.reader.get(FAMILY_SYSTEM, LOG_KEY, 1);
     const synced = position === undefined ? undefined : decodeLogRow(position, workdir);
     log = RaftLog.open(env, workdir, synced, options.raftLog ?? DEFAULT_RAFT_LOG_OPTIONS);
-    // The new segment is known before anything is written to it.
+    // Opening the log has started a new segment. The engine must record that segment before anything is written to it.
     await db.db.commit([systemPut(LOG_KEY, encodeLogRow(log.position))], 'disk');
     transport.clusterId = cluster.store.clusterId;
     const firstRegions = firstRegionsOf(options);
@@ -133,7 +135,7 @@ const EMPTY_MEMBER_HINT =
 function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
   const { fs } = env;
   if (hasMode(fs, workdir)) return;
-  // A standalone database: opening it says so.
+  // This is a standalone database. Opening the engine reports that with the right error.
   if (hasDatabase(fs, workdir)) return;
   const files = fs.stat(workdir) === undefined ? [] : fs.list(workdir);
   if (files.some((name) => name !== MODE_TEMP_NAME)) {
@@ -153,7 +155,7 @@ function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
   writeMode(fs, workdir, { mode: CLUSTER, clusterId, storeId });
 }
 
-/** Who this store is: as it was written once. */
+/** Reads the store row and checks it against the options. At the first start, writes the initial rows instead. */
 async function storeRow(
   env: Env,
   db: ClusterDb,

@@ -1,6 +1,8 @@
 /**
- * Rows that belong to no region of the store any more: those of replicas that have left. They take room, so they go. Nothing is written
- * where no region is, and a copy of one that comes waits until the range is clear.
+ * Deletes orphaned data: keys in the engine that lie in no live region of this store, such as those of a removed replica.
+ *
+ * The cleaner finds the gaps between the live regions, and deletes the data in one gap at a time. That is safe because no Raft
+ * entry writes outside a live region, and because a snapshot for an overlapping range waits until the deletion has finished.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Log } from '../../base/env.js';
@@ -14,26 +16,26 @@ export interface UnownedRowsHost {
   readonly db: ClusterDb;
   readonly log: Log;
   readonly regions: Regions;
-  /** Does somebody replace rows? */
+  /** True while a Raft snapshot is being installed. */
   isInstalling(): boolean;
 }
 
-/** A store that gives many regions away clears them together. */
+/** The delay before a scan, so that a store that gives many regions away deletes their data together. */
 const PATIENCE_TICKS = 50;
-/** What was in memory then may be on the disk by now. */
+/** The interval of the periodic scan. It finds data that was still in a memtable during an earlier scan. */
 const AGAIN_TICKS = 3_000;
 
 export class UnownedRows {
   readonly #host: UnownedRowsHost;
-  /** Until somebody looks. */
+  /** Ticks until the next scan. */
   #ticksLeft: number;
-  /** Since a replica has left: sizes are about right, and may say that there is something still. */
+  /** The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them. */
   #cleared: readonly Range[];
   #clearing: Range | undefined;
 
   constructor(host: UnownedRowsHost) {
     this.#host = host;
-    // An earlier process may have left some.
+    // An earlier process may have left orphaned data behind.
     this.#ticksLeft = PATIENCE_TICKS;
     this.#cleared = [];
     this.#clearing = undefined;
@@ -43,13 +45,13 @@ export class UnownedRows {
     return this.#clearing !== undefined;
   }
 
-  /** A replica has left. */
+  /** Schedules a scan, because a replica has been destroyed. */
   look(): void {
     this.#cleared = [];
     this.#ticksLeft = PATIENCE_TICKS;
   }
 
-  /** Is the range of this region, or a part of it, being cleared? */
+  /** True if data in this range is being deleted. */
   holds(row: Range): boolean {
     return this.#clearing !== undefined && overlaps(this.#clearing, row);
   }
@@ -58,7 +60,7 @@ export class UnownedRows {
     if (this.isClearing || --this.#ticksLeft > 0) return;
     this.#ticksLeft = AGAIN_TICKS;
     const { regions, isInstalling } = this.#host;
-    // A region that begins has no range yet.
+    // A bootstrapping region has no range yet, so its range would look like a gap.
     const isBeginning = [...regions.pending.values()].some(({ problem }) => problem !== LATE);
     if (isInstalling() || isBeginning) {
       this.#ticksLeft = PATIENCE_TICKS;
@@ -86,7 +88,7 @@ export class UnownedRows {
       await db.installRows(range.start, range.end, [], []);
       log.write('info', 'rows of regions that have left are cleared');
       this.#cleared = [...this.#cleared, range];
-      // There may be more.
+      // Look for another gap at the next tick.
       this.#ticksLeft = 1;
     } catch (error) {
       if (!hasCode(error, 'NOKV_CLOSED')) {
@@ -109,11 +111,11 @@ const isSame = (a: Range, b: Range): boolean =>
 
 const NO_KEY = new Uint8Array(0);
 
-/** Where none of them is. */
+/** The parts of the key space that none of the ranges covers, in key order. */
 export function gapsBetween(ranges: readonly Range[]): readonly Range[] {
   const sorted = [...ranges].sort((a, b) => compareArrays(a.start ?? NO_KEY, b.start ?? NO_KEY));
   const gaps: Range[] = [];
-  /** Everything below it has an owner. */
+  /** All keys below this one have been accounted for. Undefined stands for the end of the key space. */
   let from: Uint8Array | undefined = NO_KEY;
   for (const { start = NO_KEY, end } of sorted) {
     if (from === undefined) break;
@@ -121,6 +123,6 @@ export function gapsBetween(ranges: readonly Range[]): readonly Range[] {
     from = end === undefined || compareArrays(end, from) > 0 ? end : from;
   }
   if (from !== undefined) gaps.push({ start: from, end: undefined });
-  // The first key of all is no bound.
+  // A range that starts at the first key has no lower bound.
   return gaps.map(({ start, end }) => ({ start: start === NO_KEY ? undefined : start, end }));
 }

@@ -1,7 +1,9 @@
 /**
- * Changes of the members of a region: entries of its log. Their context has all members with their stores, and where those are reached as
- * far as the leader knows; and who is about to leave. So every replica knows it, also one that comes later, and the next leader goes on.
- * Pure.
+ * The effect of a configuration change on region metadata, and the encoding of the change's context. admin/conf-change.ts
+ * describes the whole operation. Pure.
+ *
+ * The context lists all peers with their stores and addresses, and the peers that are being removed. So every replica can reach
+ * all peers, and a new leader can finish a replacement that its predecessor started.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -9,11 +11,11 @@ import { RaftError } from '../../base/errors.js';
 import type { AnyConfChange, ConfState } from '../../raft/core/index.js';
 import { readLeaving, type RegionRow, writeLeaving } from './metadata.js';
 
-/** Where a member is. */
+/** The store and address of a peer. */
 export interface MemberPlace {
   readonly peerId: number;
   readonly storeId: number;
-  /** '': not known. */
+  /** Empty if the leader does not know the address. */
   readonly address: string;
 }
 
@@ -36,7 +38,10 @@ export function encodeContext({ places, leaving }: ChangeContext): Uint8Array {
   return writer.copy();
 }
 
-/** undefined: the core leaves a joint configuration by itself, and knows of none. @throws RaftError for anything else */
+/**
+ * Returns undefined for the empty context with which the Raft core leaves a joint configuration. @throws RaftError for invalid
+ * bytes
+ */
 function decodeContext(context: Uint8Array): ChangeContext | undefined {
   if (context.length === 0) return undefined;
   const reader = new ByteReader(context, 0, context.length);
@@ -45,13 +50,16 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
     const [peerId, storeId] = [reader.read(), reader.read()];
     places.push({ peerId, storeId, address: new TextDecoder().decode(reader.sized()) });
   }
-  // Entries of older versions end here.
+  // Entries that older releases wrote end here.
   const leaving = reader.isDone ? new Map<number, number>() : readLeaving(reader);
   if (reader.isDone) return { places, leaving };
   throw new RaftError('failed', 'a change of members does not decode');
 }
 
-/** The row behind the change. `members`: as the core has them now. @throws RaftError when the change does not say where one is */
+/**
+ * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a peer is
+ * unknown
+ */
 export function changedRow(row: RegionRow, change: AnyConfChange, members: ConfState): RegionRow {
   const { voters, learners, votersOutgoing, learnersNext } = members;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
@@ -81,7 +89,7 @@ export function changedRow(row: RegionRow, change: AnyConfChange, members: ConfS
   };
 }
 
-/** Who would have taken the place of a voter, and is no member any more, leaves it there. */
+/** Drops the removals that are finished, and cancels the removal of a voter whose replacement has itself been removed. */
 function stillLeaving(
   leaving: RegionRow['leaving'],
   { learners }: ConfState,

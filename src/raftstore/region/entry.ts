@@ -1,11 +1,13 @@
 /**
- * What an entry of a region's raft log says: plain changes of rows, decided by the leader, so that replicas cannot drift apart by
- * clock or build. Page: docs/internals/formats/cluster-rows.md.
+ * The payload of a Raft entry of a region, and its encoding (docs/internals/formats/cluster-rows.md).
  *
- *   format, kind, range version, version of its rows, time, safe point, keep-from, names of commands with their answers, what becomes of
- *   the range, rows, refused timestamps
+ * The leader evaluates conditions, locks and TTLs before it proposes, and the entry carries only the resulting puts and deletes.
+ * Replicas therefore cannot diverge because their clocks or builds differ.
  *
- * An entry of another format or kind stops the replica; it is never skipped.
+ *   format, kind, epoch version, data version, time, safe point, keep-from, request ids with their results,
+ *   split or merge step, operations, rejected timestamps, closed timestamp
+ *
+ * A replica that meets an unknown format or kind stops. It never skips the entry.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -17,51 +19,49 @@ import { decodeRegionRow, encodeRegionRow, type RefusedTimestamps } from './meta
 import type { Split } from './split.js';
 
 const FORMAT = 1;
-/** Changes of rows, and of what the region row keeps beside them. */
+/** The entry writes data, or only updates the apply state. */
 const KIND_ROWS = 1;
-/** The region becomes two. */
 const KIND_SPLIT = 2;
-/** A step on the way to one region out of two. */
 const KIND_MERGE = 3;
 const KIND_MAX = KIND_MERGE;
-/** By their numbers in an entry. */
+/** The position in this list is the step's code in an entry. */
 const MERGE_STEPS: readonly MergeStep['kind'][] = ['tie', 'take', 'raise'];
-/** Added to the kind of a row whose version is not that of the entry. */
+/** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
 const OWN_VERSION = 0x80;
 
-/** What a command was told; a name that is seen again gets the same answer. */
+/** The request id of a write and its result, for the deduplication table. A retry with the same id gets the same result. */
 export interface NamedCommand {
   readonly client: number;
   readonly number: number;
-  /** The position of the first condition that did not hold, so that nothing was changed; -1: it was done. */
+  /** The index of the first condition that failed, in which case nothing was written. -1 if the write was done. */
   readonly unmet: number;
 }
 
 export interface RegionEntry {
-  /** Of the region when the leader decided; when it has changed by the time of applying, the entry has no effect. */
+  /** The epoch version when the leader proposed the entry. If the version differs at apply time, the entry has no effect. */
   readonly rangeVersion: number;
-  /** Of all its rows. */
+  /** The default MVCC version of the operations. */
   readonly version: number;
-  /** The leader's, wall milliseconds. */
+  /** The leader's wall time in milliseconds. */
   readonly timeMs: number;
-  /** 0: as it was. */
+  /** The new safe point, or 0 for no change. */
   readonly safePoint: number;
-  /** 0: as it was. */
+  /** The new bound for log truncation, or 0 for no change. */
   readonly keepFrom: number;
   readonly commands: readonly NamedCommand[];
-  /** Rows of a transaction over several regions have the version of its commit, the others that of the entry. */
+  /** The writes of a cross-region transaction have its `commitTs` as their version. Other writes have the entry's version. */
   readonly operations: readonly BatchOperation[];
-  /** As the region row has it from then on; undefined: as it was. */
+  /** The new interval of rejected timestamps, or undefined for no change. */
   readonly refused?: RefusedTimestamps | undefined;
-  /** Nothing more is written at versions up to this one; absent: it does not say. */
+  /** A closed timestamp: the leader will assign no more versions at or below it. */
   readonly closed?: number | undefined;
-  /** The region becomes two; the entry has no rows. */
+  /** A split. Such an entry has no operations. */
   readonly split?: Split | undefined;
-  /** Likewise without rows. */
+  /** A merge step. Such an entry has no operations. */
   readonly merge?: MergeStep | undefined;
 }
 
-/** Owned by the caller: the log keeps it. */
+/** Returns a new buffer, which the Raft log may retain. */
 export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
   const writer = new ByteWriter(sizeMost(entry));
   writer.u8(FORMAT);
@@ -151,7 +151,7 @@ function sizeMost(entry: RegionEntry): number {
 
 const NO_VALUE = new Uint8Array(0);
 
-/** Keys and values are windows onto `bytes`. `where` names the entry. @throws FormatError, CorruptionError */
+/** The decoded keys and values are views of `bytes`. `where` names the entry in errors. @throws FormatError, CorruptionError */
 export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const { kind: entryKind, ...head } = decodeHead(reader, where);
@@ -187,7 +187,7 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
   };
 }
 
-/** The names alone: for the list of those that a restarted replica knows. @throws FormatError, CorruptionError */
+/** Decodes only the request ids, to rebuild the deduplication table after a restart. @throws FormatError, CorruptionError */
 export function decodeCommands(bytes: Uint8Array, where: string): readonly NamedCommand[] {
   return decodeHead(new ByteReader(bytes, 0, bytes.length), where).commands;
 }

@@ -1,21 +1,21 @@
-/** A region as a new cluster begins with it. */
+/** A region that a new cluster starts with. */
 export interface FirstRegion {
   readonly regionId: number;
-  /** User keys [start, end); undefined: no bound. */
+  /** The range [start, end) of user keys. Undefined means no bound. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-  /** Store ids. */
+  /** The store ids of its replicas. */
   readonly members: readonly number[];
 }
 
-/** The region that covers all keys, when there is only one. */
+/** The id of the region that covers all keys in a cluster with a single region. */
 export const WHOLE_REGION = 1;
 
 export function wholeRegion(members: readonly number[]): FirstRegion {
   return { regionId: WHOLE_REGION, start: undefined, end: undefined, members };
 }
 
-/** Ids of those of which a store has a replica, or, when it has none, of the one that it waits for. */
+/** The ids of the initial regions with a replica on this store. A spare store gets the first region, and waits to be added to it. */
 export function regionsOfStore(regions: readonly FirstRegion[], storeId: number): number[] {
   const own = regions.filter(({ members }) => members.includes(storeId));
   return (own.length > 0 ? own : regions.slice(0, 1)).map(({ regionId }) => regionId);

@@ -1,14 +1,15 @@
 /**
- * How the members of a new region agree on their peer ids, which each of them has drawn. Pure.
+ * The agreement by which the stores of a bootstrapping region learn each other's random peer ids. lifecycle/bootstrap.ts runs it.
+ * Pure.
  *
- *   1. Each keeps, durably, the first full set of ids that it hears, its own included, and tells it.
- *   2. When all have told the same set, each writes the same region row.
+ * 1. Each store persists the first complete set of ids that it hears, including its own, and broadcasts that set.
+ * 2. When all stores have broadcast the same set, each writes the same region metadata.
  *
- * A member that loses its disk meanwhile draws a new id: then no set of all is the same, and nobody starts with a member that forgot
- * what it had acknowledged. One that loses it later hears a set that names its old id: it is no member any more.
+ * A store that loses its disk during the agreement draws a new id. The sets then differ, so the region does not start with a peer
+ * that has forgotten what it acknowledged. A store that loses its disk later hears a set with its old id, and is refused.
  */
 
-/** What is said of a store for which `isLate` holds. */
+/** The status text of a replica for which `isLate` is true. */
 export const LATE =
   'Waits to be added to the members: by the control plane, or with nokv regions add-peer';
 
@@ -16,26 +17,26 @@ export const LATE =
 export type IdSet = ReadonlyMap<number, number>;
 
 export type FirstStartStep =
-  /** Nothing to do but to tell. */
+  /** Keep broadcasting, and wait for more messages. */
   | { readonly kind: 'wait' }
-  /** Make this set durable, then call `kept`. */
+  /** Persist this set, then call `markPersisted`. */
   | { readonly kind: 'keep'; readonly ids: IdSet }
-  /** Write the region row with these members. */
+  /** Write the region metadata with these peers, and start the peer. */
   | { readonly kind: 'start'; readonly ids: IdSet }
-  /** Others have started, with another id for this store. */
+  /** The other stores know this store under another peer id. */
   | { readonly kind: 'refused'; readonly otherId: number };
 
 export class FirstStart {
   readonly storeId: number;
   readonly peerId: number;
-  /** Store ids of all members. */
+  /** The store ids of the region's initial replicas. */
   readonly #members: readonly number[];
   readonly #heard: Map<number, number>;
-  /** What each member says that it keeps. */
+  /** The set that each store has reported as persisted, by store id. */
   readonly #told: Map<number, IdSet>;
   #kept: IdSet | undefined;
 
-  /** `members`: none when others have the region already. `kept`: what was made durable before a restart. */
+  /** `members` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
   constructor(
     storeId: number,
     peerId: number,
@@ -51,31 +52,31 @@ export class FirstStart {
     if (kept !== undefined) this.keep(kept);
   }
 
-  /** What this member tells the others. */
+  /** The set that this store has persisted, and broadcasts. */
   get kept(): IdSet | undefined {
     return this.#kept;
   }
 
-  /** The set is durable. */
+  /** Records that the set is durable. */
   keep(ids: IdSet): void {
     this.#kept = ids;
     this.#told.set(this.storeId, ids);
   }
 
-  /** Another member tells its id and what it keeps. */
+  /** Records the peer id and the persisted set of another store. */
   hear(storeId: number, peerId: number, kept: IdSet | undefined): void {
     if (!this.#members.includes(storeId) || storeId === this.storeId) return;
     this.#heard.set(storeId, peerId);
     if (kept !== undefined) this.#told.set(storeId, kept);
   }
 
-  /** The region has started without this store, or has other members by now: it can only be added to them. */
+  /** True if the region started without this store, or has changed its configuration since. The replica can then only be added. */
   get isLate(): boolean {
     const isTold = [...this.#told.values()].some((ids) => !ids.has(this.storeId));
     return isTold || this.#members.length === 0;
   }
 
-  /** Store ids of the members that have said nothing yet. */
+  /** The ids of the stores that have not been heard yet. */
   get missing(): readonly number[] {
     return this.#members.filter((id) => !this.#heard.has(id));
   }
@@ -91,7 +92,7 @@ export class FirstStart {
     return isAgreed ? { kind: 'start', ids } : this.#refusal();
   }
 
-  /** Two others agree on another id for this store: a quorum that may have started without it. */
+  /** Refuses if a majority, or all other stores, persisted the same other id for this store. They may have started under that id. */
   #refusal(): FirstStartStep {
     const counts = new Map<number, number>();
     for (const [storeId, ids] of this.#told) {

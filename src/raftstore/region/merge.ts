@@ -1,12 +1,14 @@
 /**
- * A region becomes part of its neighbour, in steps that are entries of the two logs:
+ * The effect of each merge step on region metadata. admin/merge.ts decides when to propose the steps. The functions are pure, so
+ * all replicas compute the same result.
  *
- *   tie      of the source: nothing is written there any more. Every store that has it has to get so far
- *   take     of the target: it has the rows of both from then on, and the source is no more
- *   raise    of either: its range gets another version, and what was begun under the last one comes to nothing. A source is free again
+ *   prepare   An entry of the source. It freezes the source, and records the target and the target's epoch version.
+ *   commit    An entry of the target, proposed once every store has applied the prepare. The target takes over the source's range.
+ *   rollback  An entry of either region, which increments its epoch version. In the target it makes the commit impossible; in the
+ *   source it ends the freeze.
  *
- * A target takes a source only at the range version at which that was tied. So whoever sees a later one, and the source still beside it,
- * knows that it never will. Rows follow from the ones before, so that all replicas write the same. Pure.
+ * The target can commit only at the epoch version that the prepare recorded. A store that sees the target at a later version, and
+ * still has the source, therefore knows that the commit will never happen.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { WHOLE_REGION } from './first-region.js';
@@ -16,28 +18,31 @@ import { PARENTS_MAX } from './split.js';
 export type MergeStep =
   | {
       readonly kind: 'tie';
-      /** The target, and the version of its range. */
+      /** The id and the epoch version of the target. */
       readonly regionId: number;
       readonly version: number;
-      /** Of the source, when the leader decided. */
+      /** The conf version of the source when its leader proposed the step. */
       readonly memberVersion: number;
     }
   | {
       readonly kind: 'take';
-      /** Of the target, when the leader decided. */
+      /** The conf version of the target when its leader proposed the step. */
       readonly memberVersion: number;
-      /** The row of the source, as that leader's store has it. */
+      /** The metadata of the source on the store of the target's leader. */
       readonly source: RegionRow;
     }
   | { readonly kind: 'raise' };
 
-/** Who is behind by one of them gets a copy that names it; the others are for replicas that were removed long ago. */
+/**
+ * How many merge sources the metadata remembers. A store that missed a merge finds the source named in the target's snapshot. The
+ * older names serve replicas that were removed long ago.
+ */
 export const MERGED_MAX = 64;
 
-/** The row behind a step; `index`: of its entry. */
+/** Returns the metadata after a merge step. `index` is the log index of the step's entry. */
 export function steppedRow(row: RegionRow, step: MergeStep, index: number): RegionRow {
   if (step.kind === 'raise') return raisedRow(row);
-  // Another region decides about it: nothing else may set it free.
+  // A prepared source ignores every step but a rollback, because its target may be committing the merge.
   if (row.tie !== undefined) return row;
   const isMeant = row.memberVersion === step.memberVersion;
   if (step.kind === 'take') {
@@ -53,7 +58,7 @@ const raisedRow = (row: RegionRow): RegionRow => {
   return { ...row, rangeVersion: row.rangeVersion + 1, tie: undefined };
 };
 
-/** Why one cannot become part of the other, as the end of a sentence; '': it can. */
+/** Why `source` cannot be merged into `target`, as the end of an error message. Empty if it can. */
 export function mergeRefusal(source: RegionRow, target: RegionRow): string {
   const [from, into] = [source.regionId, target.regionId];
   if (from === WHOLE_REGION) {
@@ -80,7 +85,7 @@ export function mergeRefusal(source: RegionRow, target: RegionRow): string {
 
 const storesOf = ({ stores }: RegionRow): number[] => [...stores.values()].sort((a, b) => a - b);
 
-/** Does the second one begin where the first one ends? */
+/** True if the second region starts where the first one ends. */
 const isNext = ({ end }: RegionRow, { start }: RegionRow): boolean =>
   end !== undefined && start !== undefined && compareArrays(end, start) === 0;
 
@@ -96,7 +101,7 @@ function takenIn(target: RegionRow, source: RegionRow): RegionRow {
   const parents: ParentRegion[] = [
     ...target.parents,
     ...source.parents,
-    // The order of both is one from here on, and was not before.
+    // Up to this version, the two regions ordered their writes independently.
     { regionId, version: Math.max(target.maxVersion, maxVersion) },
   ];
   return {
@@ -104,7 +109,7 @@ function takenIn(target: RegionRow, source: RegionRow): RegionRow {
     start: low.start,
     end: high.end,
     rangeVersion: version,
-    // What either of them may have told, or dropped, holds for both.
+    // Whatever either region has shown to readers or has garbage collected now binds the merged region.
     maxVersion: Math.max(target.maxVersion, maxVersion),
     nowMs: Math.max(target.nowMs, source.nowMs),
     safePoint: Math.max(target.safePoint, source.safePoint),
@@ -114,7 +119,7 @@ function takenIn(target: RegionRow, source: RegionRow): RegionRow {
   };
 }
 
-/** What lies between them is refused, too. */
+/** The smallest interval that covers the rejected timestamps of both regions. */
 function refusedByBoth(a: RefusedTimestamps, b: RefusedTimestamps): RefusedTimestamps {
   if (a.from === 0) return b;
   if (b.from === 0) return a;
@@ -122,21 +127,28 @@ function refusedByBoth(a: RefusedTimestamps, b: RefusedTimestamps): RefusedTimes
   return { from: Math.min(a.from, b.from), to: isOpen ? 0 : Math.max(a.to, b.to) };
 }
 
-/** At this version, were the rows of the region in several? What wrote them may have had no common order then. */
+/**
+ * True if the region's keys were spread over several regions at this data version. Their writes may have had no common order
+ * then.
+ */
 export function wereSeveral({ merged, parents }: RegionRow, version: number): boolean {
   return merged.some(({ regionId }) =>
     parents.some((one) => one.regionId === regionId && version <= one.version),
   );
 }
 
-/** What became of a tied region, as the row of another one shows it; undefined: nobody can say it by this row. */
+/**
+ * The outcome of a prepared merge, as far as the metadata of one other region proves it: `taken` if the merge was committed,
+ * `free` if it can never be committed, and undefined if this metadata proves neither.
+ */
 export function fateIn(
   row: RegionRow,
   source: { readonly regionId: number; readonly into: number; readonly version: number },
 ): 'taken' | 'free' | undefined {
   const { merged } = row;
   if (merged.some(({ regionId }) => regionId === source.regionId)) return 'taken';
-  // The target itself, or who has taken that in since: behind this version the list says all.
+  // The source is not listed. That proves a failed merge only if this region is the target at a later version, or has absorbed
+  // the target, and only if its list of sources has not been cut off since then.
   const since =
     row.regionId === source.into
       ? row.rangeVersion

@@ -1,11 +1,13 @@
 /**
- * The state of a region on one store, as its row in the engine holds it: it is written in the same batch as the data that it speaks of.
- * Page: docs/internals/formats/cluster-rows.md.
+ * The metadata and apply state of one replica, and their encoding (docs/internals/formats/cluster-rows.md). They are stored as
+ * one row in the engine's system family, and written in the same batch as the data that they describe.
  *
- *   empty    a peer id that was drawn and is no member yet; votes under it are kept in the raft log
- *   live     a replica
- *   gone     a replica that was removed; its id stays, so that no late message revives it
- *   waiting  a peer id that was drawn to be added to a region that others have: it begins nothing by itself
+ * A replica is in one of four states:
+ *
+ *   empty    It has a peer id but no data: it is bootstrapping, or is an uninitialized peer. The Raft log has its votes.
+ *   live     It has the region's data.
+ *   gone     It was removed or merged away, and is being destroyed. No delayed message can revive it.
+ *   waiting  It has a peer id, and waits to be added to an existing region or to be created by a split.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -18,83 +20,96 @@ const STATES: readonly RegionState[] = ['empty', 'live', 'gone', 'waiting'];
 const FORMAT = 1;
 
 /**
- * While the control plane did not answer, the region wrote in an order of its own: a transaction with a timestamp from `from` up to `to`
- * might miss some of it, and begins anew. `to` 0: it does not answer yet. Both 0: there was no such time.
+ * The interval [from, to) of timestamps at which the region rejects transactions. While PD was unreachable, the region assigned
+ * its own versions, and a snapshot in this interval might miss some of those writes. The transaction must restart with a new
+ * timestamp.
+ *
+ * `to` is 0 while PD is still unreachable. Both are 0 if there has been no such period.
  */
 export interface RefusedTimestamps {
   readonly from: number;
   readonly to: number;
 }
 
-/** A region from which this one was split off. */
+/** A region whose keys this region inherited, through a split or a merge. */
 export interface ParentRegion {
   readonly regionId: number;
-  /** Moments that it has named up to this version are moments of this region, too. */
+  /** Read snapshots that the parent issued up to this data version are valid in this region too. */
   readonly version: number;
 }
 
 export const NONE_REFUSED: RefusedTimestamps = { from: 0, to: 0 };
 
 /**
- * Another region decides what becomes of this one, for as long as its range has this version: it takes in a live one, which changes no row
- * meanwhile, or a waiting one is split off from it.
+ * Says that the Raft log of another region decides the fate of this replica. A `live` replica with a dependency is a prepared
+ * merge source: it is frozen, and the other region is the target. A `waiting` replica with a dependency is to be created by a
+ * split of the other region. The merge or split can happen only while the other region has the epoch version `version`.
  */
 export interface Tie {
   readonly regionId: number;
   readonly version: number;
-  /** Of a live one: the entry that has tied it. Of a waiting one: the origin of the other region on this store. */
+  /** For a merge source, the index of its prepare entry. For a split, the `origin` of the parent's replica on this store. */
   readonly index: number;
 }
 
-/** A region that this one has taken in, or that one of those had taken in. */
+/** A region that was merged into this one, directly or through another merge. */
 export interface MergedRegion {
   readonly regionId: number;
-  /** Of the range of this one since then. */
+  /** The epoch version that this region got from the merge. */
   readonly version: number;
 }
 
 export interface RegionRow {
   readonly regionId: number;
   readonly state: RegionState;
-  /** Of the replica on this store. */
+  /** The peer id of the replica on this store. */
   readonly peerId: number;
-  /** User keys [start, end); undefined: no bound. */
+  /** The range [start, end) of user keys. Undefined means no bound. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-  /** Changes with the range. */
+  /** The epoch's version. It grows with each split and each merge step, and is 0 until the replica has a range. */
   readonly rangeVersion: number;
-  /** Changes with the members. */
+  /** The epoch's conf version. It grows with each configuration change. */
   readonly memberVersion: number;
-  /** Store ids by peer id, of all members. Of an empty row: what this store keeps of the first start. */
+  /** The store ids of all peers, by peer id. In `empty` metadata, the set of ids that this store has persisted for the bootstrap. */
   readonly stores: ReadonlyMap<number, number>;
-  /** Where the stores of members are reached, by store id, as far as the leader of the last change of members knew. */
+  /** The addresses of the peers' stores by store id, as far as the leader knew them at the last configuration change. */
   readonly addresses: ReadonlyMap<number, string>;
   readonly members: ConfState;
-  /** Members that are taken out, with the one that takes the place of each as soon as it can vote; itself: none does. Peer ids. */
+  /**
+   * The peers that are being removed. Each maps to the peer that replaces it once that one can vote, or to itself if there is
+   * none.
+   */
   readonly leaving: ReadonlyMap<number, number>;
   readonly applied: number;
   readonly appliedTerm: number;
-  /** The index with which a first start, a split or a snapshot brought the region here. */
+  /** The log index at which a bootstrap, a split or a snapshot brought the region to this store. */
   readonly origin: number;
-  /** The highest version of a row, or a later one. */
+  /** An upper bound of the MVCC versions in the region's data. */
   readonly maxVersion: number;
-  /** The latest time that an entry carried, wall milliseconds. */
+  /** The latest wall time in any applied entry, in milliseconds. */
   readonly nowMs: number;
-  /** Versions below may be gone. */
+  /** The garbage collection safe point. Reads below this timestamp may miss versions. */
   readonly safePoint: number;
-  /** Of a migrated database with versions of the application's own: none goes until an operator agrees, which a safe point shows. */
+  /**
+   * True for a migrated database in which the application chose its own versions. Garbage collection is off until an operator
+   * allows it with an entry that sets a safe point.
+   */
   readonly keepsHistory: boolean;
-  /** Entries from here on may be needed by a member that is behind. */
+  /** The first log index that a lagging follower may still need. */
   readonly keepFrom: number;
   readonly refused: RefusedTimestamps;
-  /** Oldest first. */
+  /** The regions whose keys this one inherited, oldest first. */
   readonly parents: readonly ParentRegion[];
   readonly tie: Tie | undefined;
-  /** Oldest first, the last MERGED_MAX of them. */
+  /** The last MERGED_MAX regions that were merged into this one, oldest first. */
   readonly merged: readonly MergedRegion[];
 }
 
-/** One that has had all keys from the beginning orders its writes by itself; one that has taken in others goes on as they did. */
+/**
+ * True if the region assigns its own timestamps, without PD. That holds only for a region that has always covered all keys. A
+ * region that covers all keys again after merges keeps using PD, as its sources did.
+ */
 export function isOrderedAlone({ start, end, merged }: RegionRow): boolean {
   return start === undefined && end === undefined && merged.length === 0;
 }
@@ -181,7 +196,7 @@ export function readLeaving(reader: ByteReader): RegionRow['leaving'] {
   return leaving;
 }
 
-/** @throws FormatError for a newer format, CorruptionError for bytes that are none of ours; `file` says where they were found */
+/** `file` says where the bytes were found. @throws FormatError for a newer format, CorruptionError for invalid bytes */
 export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, file);
@@ -221,10 +236,10 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
     keepFrom: reader.read(),
     keepsHistory: reader.u8() === 1,
     leaving: readLeaving(reader),
-    // Rows of older versions end here.
+    // Metadata that older releases wrote ends here.
     refused: reader.isDone ? NONE_REFUSED : { from: reader.read(), to: reader.read() },
     parents: reader.isDone ? [] : readRegions(reader),
-    // Those without merges, too.
+    // Metadata without a dependency and without merges ends here.
     tie: reader.isDone ? undefined : readTie(reader),
     merged: reader.isDone ? [] : readRegions(reader),
   };
@@ -234,7 +249,7 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
   return { ...row, state };
 }
 
-/** Rows live long, and the bytes that they were read from may be large. */
+/** Copies a key, so that long-lived metadata does not retain the large buffer that it was decoded from. */
 function copyOf(bytes: Uint8Array | undefined): Uint8Array | undefined {
   return bytes === undefined ? undefined : bytes.slice();
 }
@@ -253,7 +268,7 @@ function readIds(reader: ByteReader): number[] {
   return ids;
 }
 
-/** @throws FormatError for a newer format, CorruptionError for none */
+/** Checks the format byte of a system row. @throws FormatError for a newer format, CorruptionError for an invalid one */
 export function checkRowFormat(found: number, supported: number, file: string): void {
   if (found === supported) return;
   if (found > supported) {
@@ -266,7 +281,7 @@ export function checkRowFormat(found: number, supported: number, file: string): 
   throw new CorruptionError('row has no format', { file, offset: 0 });
 }
 
-/** Store ids of the voters. In a joint configuration these are the incoming ones, of which a leader also reaches a majority. */
+/** The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader also needs. */
 export function voterStores({ members, stores }: RegionRow): number[] {
   return [...new Set(members.voters.map((peerId) => stores.get(peerId) ?? 0))];
 }

@@ -1,6 +1,6 @@
-/** Ids of replicas: drawn for each new one, and never used again. */
+/** Peer ids. Each new replica draws a random one, so an id is never reused, not even after the loss of a disk. */
 
-/** They are below it. */
+/** The exclusive upper bound of peer ids. */
 const PEER_ID_LIMIT = 2 ** 52;
 
 export function drawPeerId(random: { u32(): number }): number {

@@ -1,6 +1,6 @@
 /**
- * A region becomes two at a key: the one that there is keeps what lies below, a new one gets the rest. Both rows follow from the one
- * before, so that all replicas write the same. Pure.
+ * The effect of a split on region metadata. The parent keeps the keys below the split key, and a new region gets the rest. The
+ * function is pure, so all replicas compute the same result. admin/split.ts describes the whole operation.
  */
 import { ConfState } from '../../raft/core/index.js';
 import { type RegionRow } from './metadata.js';
@@ -9,14 +9,17 @@ export interface Split {
   /** The first key of the new region. */
   readonly key: Uint8Array;
   readonly regionId: number;
-  /** Ids of its replicas, by store: as each store has drawn its own. */
+  /** The peer ids of the new region, by store id. Each store has drawn its own. */
   readonly peers: ReadonlyMap<number, number>;
 }
 
-/** The member version of a region that was split off: whoever wants to start with it has to be added. */
+/** The conf version of a new region. It is above that of a bootstrapped region, so no store can enter it through a bootstrap. */
 const FIRST_MEMBERS = 2;
 
-/** undefined: some member has no replica of the new region yet, or the key is not within. */
+/**
+ * Returns the metadata of both regions. Returns undefined, so that the split has no effect, if the split names no peer for one of
+ * the parent's stores or the parent is in a joint configuration. The leader has checked that the key is inside the range.
+ */
 export function splitRow(
   row: RegionRow,
   split: Split,
@@ -49,9 +52,10 @@ export function splitRow(
     appliedTerm: 1,
     origin: 1,
     keepFrom: 0,
-    // Their replicas make way for this region alone, which may come to a store before them.
+    // Only a snapshot of the parent may replace the replicas of earlier merge sources. A snapshot of the new region may reach a
+    // store first, and must then wait.
     merged: [],
-    // A moment that the region has named so far is one of both.
+    // Read snapshots that the parent has issued so far stay valid in both regions.
     parents: [...row.parents, { regionId: row.regionId, version: row.maxVersion }].slice(
       -PARENTS_MAX,
     ),
@@ -59,5 +63,5 @@ export function splitRow(
   return { kept: { ...row, end: key, rangeVersion }, born };
 }
 
-/** Moments live for ten minutes. */
+/** How many parents the metadata remembers. Old ones are not needed, because a read snapshot lives for ten minutes. */
 export const PARENTS_MAX = 64;

@@ -1,6 +1,6 @@
 /**
- * What a store keeps in the engine beside its regions: who it is, and how far its raft log was synced. Keys and bytes:
- * docs/internals/formats/cluster-rows.md. All of it lies in the system family, which no scan of a user shows.
+ * The keys and encodings of the store-wide system rows: the store's identity, the synced position of its Raft log, and its time
+ * offset (docs/internals/formats/cluster-rows.md). They are in the system family, which user scans never see.
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -15,7 +15,7 @@ export const LOG_KEY = utf8.encode('cluster/log');
 /** Exists only in a cluster whose time was realigned. */
 export const TIME_OFFSET_KEY = utf8.encode('cluster/time-offset');
 
-/** In a standalone database that was a replica: its region kept all history when it was rolled back. */
+/** Exists in a standalone database that was rolled back from a replica whose region still kept all history. */
 export const KEPT_HISTORY_KEY = utf8.encode('cluster/kept-history');
 
 export function regionKey(regionId: number): Uint8Array {
@@ -27,10 +27,10 @@ const FORMAT = 1;
 const UPGRADED_FORMAT = 2;
 
 export interface StoreRow {
-  /** As the topology file has it. */
+  /** The cluster's name, as in the topology file. */
   readonly clusterId: string;
   readonly storeId: number;
-  /** Regions that have a row here. */
+  /** The ids of the regions that have metadata on this store. */
   readonly regions: readonly number[];
 }
 

@@ -1,6 +1,6 @@
 /**
- * Versions of rows in a cluster: 41 bits of milliseconds since 2020 and 12 bits that count within one. Every version that an
- * embedded database gave out is a sequence number, and so below all of them.
+ * The layout of a cluster's timestamps, which are also its MVCC versions: 41 bits of milliseconds since 2020, and a 12-bit
+ * logical counter. The versions of an embedded database are sequence numbers, and so sort below all timestamps.
  */
 
 /** 2020-01-01T00:00:00Z. */
@@ -17,15 +17,15 @@ export function timestampOf(wallMs: number): number {
   return Math.min(MS_MAX, Math.max(0, Math.floor(wallMs) - EPOCH_MS)) * PER_MS;
 }
 
-/** The last one of a millisecond. */
+/** The last timestamp of a millisecond. */
 export function lastTimestampOf(wallMs: number): number {
   return timestampOf(wallMs) + PER_MS - 1;
 }
 
-/** Those that a cluster gives out are above: of 2022 and later. Numbers of writes and milliseconds since 1970 are lower. */
+/** A lower bound of real timestamps, in the year 2022. Sequence numbers and Unix milliseconds that serve as versions are below it. */
 export const TIMESTAMP_MIN = 2 ** 48;
 
-/** Wall milliseconds. */
+/** The physical part of a timestamp, in Unix milliseconds. */
 export function wallMsOf(timestamp: number): number {
   return Math.floor(timestamp / PER_MS) + EPOCH_MS;
 }

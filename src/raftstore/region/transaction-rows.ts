@@ -1,6 +1,6 @@
 /**
- * What a region keeps of transactions over several regions: a lock for each row that one will write, and the outcome beside its primary
- * row. Page: docs/internals/formats/cluster-rows.md.
+ * The encodings of the two Percolator records: the lock that a prewrite leaves on each key, and the commit record that is stored
+ * with the primary key (docs/internals/formats/cluster-rows.md).
  */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -9,18 +9,18 @@ import { checkRowFormat } from './metadata.js';
 
 const FORMAT = 1;
 
-/** Of one row. */
+/** The lock on one key. */
 export interface LockRow {
-  /** The timestamp with which the transaction began: its name. */
+  /** The transaction's `startTs`, which also identifies it. */
   readonly start: number;
-  /** Of the primary row, which decides. */
+  /** The primary key, whose commit record decides the transaction. */
   readonly primaryFamily: number;
   readonly primaryKey: Uint8Array;
-  /** Overdue from then on, by the time of the region, wall milliseconds. */
+  /** The wall time in milliseconds at which the lock expires, by the region's clock. */
   readonly untilMs: number;
-  /** What the row becomes; undefined: it is deleted. */
+  /** The value that the commit will write, or undefined for a delete. */
   readonly value: Uint8Array | undefined;
-  /** Wall milliseconds; 0: never. */
+  /** The wall time in milliseconds at which that value expires, or 0 for never. */
   readonly expiresAt: number;
 }
 
@@ -36,7 +36,7 @@ export function encodeLock(lock: LockRow): Uint8Array {
   return writer.bytes.subarray(0, writer.length);
 }
 
-/** Key and value are windows onto `bytes`. @throws FormatError, CorruptionError */
+/** The decoded key and value are views of `bytes`. @throws FormatError, CorruptionError */
 export function decodeLock(bytes: Uint8Array, where: string): LockRow {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, where);
@@ -52,10 +52,10 @@ export function decodeLock(bytes: Uint8Array, where: string): LockRow {
   return lock;
 }
 
-/** The row of a primary key at version `start`. */
+/** The commit or rollback record of a transaction. It is stored under the primary key, with `startTs` as its version. */
 export interface OutcomeRow {
   readonly start: number;
-  /** At which its rows are written; 0: it was rolled back. */
+  /** The `commitTs`, or 0 if the transaction was rolled back. */
   readonly version: number;
 }
 

@@ -1,8 +1,8 @@
-/** Removes the files of a directory that holds nothing of worth: copies that were under way. */
+/** Empties a scratch directory, such as one with the tables of an unfinished snapshot transfer. */
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 
-/** What cannot be removed stays: somebody comes again. */
+/** Ignores I/O errors, because the next call removes what is left. */
 export function clearDirectory(fs: Fs, directory: string): void {
   try {
     if (fs.stat(directory) === undefined) return;

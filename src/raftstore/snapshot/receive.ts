@@ -1,7 +1,9 @@
 /**
- * Takes over a whole copy of a region from the leader's store, when this replica is further behind than the log reaches: the tables are
- * pulled piece by piece, and installed when all of them are here. Until then the replica is as it was. Messages may be lost: the same
- * piece is asked for again. One region at a time: offers for others wait, for as long as their leaders hold them.
+ * The follower's side of a Raft snapshot transfer (see send.ts). The receiver pulls the SST files from the leader's store piece
+ * by piece, and hands them to the installer when all have arrived. Until then the replica is unchanged.
+ *
+ * Messages may be lost, so the receiver repeats a pull that gets no answer. A store receives one snapshot at a time. Offers for
+ * other regions are queued, and expire at about the time when their leaders abandon them.
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { writeWhole } from '../../log/write-whole.js';
@@ -15,7 +17,7 @@ import type { Peer } from '../peer.js';
 import type { RegionRow } from '../region/metadata.js';
 
 const ASK_TICKS = 10;
-/** Without a new piece; and while others wait. */
+/** A transfer without progress is abandoned after this many ticks, or after IMPATIENT_TICKS if other offers are queued. */
 const SILENT_TICKS = 100;
 const IMPATIENT_TICKS = 30;
 
@@ -35,7 +37,7 @@ interface Incoming {
 export interface CopyReceiverHost {
   readonly env: Pick<Env, 'fs' | 'log'>;
   readonly transport: Transport;
-  /** In the workdir. */
+  /** The scratch directory for the received files, inside the workdir. */
   readonly directory: string;
   readonly installer: CopyInstaller;
 }
@@ -43,7 +45,7 @@ export interface CopyReceiverHost {
 export class CopyReceiver {
   readonly #host: CopyReceiverHost;
   #incoming: Incoming | undefined;
-  /** In the order in which they came, one of a region. */
+  /** The queued offers in order of arrival, at most one per region. */
   #waiting: Incoming[];
 
   constructor(host: CopyReceiverHost) {
@@ -57,7 +59,7 @@ export class CopyReceiver {
     return this.#incoming?.isInstalling === true;
   }
 
-  /** A leader offers a copy. It takes the place of an earlier one of the region. */
+  /** Handles a MsgSnap. The offer replaces an earlier one for the same region. */
   offered(store: number, peer: Peer, { snapshot }: Message): void {
     if (snapshot === undefined) return;
     const { ticket, row } = decodeTicket(snapshot.data);
@@ -193,7 +195,7 @@ export class CopyReceiver {
   }
 }
 
-/** Which one comes next, or goes on. */
+/** The index of the file that is being received, or else of the next one. */
 function fileOf({ paths, handle }: Incoming): number {
   return paths.length - (handle === undefined ? 0 : 1);
 }

@@ -1,7 +1,15 @@
 /**
- * Whole copies of regions for members that need entries which the log has no more. The rows as of one moment are written to tables, which
- * the other store pulls in pieces; when it has installed them, the leader goes on with the entries behind. One copy at a time, and of that
- * one part: the next is written when the tables of the last one are gone.
+ * Raft snapshots bring a follower up to date when the leader's log no longer has the entries that it needs. This file is the
+ * leader's side.
+ *
+ * 1. The Raft core asks for a snapshot. The sender pins the engine's state, and returns a ticket that the core sends in MsgSnap
+ * (ticket.ts).
+ * 2. The sender exports the region's data to SST files, one part at a time. It deletes the files of a part before it writes the
+ * next, so the transfer needs little disk space.
+ * 3. The follower pulls the files piece by piece (receive.ts), installs them (install.ts), and reports that it is done.
+ * 4. The sender reports the result to the core, which continues with the entries after the snapshot.
+ *
+ * A store sends one snapshot at a time.
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { KIB } from '../../base/limits.js';
@@ -17,11 +25,11 @@ import type { RegionRow } from '../region/metadata.js';
 import type { Peer } from '../peer.js';
 
 const PIECE_BYTES = 256 * KIB;
-/** Nobody has asked for so long: the other store is gone. */
+/** The transfer is abandoned if the follower has not pulled for this long. */
 const SILENT_TICKS = 100;
-/** After a copy that came to nothing. */
+/** The pause after a failed transfer. */
 const REST_TICKS = 20;
-/** After one that this disk had no room for. */
+/** The pause after an export for which the disk had too little free space. */
 const FULL_REST_TICKS = 300;
 const NO_ROOM = 'the disk has no room for a part of a copy: free some space';
 const NO_DATA = new Uint8Array(0);
@@ -29,20 +37,20 @@ const NO_DATA = new Uint8Array(0);
 interface Offer {
   readonly ticket: number;
   readonly peer: Peer;
-  /** Of the member that needs it; 0: the message has not gone yet. */
+  /** The peer id of the follower, or 0 until the core has sent the snapshot message. */
   peerId: number;
-  /** undefined until the moment is held. */
+  /** The pinned state of the engine. Undefined until the export has started. */
   rows: RegionExport | undefined;
-  /** Of the present part; undefined while they are being written. */
+  /** The files of the current part. Undefined while they are being written. */
   files: readonly string[] | undefined;
-  /** How many there were before them. */
+  /** The number of files in earlier parts. */
   earlier: number;
   silentTicks: number;
   open: { readonly file: number; readonly handle: FsFile } | undefined;
 }
 
 export interface CopyHost {
-  /** From which version on a region keeps what was overwritten. */
+  /** The oldest timestamp at which the region must stay readable. The snapshot includes the versions that such reads need. */
   historyOf(row: RegionRow): number;
   readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
@@ -53,11 +61,11 @@ export class CopySender {
   readonly #host: CopyHost;
   readonly #directory: string;
   #offer: Offer | undefined;
-  /** No new copy before so many ticks have passed. */
+  /** Ticks until the next snapshot may start. */
   #restTicks: number;
-  /** The export, also of an offer that was given up. */
+  /** The running export. It may outlive an abandoned offer. */
   #exporting: Promise<void> | undefined;
-  /** The export was ended: clients need the rest of the disk. */
+  /** True if the export was cancelled to leave the remaining disk space to client writes. */
   #isFull: boolean;
 
   constructor(host: CopyHost) {
@@ -70,7 +78,10 @@ export class CopySender {
     clearDirectory(host.env.fs, this.#directory);
   }
 
-  /** Asked by the core of a leader. undefined: not now. */
+  /**
+   * Starts a snapshot for the Raft core of a leader. Returns undefined if the store cannot send one now; the core asks again
+   * later.
+   */
   offer(peer: Peer): Snapshot | undefined {
     if (this.#offer !== undefined || this.#exporting !== undefined || this.#restTicks > 0) return;
     const { row } = peer;
@@ -94,12 +105,15 @@ export class CopySender {
     return new Snapshot(row.applied, row.appliedTerm, row.members, encodeTicket({ ticket, row }));
   }
 
-  /** The offer has gone to this member. */
+  /** Records the follower to which the core has sent the snapshot message. */
   sentTo(peerId: number): void {
     if (this.#offer !== undefined) this.#offer.peerId = peerId;
   }
 
-  /** The entries behind a copy that is under way are needed soon. */
+  /**
+   * True while a snapshot of this leader is in transfer. Its log must not be truncated, because the follower needs the later
+   * entries.
+   */
   isCopying(peer: Peer): boolean {
     return this.#offer?.peer === peer;
   }
@@ -124,7 +138,7 @@ export class CopySender {
     const total = earlier + files.length;
     const path = files[note.file - earlier];
     const isMore = rows?.isMore === true;
-    // Who does not know how many there will be asks for another one.
+    // While more parts will follow, announce one file too many, so that the follower keeps pulling.
     if (path !== undefined) {
       this.#answerPiece(fromStore, note, offer, path, isMore ? total + 1 : total);
     } else if (note.file < total) {
@@ -150,7 +164,7 @@ export class CopySender {
     if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
   }
 
-  /** Before the database closes: resolves when nothing is written any more. */
+  /** Abandons the transfer, and resolves when the export has stopped writing. Call it before the engine closes. */
   async close(): Promise<void> {
     this.#end(false);
     this.#host.db.endExports();
@@ -224,7 +238,7 @@ export class CopySender {
     if (offer === undefined) return;
     this.#offer = undefined;
     offer.open?.handle.close();
-    // A part that is being written is let go of behind it.
+    // If an export is running, `#writePart` releases the pinned state when it ends.
     if (this.#exporting === undefined) offer.rows?.close();
     if (!isDone) this.#restTicks = REST_TICKS;
     if (offer.peerId !== 0) offer.peer.reportCopy(offer.peerId, isDone);

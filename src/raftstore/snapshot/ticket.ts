@@ -1,4 +1,7 @@
-/** What a raft snapshot carries here: the number of a copy that can be pulled, and the row of the region as of it. */
+/**
+ * The payload of a Raft snapshot message. It carries no data: only a random ticket with which the follower pulls the tables, and
+ * the region metadata at the snapshot's index.
+ */
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { RaftError } from '../../base/errors.js';

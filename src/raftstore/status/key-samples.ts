@@ -1,10 +1,10 @@
-/** A few of the keys that clients use, drawn evenly from their calls: they show where the traffic of a region could be cut in two. */
+/** A sample of the keys in recent requests. A load-based split uses it to find a key that halves the traffic of a region. */
 import { compareArrays } from '../../base/bytes.js';
 
-/** One of so many calls is noted. */
+/** One request in this many is sampled. */
 const EACH = 16;
 const KEPT_MAX = 256;
-/** Fewer say nothing. */
+/** With fewer samples than this, there is no reliable median. */
 const LEAST = 64;
 
 export class KeySamples {
@@ -18,15 +18,15 @@ export class KeySamples {
     this.#noted = 0;
   }
 
-  /** Later ones take the place of the oldest. */
+  /** Counts a request, and may sample its key. A new sample replaces the oldest. */
   note(key: Uint8Array | undefined): void {
     if (key === undefined || this.#calls++ % EACH !== 0) return;
     this.#keys[this.#noted++ % KEPT_MAX] = key.slice();
   }
 
   /**
-   * The key with about as much traffic below it as from it on; undefined: there was too little, or a cut anywhere would leave three
-   * quarters on one side, because that is the traffic of one row.
+   * Returns a key with about half of the traffic below it. Returns undefined if there are too few samples, or if one hot key
+   * makes every split leave more than three quarters of the traffic on one side.
    */
   middle(): Uint8Array | undefined {
     const keys = [...this.#keys].sort(compareArrays);

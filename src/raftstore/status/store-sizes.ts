@@ -1,4 +1,7 @@
-/** How much a store holds, and how much room it has: looked up anew every few seconds, when somebody asks. */
+/**
+ * Caches the approximate sizes of a store's regions and the free space of its disk. A call refreshes values older than a few
+ * seconds.
+ */
 import type { Env } from '../../base/env.js';
 import { ClosedError, IoError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
@@ -17,7 +20,7 @@ export class StoreSizes {
   readonly #env: Env;
   readonly #db: ClusterDb;
   #sizes: RangeSizes | undefined;
-  /** By region. */
+  /** The cached sizes, by region id. */
   #known: Map<number, KnownSize>;
   #freeBytes: number;
   #lookedMs: number;
@@ -31,15 +34,15 @@ export class StoreSizes {
     this.#lookedMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Of the disk; 0: not known. */
+  /** The free space of the disk, or 0 if it is unknown. */
   get freeBytes(): number {
     this.#look();
     return this.#freeBytes;
   }
 
-  /** About what the rows of a region take. */
+  /** The approximate size of a region's data. */
   bytesOf({ regionId, rangeVersion, start, end }: RegionRow): number {
-    // It has no range yet, and so no bounds.
+    // An uninitialized peer has no bounds, and would count all the data of the store.
     if (rangeVersion === 0) return 0;
     this.#look();
     const known = this.#known.get(regionId);
@@ -57,7 +60,7 @@ export class StoreSizes {
       this.#sizes = this.#db.sizes();
       this.#known = new Map();
     } catch (error) {
-      // What was known before has to do.
+      // Keep the previous estimates.
       if (!(error instanceof IoError) && !(error instanceof ClosedError)) throw error;
     }
     const free = freeBytes(this.#env, this.#db.db.workdir);

@@ -1,4 +1,4 @@
-/** How a node is doing, from memory: for its clients, `nokv regions --cluster`, metrics and health checks. */
+/** Builds the status of a store from memory, for clients, PD, `nokv regions --cluster`, metrics and health checks. */
 import {
   type Member,
   NO_REPLICA,
@@ -32,12 +32,12 @@ export interface StatusHost {
   readonly book: AddressBook;
   readonly activity: FollowerActivity;
   readonly sizes: StoreSizes;
-  /** As NodeStatus has it. */
+  /** The name of the machine, for replica placement. */
   readonly host: string;
   readonly nodeClock: () => NodeClock;
-  /** Monotonic. */
+  /** The monotonic clock. */
   readonly nowMs: () => number;
-  /** Why the store cannot write. */
+  /** Why the store temporarily cannot write. Empty if it can. */
   readonly trouble: () => string;
 }
 
@@ -87,7 +87,7 @@ export function membersOf({ members, stores }: RegionRow): Member[] {
   }));
 }
 
-/** A copy that failed counts as long as the replica got no further. */
+/** What is wrong with a peer, or ''. A failed snapshot is reported until the replica has applied something new. */
 export function problemOf(peer: Peer): string {
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;

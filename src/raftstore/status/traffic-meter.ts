@@ -1,4 +1,7 @@
-/** Counts the rows that a replica reads and writes for its clients: over two spans of time, so that old ones do not count for ever. */
+/**
+ * Measures the read and write rates of a replica. The rates cover the current and the previous time window, so old traffic drops
+ * out.
+ */
 import type { Traffic } from '../../rpc/messages/calls.js';
 import { KeySamples } from './key-samples.js';
 
@@ -17,12 +20,12 @@ const spanFrom = (fromMs: number): Span => {
 };
 
 export class TrafficMeter {
-  /** Of the last calls. */
+  /** A sample of the keys in recent requests. */
   readonly keys: KeySamples;
   #now: Span;
   #before: Span;
 
-  /** `nowMs`: monotonic, as in all calls. */
+  /** `nowMs` is a monotonic time, here and in all methods. */
   constructor(nowMs: number) {
     this.#now = spanFrom(nowMs);
     this.#before = this.#now;
@@ -39,17 +42,17 @@ export class TrafficMeter {
     this.#now.writtenBytes += bytes;
   }
 
-  /** Now and then, at least once in a span. */
+  /** Starts a new window when the current one is over. Call it at least once per window. */
   tick(nowMs: number): void {
     if (nowMs - this.#now.fromMs < SPAN_MS) return;
     this.#before = this.#now;
     this.#now = spanFrom(nowMs);
   }
 
-  /** Whole numbers a second. */
+  /** The rates per second, rounded to integers. */
   rates(nowMs: number): Traffic {
     const [now, before] = [this.#now, this.#before];
-    // At the beginning there is one span only.
+    // During the first window, both fields refer to the same object.
     const share = now === before ? 0 : 1;
     const seconds = Math.max(1, (nowMs - before.fromMs) / 1000);
     const rate = (a: number, b: number): number => Math.round((a + share * b) / seconds);
