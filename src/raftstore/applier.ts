@@ -196,7 +196,7 @@ export class Applier {
         if (this.stuckSinceMs === undefined) {
           this.stuckSinceMs = clock.monotonicMs();
           this.stuckBy = error.message;
-          log.write('warn', 'entries wait to be applied', { message: error.message });
+          log.write('warn', 'cannot apply committed entries, retrying', { message: error.message });
         }
         await clock.sleep(RETRY_MS);
       }
@@ -208,7 +208,7 @@ export class Applier {
 function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
   const storesOf = ({ stores, members }: RegionRow, role: 'voters' | 'learners'): string =>
     members[role].map((id) => stores.get(id)).join(', ');
-  log.write('info', 'region has other members', {
+  log.write('info', 'region membership changed', {
     region: row.regionId,
     voters: storesOf(row, 'voters'),
     learners: storesOf(row, 'learners'),
@@ -230,7 +230,7 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
   const taken = new Map<number, Peer>();
   const entries = message.entries.filter(({ index }) => index > applied);
   for (const entry of entries) {
-    assert(entry.index === applied + 1, 'applier: entries follow each other');
+    assert(entry.index === applied + 1, 'applier: entry indexes are consecutive');
     applied = entry.index;
     appliedTerm = entry.term;
     // This check comes first, because the entry that leaves a joint configuration has no data.
@@ -294,7 +294,7 @@ function changeRange(
   const row = source && (batch.rows.get(source) ?? source.row);
   // Every store reported the source as ready before the commit was proposed. To continue without the source would lose its data.
   if (source === undefined || row?.state !== 'live' || row.tie?.index !== tie?.index) {
-    const message = `region ${now.regionId} takes in region ${regionId}, whose rows are not here`;
+    const message = `region ${now.regionId} cannot commit the merge of region ${regionId}, whose data is not on this store`;
     throw new RaftError('failed', message);
   }
   batch.rows.set(source, { ...row, state: 'gone' });

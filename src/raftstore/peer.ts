@@ -424,7 +424,7 @@ export class Peer {
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);
     } else if (rangeVersion !== 0 && rangeVersion !== this.#region.rangeVersion) {
-      pending.resolve(refused('NOKV_EPOCH', 'Cannot answer: the region has another range by now'));
+      pending.resolve(refused('NOKV_EPOCH', 'Cannot answer: the range of the region has changed'));
     } else if (call.kind === 'write' || call.kind === 'lock' || call.kind === 'settle') {
       this.#writes.take(pending);
     } else if (call.kind === 'changes') {

@@ -32,11 +32,11 @@ export function mustHoldUnchanged(row: RegionRow, reads: readonly Unchanged[]): 
 /** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
 export function mustHaveEpoch(row: RegionRow, rangeVersion: number): void {
   if (rangeVersion === 0 || rangeVersion === row.rangeVersion) return;
-  throw new NokvError('NOKV_EPOCH', 'Cannot answer: the region has another range by now');
+  throw new NokvError('NOKV_EPOCH', 'Cannot answer: the range of the region has changed');
 }
 
 const elsewhere = (): NokvError =>
-  new NokvError('NOKV_EPOCH', 'Cannot answer: some of the rows are in another region');
+  new NokvError('NOKV_EPOCH', 'Cannot answer: some of the keys are in another region');
 
 /**
  * Checks that the region is not a prepared merge source. Such a region serves neither reads nor writes, because the target may
@@ -48,7 +48,7 @@ export function mustBeFree({ tie }: RegionRow): void {
 }
 
 export function isTied({ regionId }: Tie): NokvError {
-  const message = `Cannot answer: the region is about to become part of region ${regionId}`;
+  const message = `Cannot answer: the region is being merged into region ${regionId}`;
   return new NokvError('NOKV_BUSY', message, { retryable: true });
 }
 
@@ -61,7 +61,7 @@ export function mustKnow({ regionId, parents }: RegionRow, at: ReadMoment): void
   if (at.regionId === 0 || at.regionId === regionId) return;
   const isOurs = parents.some((one) => one.regionId === at.regionId && at.version <= one.version);
   if (isOurs) return;
-  throw new NokvError('NOKV_CHANGED', 'Cannot read: the moment is one of another region', {
+  throw new NokvError('NOKV_CHANGED', 'Cannot read: the snapshot belongs to another region', {
     hint: 'Begin again',
   });
 }

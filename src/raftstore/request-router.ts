@@ -147,7 +147,10 @@ export class RequestRouter {
 function noPeerReply({ regions, bootstrap }: RequestRouterHost, regionId: number): Reply {
   const target = regions.mergeTargetOf(regionId);
   if (target === undefined) return bootstrap.notStartedReply();
-  return refused('NOKV_EPOCH', `Cannot answer: the region is part of region ${target.regionId}`);
+  return refused(
+    'NOKV_EPOCH',
+    `Cannot answer: the region was merged into region ${target.regionId}`,
+  );
 }
 
 /** Finds the peer of the region that the request names. A request with region id 0 goes to the region that contains its first key. */

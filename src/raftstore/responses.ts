@@ -38,16 +38,20 @@ export function refusedFor(error: unknown): Reply {
   return refused(code, message, { hint, isRetryable, details, outcome });
 }
 
-export const NOT_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: another store leads', {
+export const NOT_LEADER = refused(
+  'NOKV_NOT_LEADER',
+  'Cannot answer: this store is not the leader',
+  {
+    isRetryable: true,
+  },
+);
+
+export const NO_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: the region has no leader', {
+  hint: 'An election is in progress, or no majority of the nodes can reach each other',
   isRetryable: true,
 });
 
-export const NO_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: no store leads', {
-  hint: 'An election is under way, or fewer than half of the nodes reach each other',
-  isRetryable: true,
-});
-
-export const EXPIRED = refused('NOKV_TIMEOUT', 'Cannot answer in time: no quorum took part', {
+export const EXPIRED = refused('NOKV_TIMEOUT', 'Cannot answer in time: no quorum responded', {
   isRetryable: true,
 });
 
@@ -55,23 +59,31 @@ export const EXPIRED = refused('NOKV_TIMEOUT', 'Cannot answer in time: no quorum
  * The write was proposed, but timed out or its store stopped. A retry with the same request id is safe, because leaders
  * deduplicate.
  */
-export const EXPIRED_UNKNOWN = refused('NOKV_TIMEOUT', 'Cannot say in time whether it is written', {
-  outcome: 'unknown',
-  isRetryable: true,
-});
+export const EXPIRED_UNKNOWN = refused(
+  'NOKV_TIMEOUT',
+  'Cannot confirm the write in time: it may or may not be applied',
+  {
+    outcome: 'unknown',
+    isRetryable: true,
+  },
+);
 
 /** The store is shutting down. The client should retry at another store. */
-export const STOPPING = refused('NOKV_CLOSED', 'Cannot answer: the store stops', {
-  hint: 'Ask another node, or start this one again',
+export const STOPPING = refused('NOKV_CLOSED', 'Cannot answer: the store is shutting down', {
+  hint: 'Use another node, or restart this one',
   isRetryable: true,
 });
 
-export const OVERLOADED = refused('NOKV_BUSY', 'Cannot take more: too much is under way', {
-  isRetryable: true,
-});
+export const OVERLOADED = refused(
+  'NOKV_BUSY',
+  'Cannot accept the request: the store is overloaded',
+  {
+    isRetryable: true,
+  },
+);
 
 export const FORGOTTEN = refused(
   'NOKV_TIMEOUT',
-  'Cannot say whether it is written: it was sent too long ago',
+  'Cannot tell whether the write was applied: its first attempt is too old to be deduplicated',
   { outcome: 'unknown' },
 );

@@ -85,7 +85,7 @@ export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundi
   readonly cluster: ClusterState;
 }
 
-const DISK_SILENT = 'the disk does not answer';
+const DISK_SILENT = 'the disk does not respond';
 /** Message types that only a leader sends, and only to peers that it counts as part of its group. */
 const LEADER_MESSAGES: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
 /** Handling a Ready can produce the next one. This limit per peer and turn keeps one peer from starving the others. */
@@ -218,7 +218,8 @@ export class Store implements StoreService {
     for (const regionId of this.regions.store.regions) {
       const bytes = this.#db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
       const file = `${this.#db.db.workdir} (row of region ${regionId})`;
-      if (bytes === undefined) throw new CorruptionError('region has no row', { file, offset: 0 });
+      if (bytes === undefined)
+        throw new CorruptionError('region metadata is missing', { file, offset: 0 });
       const region = decodeRegionRow(bytes, file);
       this.bootstrap.checkMembers(region);
       if (region.state === 'live') this.regions.startPeer(region);
@@ -560,7 +561,9 @@ export class Store implements StoreService {
     }
     if (this.#logWriteError === undefined) {
       this.#logWriteError = error.message;
-      this.#env.log.write('warn', 'raft log finds no room', { message: error.message });
+      this.#env.log.write('warn', 'cannot write the raft log, retrying', {
+        message: error.message,
+      });
     }
   }
 

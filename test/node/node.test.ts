@@ -39,7 +39,7 @@ describe('startNode', () => {
     await node.close();
     await expect(startNode(envOf(), { ...alone, stores })).rejects.toMatchObject({
       code: 'NOKV_REFUSED',
-      message: 'Cannot start: the cluster was begun with store 1, not with stores 1, 2, 3',
+      message: 'Cannot start: the cluster was bootstrapped with store 1, not with stores 1, 2, 3',
     });
     nodes.push(await startNode(envOf(), alone));
   });

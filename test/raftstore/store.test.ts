@@ -104,14 +104,14 @@ describe('a group of stores', () => {
     await group.pass(5000);
     const { result } = await group.ask(group.stores.get(3) as never, { kind: 'status' });
     const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
-    expect(region?.problem).toMatch(/another id, whose disk is lost/);
+    expect(region?.problem).toMatch(/has lost its disk, and must not vote/);
     // Who asks it goes on to the others.
     const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
     expect(answer.failure).toMatchObject({ code: 'NOKV_REFUSED', isRetryable: true });
     expect(answer.failure?.hint).not.toBe('');
-    expect(group.logs.get(3)?.of('store takes no part')).toHaveLength(1);
+    expect(group.logs.get(3)?.of('store cannot rejoin its region')).toHaveLength(1);
     const named =
-      'a store has lost its disk, or two of them have one id; the new one takes no part';
+      'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
     expect(group.logs.get(1)?.of(named)).toHaveLength(1);
     expect(await group.get('a')).toBe('1');
     await group.closeAll();
@@ -139,13 +139,13 @@ describe('a group of stores', () => {
     );
   });
 
-  it('says for whom a first start waits', async () => {
+  it('names the stores that a bootstrap is waiting for', async () => {
     const group = new StoreGroup(9);
     await group.start(1, true);
     await group.start(2, true);
     await group.pass(2000);
     const answer = await group.ask(group.stores.get(1) as never, putCall('a', '1'), group.name());
-    expect(answer.failure?.message).toBe('Cannot answer: the first start waits for store 3');
+    expect(answer.failure?.message).toBe('Cannot answer: the bootstrap is waiting for store 3');
     expect(answer.failure?.isRetryable).toBe(true);
     await group.closeAll();
   });
@@ -158,7 +158,7 @@ describe('a group of stores', () => {
     group.kill(2);
     await group.pass(5000);
     const answer = await group.ask(group.stores.get(3) as never, putCall('a', '2'), group.name());
-    expect(answer.failure?.message).toBe('Cannot answer: no store leads');
+    expect(answer.failure?.message).toBe('Cannot answer: the region has no leader');
     await group.closeAll();
   });
 
@@ -186,7 +186,7 @@ describe('a group of stores', () => {
     ) as OpenedStore;
     const { result } = await group.ask(old, { kind: 'status' });
     const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
-    expect(region?.problem).toBe('the disk does not answer');
+    expect(region?.problem).toBe('the disk does not respond');
     // The same write by its name: it is done once.
     const again = group.ask(leader, putCall('a', '2'), { ...command, isRepeated: true });
     await group.pass();

@@ -70,7 +70,7 @@ export class ClusterState {
     return changed;
   }
 
-  /** Writes the store row together with `rows`. Call it only within `inTurn`. @throws (rejects) as a commit of the engine */
+  /** Writes the store row together with `rows`. Call it only within `inTurn`. @throws (rejects) the errors of an engine commit */
   async keepStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
     await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
     this.#store = store;
@@ -78,7 +78,7 @@ export class ClusterState {
 
   /**
    * Merges another copy of the record into this one, durably.
-   * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; as a commit of the engine
+   * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; the errors of an engine commit
    */
   merge(other: ClusterRecord): Promise<void> {
     return this.inTurn(async () => {
@@ -106,7 +106,7 @@ export class ClusterState {
       });
   }
 
-  /** Stores the identity that this node proposes. @throws (rejects) as a commit of the engine */
+  /** Stores the identity that this node proposes. @throws (rejects) the errors of an engine commit */
   propose(proposal: number): Promise<void> {
     return this.inTurn(() => this.#keepRow({ record: this.record, proposal }));
   }

@@ -30,9 +30,10 @@ const BROADCAST_TICKS = 5;
 /** Limits how many unknown peer ids are logged and remembered. */
 const UNKNOWN_PEERS_MAX = 100;
 const DISK_LOST =
-  'Cannot take part: the cluster knows this store under another id, whose disk is lost; it must not vote again';
-const DISK_LOST_HINT = 'Ask another node; give this store its disk back, or stop it';
-const START_HINT = 'A new cluster starts when each of its nodes runs; later a majority is enough';
+  'Cannot take part: this store has lost its disk, and must not vote in place of its earlier peer';
+const DISK_LOST_HINT = 'Use another node. Restore the disk of this store, or stop the store';
+const START_HINT =
+  'A new cluster starts only when all of its nodes are running; after that, a majority is enough';
 
 export interface BootstrapHost {
   readonly log: Log;
@@ -83,10 +84,10 @@ export class Bootstrap {
     if (members.join() === wanted.join()) return;
     throw new NokvError(
       'NOKV_REFUSED',
-      `Cannot start: the cluster was begun with ${storeNames(members)}, not with ${storeNames(wanted)}`,
+      `Cannot start: the cluster was bootstrapped with ${storeNames(members)}, not with ${storeNames(wanted)}`,
       {
         details: { members: members.join(), wanted: wanted.join() },
-        hint: 'Start it with the stores that it had. If nothing is in it yet, delete the workdir, and begin anew with --init',
+        hint: 'Start the node with the original stores. If the cluster has no data yet, delete the workdir and start again with --init',
       },
     );
   }
@@ -145,13 +146,13 @@ export class Bootstrap {
     const problem = replica?.problem ?? '';
     // Another store may be able to serve the request.
     const isRetryable = true;
-    const hint = problem === LATE ? 'Ask another node' : DISK_LOST_HINT;
+    const hint = problem === LATE ? 'Use another node' : DISK_LOST_HINT;
     if (problem !== '') return refused('NOKV_REFUSED', problem, { hint, isRetryable });
     const missing = replica?.agreement.missing ?? [];
     const message =
       missing.length === 0
-        ? 'Cannot answer: the region has not started here'
-        : `Cannot answer: the first start waits for ${storeNames(missing)}`;
+        ? 'Cannot answer: the region is not running on this store'
+        : `Cannot answer: the bootstrap is waiting for ${storeNames(missing)}`;
     return refused('NOKV_NOT_LEADER', message, { hint: START_HINT, isRetryable });
   }
 
@@ -167,7 +168,7 @@ export class Bootstrap {
     if (this.#unknownPeers.has(peerId) || this.#unknownPeers.size >= UNKNOWN_PEERS_MAX) return;
     this.#unknownPeers.add(peerId);
     const message =
-      'a store has lost its disk, or two of them have one id; the new one takes no part';
+      'ignoring an unknown peer: its store has lost its disk, or two stores have the same id';
     this.#host.log.write('error', message, { region: regionId, store: storeId });
   }
 
@@ -191,7 +192,10 @@ export class Bootstrap {
       if (replica.problem !== '') return;
       replica.problem = DISK_LOST;
       replica.role = 'failed';
-      log.write('error', 'store takes no part', { region: regionId, message: DISK_LOST });
+      log.write('error', 'store cannot rejoin its region', {
+        region: regionId,
+        message: DISK_LOST,
+      });
       return;
     }
     replica.isWriting = true;
@@ -215,7 +219,7 @@ export class Bootstrap {
       (error: unknown) => {
         replica.isWriting = false;
         if (hasCode(error, 'NOKV_CLOSED')) return;
-        log.write('warn', 'first start waits', { message: String(error) });
+        log.write('warn', 'cannot persist the bootstrap state', { message: String(error) });
       },
     );
   }

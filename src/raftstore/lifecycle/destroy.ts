@@ -138,7 +138,9 @@ export class Destroyer {
         orphanedData.look();
         return;
       } catch (error) {
-        env.log.write('warn', 'no new id for a region', { message: String(error) });
+        env.log.write('warn', 'cannot store a new peer id after a removal', {
+          message: String(error),
+        });
         if (!(error instanceof NokvError) || !error.retryable) return;
         await env.clock.sleep(RETRY_MS);
       }
@@ -165,7 +167,9 @@ export class Destroyer {
           orphanedData.look();
         },
         (error: unknown) => {
-          env.log.write('warn', 'region is not cleared', { message: String(error) });
+          env.log.write('warn', 'cannot destroy the replica of a merged region', {
+            message: String(error),
+          });
         },
       );
   }

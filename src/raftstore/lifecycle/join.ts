@@ -50,10 +50,14 @@ export class Joiner {
     const { store, cluster, pending } = this.#regions;
     const hasMetadata = store.regions.includes(regionId);
     if (hasMetadata && pending.get(regionId)?.agreement.isLate !== true) {
-      throw new NokvError('NOKV_BUSY', 'Cannot join: the store does not wait to be added', {
-        hint: 'It is a member, or has not heard yet that it was removed',
-        retryable: true,
-      });
+      throw new NokvError(
+        'NOKV_BUSY',
+        'Cannot join: the store already has a replica of the region',
+        {
+          hint: 'If the replica was just removed, try again when the store has learned of the removal',
+          retryable: true,
+        },
+      );
     }
     if (hasMetadata && clusterId !== '' && store.clusterId === clusterId) return;
     if (clusterId === '' || (store.clusterId !== '' && store.clusterId !== clusterId)) {

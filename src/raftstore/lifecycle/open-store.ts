@@ -168,10 +168,10 @@ async function storeRow(
     if (!isNew(options)) {
       throw new NokvError(
         'NOKV_NOT_FOUND',
-        'Cannot start: the first start did not come to an end',
+        'Cannot start: the initialization of the workdir did not finish',
         {
           details: { workdir },
-          hint: 'Start it with --init once more',
+          hint: 'Start the node with --init again',
         },
       );
     }

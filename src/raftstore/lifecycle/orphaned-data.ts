@@ -86,13 +86,13 @@ export class UnownedRows {
     this.#clearing = range;
     try {
       await db.installRows(range.start, range.end, [], []);
-      log.write('info', 'rows of regions that have left are cleared');
+      log.write('info', 'orphaned data deleted');
       this.#cleared = [...this.#cleared, range];
       // Look for another gap at the next tick.
       this.#ticksLeft = 1;
     } catch (error) {
       if (!hasCode(error, 'NOKV_CLOSED')) {
-        log.write('warn', 'rows of regions that have left stay for now', {
+        log.write('warn', 'cannot delete orphaned data, retrying later', {
           message: String(error),
         });
       }

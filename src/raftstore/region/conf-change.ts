@@ -53,7 +53,7 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
   // Entries that older releases wrote end here.
   const leaving = reader.isDone ? new Map<number, number>() : readLeaving(reader);
   if (reader.isDone) return { places, leaving };
-  throw new RaftError('failed', 'a change of members does not decode');
+  throw new RaftError('failed', 'a configuration change does not decode');
 }
 
 /**
@@ -70,7 +70,7 @@ export function changedRow(row: RegionRow, change: AnyConfChange, members: ConfS
     const place = places.find(({ peerId }) => peerId === id);
     const storeId = place?.storeId ?? row.stores.get(id);
     if (storeId === undefined) {
-      throw new RaftError('failed', 'a change of members does not say where one is');
+      throw new RaftError('failed', 'a configuration change does not name the store of a peer');
     }
     stores.set(id, storeId);
     const address = place?.address || row.addresses.get(storeId);

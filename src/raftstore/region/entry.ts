@@ -199,7 +199,7 @@ function decodeHead(
   const format = reader.u8();
   const kind = reader.u8();
   if (reader.ok && (format !== FORMAT || kind < KIND_ROWS || kind > KIND_MAX)) {
-    throw new FormatError(`Cannot apply ${where}: its format is not one of this build`, {
+    throw new FormatError(`Cannot apply ${where}: this build does not support its format`, {
       file: where,
       found: `${format}.${kind}`,
       supported: `${FORMAT}.${KIND_ROWS} to ${FORMAT}.${KIND_MAX}`,

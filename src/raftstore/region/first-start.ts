@@ -10,8 +10,7 @@
  */
 
 /** The status text of a replica for which `isLate` is true. */
-export const LATE =
-  'Waits to be added to the members: by the control plane, or with nokv regions add-peer';
+export const LATE = 'Waits to be added to a region, by PD or with nokv regions add-peer';
 
 /** Peer ids by store id. */
 export type IdSet = ReadonlyMap<number, number>;

@@ -62,10 +62,10 @@ const raisedRow = (row: RegionRow): RegionRow => {
 export function mergeRefusal(source: RegionRow, target: RegionRow): string {
   const [from, into] = [source.regionId, target.regionId];
   if (from === WHOLE_REGION) {
-    return `region ${from} stays: commands that name no region mean it. Merge region ${into} into it`;
+    return `region ${from} cannot be merged away, because it is the default region of commands. Merge region ${into} into it`;
   }
   if (!isNext(source, target) && !isNext(target, source)) {
-    return `region ${into} is no neighbour of region ${from}`;
+    return `region ${into} is not adjacent to region ${from}`;
   }
   for (const { regionId, members, leaving } of [source, target]) {
     const { learners, votersOutgoing } = members;

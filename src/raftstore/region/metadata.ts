@@ -244,7 +244,7 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
     merged: reader.isDone ? [] : readRegions(reader),
   };
   if (!reader.isDone || state === undefined) {
-    throw new CorruptionError('region row does not decode', { file, offset: reader.at });
+    throw new CorruptionError('region metadata does not decode', { file, offset: reader.at });
   }
   return { ...row, state };
 }
@@ -278,7 +278,7 @@ export function checkRowFormat(found: number, supported: number, file: string): 
       supported,
     });
   }
-  throw new CorruptionError('row has no format', { file, offset: 0 });
+  throw new CorruptionError('system row has an invalid format byte', { file, offset: 0 });
 }
 
 /** The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader also needs. */

@@ -73,5 +73,5 @@ export function decodeOutcome(bytes: Uint8Array, where: string): OutcomeRow {
   checkRowFormat(reader.u8(), FORMAT, where);
   const outcome = { start: reader.read(), version: reader.read() };
   if (reader.isDone) return outcome;
-  throw new CorruptionError('outcome does not decode', { file: where, offset: 0 });
+  throw new CorruptionError('commit record does not decode', { file: where, offset: 0 });
 }

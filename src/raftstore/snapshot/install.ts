@@ -80,7 +80,7 @@ export class CopyInstaller {
       sources = regions.mergeSourcesOf(snapshot);
       for (const source of sources) this.#pause(source);
       for (const source of sources) await drained(source);
-      if (!isRunning()) throw new ClosedError('install a copy');
+      if (!isRunning()) throw new ClosedError('install a snapshot');
       const gone = sources.map((source) => rowPut(mergedAway(source.row, region)));
       await db.installRows(region.start, region.end, paths, [rowPut(region), ...gone]);
       isInstalled = true;
@@ -104,8 +104,8 @@ export class CopyInstaller {
   #checkRangeFree(snapshot: RegionRow): void {
     if (this.isRangeFree(snapshot)) return;
     const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
-    const why = owner === undefined ? 'are being cleared' : `still belong to region ${owner}`;
-    const message = `Cannot install a copy: its rows ${why}`;
+    const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;
+    const message = `Cannot install the snapshot: its keys ${why}`;
     throw new NokvError('NOKV_BUSY', message, { retryable: true });
   }
 

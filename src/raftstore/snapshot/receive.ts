@@ -161,7 +161,7 @@ export class CopyReceiver {
     try {
       const isInstalled = await this.#host.installer.install(peer, row, paths);
       const { regionId: region, applied } = row;
-      const event = isInstalled ? 'copy of a region installed' : 'copy of a region not needed';
+      const event = isInstalled ? 'snapshot installed' : 'snapshot no longer needed';
       this.#host.env.log.write('info', event, { region, applied });
       if (this.#incoming === incoming) this.#end();
       this.#ask(incoming, true);
@@ -175,7 +175,7 @@ export class CopyReceiver {
     const reason = error instanceof Error ? error.message : String(error);
     peer?.recordSnapshotFailure(reason);
     const region = peer?.regionId;
-    this.#host.env.log.write('warn', 'copy not installed', { region, reason: String(error) });
+    this.#host.env.log.write('warn', 'cannot install snapshot', { region, reason: String(error) });
     this.#end();
   }
 

@@ -31,7 +31,7 @@ const SILENT_TICKS = 100;
 const REST_TICKS = 20;
 /** The pause after an export for which the disk had too little free space. */
 const FULL_REST_TICKS = 300;
-const NO_ROOM = 'the disk has no room for a part of a copy: free some space';
+const NO_ROOM = 'the disk has too little space to export a snapshot: free some space';
 const NO_DATA = new Uint8Array(0);
 
 interface Offer {
@@ -195,7 +195,7 @@ export class CopySender {
   }
 
   #rest(region: number, reason: string, ticks: number): void {
-    this.#host.env.log.write('warn', 'no copy of a region', { region, reason });
+    this.#host.env.log.write('warn', 'cannot send snapshot', { region, reason });
     this.#restTicks = ticks;
   }
 
@@ -214,7 +214,7 @@ export class CopySender {
       const piece = { files, fileBytes, data: data.subarray(0, count) };
       this.#answer(fromStore, note, 'data', piece);
     } catch (error) {
-      this.#host.env.log.write('warn', 'no copy of a region', { reason: String(error) });
+      this.#host.env.log.write('warn', 'cannot send snapshot', { reason: String(error) });
       this.#end(false);
     }
   }

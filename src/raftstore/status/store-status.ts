@@ -58,7 +58,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
     regionId,
     peerId,
     role,
-    problem: problem === '' ? 'waits for the other members' : problem,
+    problem: problem === '' ? 'waiting for the other stores to bootstrap' : problem,
   }));
   const { freeBytes } = sizes;
   return {
@@ -91,8 +91,8 @@ export function membersOf({ members, stores }: RegionRow): Member[] {
 export function problemOf(peer: Peer): string {
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
-  if (target !== 0) return `waits for region ${target}, which takes it in or sets it free`;
-  return failure?.applied === peer.row.applied ? `no copy came: ${failure.reason}` : '';
+  if (target !== 0) return `waiting for region ${target} to commit or roll back the merge`;
+  return failure?.applied === peer.row.applied ? `snapshot failed: ${failure.reason}` : '';
 }
 
 function roleOf({ problem, role, row }: Peer): RegionStatus['role'] {

@@ -51,7 +51,7 @@ export class MembershipWatch {
     this.#disks.set(storeId, (this.#disks.get(storeId) ?? 1) + Number(isLost));
     const write: Log['write'] = (level, event, fields = {}) => {
       env.log.write(level, event, fields);
-      if (event === 'region has other members') this.#check(fields);
+      if (event === 'region membership changed') this.#check(fields);
       else if (event === 'region was split') this.#inherit(fields);
     };
     return { ...start, env: { ...env, log: { write } } };

@@ -118,9 +118,9 @@ class WatchedLog implements Log {
     if (event === 'region has a leader' && fields?.['isHere'] === true) {
       const { term, peer, region } = fields;
       this.#onLeader(Number(term), Number(peer), Number(region));
-    } else if (event === 'copy of a region installed') {
+    } else if (event === 'snapshot installed') {
       this.#events.onCopy?.();
-    } else if (event === 'region has other members') {
+    } else if (event === 'region membership changed') {
       this.#events.onMembers?.();
     } else if (event === 'replica removed') {
       this.#events.onRemoved?.(Number(fields?.['peer']));

@@ -99,7 +99,7 @@ describe('replicas that are compared', () => {
     group.cutOff.clear();
     await level(group);
     const events = group.logs.get(behind)?.lines.map(({ event }) => event);
-    expect(events).toContain('copy of a region installed');
+    expect(events).toContain('snapshot installed');
     const found = await compare(group);
     expect(found.map(({ difference }) => difference)).toEqual([undefined, undefined, undefined]);
     expect(new Set(digestsOf(found)).size).toBe(1);

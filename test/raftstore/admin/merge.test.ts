@@ -197,7 +197,7 @@ describe('a region that becomes part of its neighbour', () => {
       return peer === undefined ? '' : problemOf(peer);
     };
     await group.until(() => problem() !== '');
-    expect(problem()).toBe('waits for region 1, which takes it in or sets it free');
+    expect(problem()).toBe('waiting for region 1 to commit or roll back the merge');
     group.cutOff.clear();
     await group.until(() => two.peerOn(leader, 2)?.row.tie === undefined);
     expect(problem()).toBe('');

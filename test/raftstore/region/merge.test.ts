@@ -109,10 +109,10 @@ describe('a merge of two rows', () => {
       'region 2 is on stores 1, 2, 4, region 1 on 1, 2, 3',
     );
     expect(mergeRefusal(rowOf(3, 'n', ''), rowOf(1, '', 'm'))).toBe(
-      'region 1 is no neighbour of region 3',
+      'region 1 is not adjacent to region 3',
     );
     expect(mergeRefusal(rowOf(1, '', 'm'), rowOf(2, 'm', ''))).toBe(
-      'region 1 stays: commands that name no region mean it. Merge region 2 into it',
+      'region 1 cannot be merged away, because it is the default region of commands. Merge region 2 into it',
     );
   });
 

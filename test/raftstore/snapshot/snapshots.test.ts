@@ -47,7 +47,7 @@ describe('a member that is further behind than the logs reach', () => {
     await group.put('k0', 'later');
     const [other] = IDS.filter((id) => id !== behind) as [number];
     await group.until(() => appliedOf(group, behind) >= appliedOf(group, other));
-    expect(eventsOf(group, behind)).toContain('copy of a region installed');
+    expect(eventsOf(group, behind)).toContain('snapshot installed');
     expect(rowsOf(group, behind)).toEqual(['later', ...KEYS.slice(1).map(() => 'third')]);
     await group.put('k1', 'after');
     await group.until(() => rowsOf(group, behind)[1] === 'after');
@@ -73,7 +73,7 @@ describe('a member that is further behind than the logs reach', () => {
     group.cutOff.clear();
     await group.put('k0', 'later');
     await group.until(() => problem() !== '');
-    expect(problem()).toMatch(/^no copy came: .* no space left/);
+    expect(problem()).toMatch(/^snapshot failed: .* no space left/);
     full?.cancel();
     await group.until(() => rowsOf(group, behind)[0] === 'later');
     expect(problem()).toBe('');
@@ -88,7 +88,7 @@ describe('a member that is further behind than the logs reach', () => {
     disk?.setCapacity(disk.usedBytes + 400_000);
     group.cutOff.clear();
     await group.put('k0', 'later');
-    await group.until(() => eventsOf(group, leader).includes('no copy of a region'));
+    await group.until(() => eventsOf(group, leader).includes('cannot send snapshot'));
     expect((await group.put('k1', 'written')).outcome).toBe('done');
     expect(rowsOf(group, behind)[1]).not.toBe('written');
     disk?.setCapacity(undefined);
@@ -124,7 +124,7 @@ describe('a member that is further behind than the logs reach', () => {
     await group.until(() => appliedOf(group, 3) >= appliedOf(group, 2));
     group.isLost = () => false;
     await group.pass(5000);
-    expect(eventsOf(group, 3)).not.toContain('copy of a region installed');
+    expect(eventsOf(group, 3)).not.toContain('snapshot installed');
     expect(rowsOf(group, 3)[0]).toBe('later');
     await group.closeAll();
   });

@@ -88,9 +88,13 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   ],
   [
     'a learner',
-    [[leader()], [follower({ role: 'learner', problem: 'no copy came: no room' })], [follower()]],
     [
-      'note: Store 2 at s2 gets its copy, and votes when it has caught up. The last try: no copy came: no room.',
+      [leader()],
+      [follower({ role: 'learner', problem: 'snapshot failed: no room' })],
+      [follower()],
+    ],
+    [
+      'note: Store 2 at s2 gets its copy, and votes when it has caught up. The last try: snapshot failed: no room.',
     ],
   ],
   [
@@ -140,9 +144,13 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   ],
   [
     'a first start',
-    [[follower({ ...WAITS, problem: 'waits for the other members' })], undefined, undefined],
     [
-      'trouble: It has not begun yet: waits for the other members. At its first start every member has to run.',
+      [follower({ ...WAITS, problem: 'waiting for the other stores to bootstrap' })],
+      undefined,
+      undefined,
+    ],
+    [
+      'trouble: It has not begun yet: waiting for the other stores to bootstrap. At its first start every member has to run.',
     ],
   ],
 ];
