@@ -7,11 +7,12 @@ import { checkWorkdir } from '../tools/inspect/workdir.js';
 type Report = Awaited<ReturnType<typeof checkWorkdir>>;
 
 export default class Check extends InspectingCommand<typeof Check> {
-  static override summary = 'Check every checksum of a workdir.';
+  static override summary = 'Verify every checksum of a workdir.';
   static override description =
-    'Reads every file whole: manifest, logs, tables, value log, and what they say of each other. Changes nothing, ' +
-    'needs no lock, and works beside a running process. Status 6 when damage is found, 10 when files are of a newer ' +
-    'format and nothing else is wrong; a torn end of a log that the next open cuts, orphans and foreign files are listed, and are none.';
+    'The command reads the manifest, logs, tables and value log in full, and checks the references between them. It changes ' +
+'nothing and takes no lock, so the workdir may be in use.\n\n' +
+'It exits with status 6 if it finds corruption, and 10 if the only problem is a newer format. A torn log tail, which the next ' +
+'open truncates, orphaned files and foreign files are listed but are not errors.';
   static override examples = [
     '<%= config.bin %> check --workdir ./data',
     '<%= config.bin %> check --workdir ./data --json',

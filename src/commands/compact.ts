@@ -39,10 +39,10 @@ interface CompactSummary {
 
 export default class Compact extends BaseCommand<typeof Compact> {
   static override summary =
-    'Rewrite the tables until nothing shadowed, deleted or expired is left.';
-  static override description = `Flushes what is in memory, then compacts every level into the last one, and shows what the tree took
-before and after. Value-log segments that nothing points into any more are removed. Interrupted, it stops between
-two steps: a compaction is installed whole or not at all.`;
+    'Compact a database fully, to reclaim space.';
+  static override description = 'The command flushes the memtables and compacts every level into the last one, which drops overwritten, deleted and expired ' +
+'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
+'interrupt, because each compaction is installed atomically.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
     '<%= config.bin %> compact --workdir ./data --json --quiet',

@@ -7,9 +7,9 @@ import { pastFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {
-  static override summary = 'Print how many rows there are.';
+  static override summary = 'Count the rows in a key range.';
   static override description =
-    'Of all keys, or of a range of them. Reads no values. Opens the workdir read-only, also beside a running process.';
+    'Without a range, the command counts all rows. It reads no values. A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> count --workdir ./data',
     '<%= config.bin %> count --prefix user: --workdir ./data',

@@ -21,26 +21,26 @@ import type { RowStore } from '../api/row-store.js';
 type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: number };
 
 export default class Del extends BaseCommand<typeof Del> {
-  static override summary = 'Delete keys, all of them or none.';
-  static override description = `A key that is not there is no error. With --prefix all keys that begin with it are deleted:
-how many there are is told and has to be confirmed, by --yes where there is no terminal.`;
+  static override summary = 'Delete keys atomically, by name or by prefix.';
+  static override description = 'Deleting a missing key is not an error. With --prefix, the command counts the matching rows, asks for confirmation, and ' +
+'deletes them atomically. Without a terminal it needs --yes; otherwise it deletes nothing and exits with status 2.';
   static override examples = [
     '<%= config.bin %> del user:42 --workdir ./data',
     '<%= config.bin %> del user:42 user:43 --durability disk --workdir ./data',
     '<%= config.bin %> del --prefix session: --yes --workdir ./data',
   ];
   static override args = {
-    keys: string({ description: 'the keys; or give --prefix', multiple: true }),
+    keys: string({ description: 'the keys to delete, unless --prefix is given', multiple: true }),
   };
   static override flags = {
     ...targetFlags,
     prefix: stringFlag({
-      description: 'delete all keys that begin with it (default none)',
+      description: 'delete all keys with this prefix (default none)',
       env: 'NOKV_DELETE_PREFIX',
     }),
     yes: boolean({
       char: 'y',
-      description: 'delete the rows of --prefix without a question',
+      description: 'do not ask for confirmation of --prefix',
       env: 'NOKV_DELETE_YES',
       default: false,
     }),

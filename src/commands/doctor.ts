@@ -12,11 +12,11 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { startProgress } from '../cli/io/progress.js';
 
 export default class Doctor extends InspectingCommand<typeof Doctor> {
-  static override summary = 'Find what is wrong with a workdir, a process or a cluster.';
+  static override summary = 'Diagnose a workdir, a running process or a cluster.';
   static override description =
-    'Each finding has its evidence and says what to do. The doctor writes nothing and takes no lock, so it also works beside a ' +
-    'running process. Status 0 when there are only notes, 4 for warnings and errors, 6 for damage, 10 for a newer format. ' +
-    'docs/operations/doctor.md lists the findings.';
+    'Each finding comes with evidence and advice. The command writes nothing and takes no lock, so a workdir may be in use. It ' +
+'exits with status 0 if there are only notes, 4 for warnings and errors, 6 for corruption, and 10 for a newer format. ' +
+'docs/operations/doctor.md lists the findings.';
   static override examples = [
     '<%= config.bin %> doctor --workdir ./data',
     '<%= config.bin %> doctor --expvar 127.0.0.1:6060',
@@ -27,7 +27,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     ...targetFlags,
     expvar: expvarFlag,
     quick: boolean({
-      description: 'do not read the rows of a workdir; damage in them is not found',
+      description: 'do not read the rows of a workdir; corruption in them goes undetected',
       env: 'NOKV_DOCTOR_QUICK',
       default: false,
     }),

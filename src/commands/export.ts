@@ -20,15 +20,14 @@ interface ExportSummary extends Partial<SalvageReport> {
 }
 
 export default class Export extends BaseCommand<typeof Export> {
-  static override summary = 'Print rows as JSON Lines, in key order.';
-  static override description = `One row a line, as of one moment: {"key":"...","value":"..."}, or key_base64 and
-value_base64 for bytes that are no UTF-8, and expires_at, in milliseconds, for a row that expires: what
-"nokv import" reads. Opens the workdir read-only, also beside a running process. With --json and without
---out a last line {"end":true,...} says that nothing is missing. Versions and other column families are not
-part of it.
-
-A damaged workdir is refused. With --skip-damaged everything that can be read is printed, stderr names file,
-offset and keys of the rest, and the status is 6. "nokv repair" writes the same into a new database.`;
+  static override summary = 'Export rows as JSON Lines, in key order.';
+  static override description = 'The command writes one snapshot of one column family, without versions, in the format of `nokv import`. Equal rows give equal ' +
+'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
+'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
+'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. A later export to FILE ' +
+'removes the partial file of a killed process once that file is an hour old.\n\n' +
+'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
+'of the rest, and exits with status 6. `nokv repair` writes the same rows to a new database.';
   static override examples = [
     '<%= config.bin %> export --workdir ./data --out rows.jsonl',
     '<%= config.bin %> export --workdir ./data --prefix user: | gzip > users.jsonl.gz',
@@ -38,13 +37,13 @@ offset and keys of the rest, and the status is 6. "nokv repair" writes the same 
     'as-of': pastFlag(),
     out: string({
       char: 'o',
-      description: 'write to this file, which appears when it is whole (default: standard output)',
+      description: 'write to this file, which appears only when complete; - means standard output (default: standard output)',
       env: 'NOKV_EXPORT_OUT',
       helpValue: 'FILE',
     }),
     ...rangeFlags,
     'skip-damaged': boolean({
-      description: 'read past what is damaged, and say what is left out',
+      description: 'skip corrupt data, and report what was skipped',
       env: 'NOKV_SKIP_DAMAGED',
       default: false,
     }),

@@ -14,11 +14,13 @@ import type { FoundKey } from '../tools/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
   static override summary =
-    'Tell everything that a workdir stores of a key, and what a reader sees.';
+    'Show every stored version of a key.';
   static override description =
-    'Every version in logs, tables and value log, newest first: where it lies, how it came there, and what hides it. Of a node of a ' +
-    'cluster also the region, a lock, and the entries of the raft log. Reads only: works on a stopped, crashed or damaged workdir, and ' +
-    'beside a running process. Status 3 when nothing is there, 6 when something cannot be read. docs/operations/find.md';
+    'The command searches the logs, tables and value log. For each version, newest first, it shows where the version is stored, ' +
+'how it got there, and what shadows it. On a cluster node it also shows the region, any lock, and the Raft log entries of the ' +
+'key.\n\n' +
+'It only reads, so the workdir may be in use, crashed or corrupt. It exits with status 3 if it finds nothing, and 6 if ' +
+'something is unreadable. See docs/operations/find.md.';
   static override examples = [
     '<%= config.bin %> find user:42 --workdir ./data',
     '<%= config.bin %> find 00ff --key-format hex --workdir ./data --json',
@@ -28,12 +30,12 @@ export default class Find extends InspectingCommand<typeof Find> {
     workdir: workdirFlag,
     'key-format': keyFormatFlag(),
     'column-family': option({
-      description: 'column family (default: all that have the key)',
+      description: 'column family (default: all that contain the key)',
       env: 'NOKV_COLUMN_FAMILY',
       options: ['default', 'lock', 'write'] as const,
     })(),
     limit: integer({
-      description: 'versions at most, of each column family',
+      description: 'maximum number of versions per column family',
       env: 'NOKV_VERSION_LIMIT',
       min: 1,
       default: 1000,

@@ -24,9 +24,9 @@ interface GetResult {
 
 export default class Get extends BaseCommand<typeof Get> {
   static override summary = 'Print the value of a key.';
-  static override description = `Into a file or a pipe the value goes as it is: its bytes and nothing else. On a terminal it is text, with
-escapes for what is none. When the key expires is said on stderr. Status 3 when the key is not there.
-Opens the workdir read-only, also beside a running process.`;
+  static override description = 'Into a file or a pipe, the command writes exactly the bytes of the value, without a newline. On a terminal it prints text and ' +
+'escapes other bytes. An expiry time is reported on standard error. Exits with status 3 if the key does not exist. A workdir ' +
+'is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> get user:42 --workdir ./data',
     '<%= config.bin %> get 00ff --key-format hex --value-format base64 --workdir ./data',
@@ -39,7 +39,7 @@ Opens the workdir read-only, also beside a running process.`;
     'key-format': keyFormatFlag(),
     'value-format': option({
       description:
-        'how the value is printed; raw: as it is (default: raw into a file or a pipe, auto on a terminal)',
+        'encoding of the value; raw writes the bytes unchanged (default: raw into a file or a pipe, auto on a terminal)',
       env: 'NOKV_VALUE_FORMAT',
       options: [...KEY_FORMATS, 'raw'] as const,
     })(),

@@ -37,18 +37,18 @@ interface ImportSummary {
 }
 
 export default class Import extends BaseCommand<typeof Import> {
-  static override summary = 'Write the rows of a JSON Lines file.';
-  static override description = `One row a line: {"key":"...","value":"..."}, or key_base64 and value_base64 for bytes that are no
-UTF-8. Rows are written in atomic batches that each hold how far they come: an import that was cut, even
-by kill -9, continues exactly there when it is run again. A line that is no row ends the import behind the rows
-before it. A row whose time (expires_at, in milliseconds) is over is left out, and counted. The workdir is created
-when it is not there.`;
+  static override summary = 'Import rows from a JSON Lines file.';
+  static override description = 'Each line is a row: {"key":"...","value":"..."}, with key_base64 or value_base64 for bytes that are not UTF-8, and optionally ' +
+'expires_at in milliseconds since 1970. Expired rows are skipped and counted. A missing database is created.\n\n' +
+'Each atomic batch records its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
+'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
+'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
     'zcat rows.jsonl.gz | <%= config.bin %> import - --workdir ./data --durability disk',
   ];
   static override args = {
-    file: string({ description: 'the file; - for standard input', required: true }),
+    file: string({ description: 'the file to read; - means standard input', required: true }),
   };
   static override flags = {
     ...targetFlags,
@@ -57,12 +57,12 @@ when it is not there.`;
     'among-files': amongFilesFlag,
     'column-family': columnFamilyFlag(),
     restart: boolean({
-      description: 'begin at the first line although an import of this file was cut',
+      description: 'start at the first line instead of resuming an interrupted import',
       env: 'NOKV_RESTART',
       default: false,
     }),
     'skip-bad': boolean({
-      description: 'leave out lines that are no rows, and count them',
+      description: 'skip invalid lines; the first ten are reported and the rest are counted',
       env: 'NOKV_SKIP_BAD',
       default: false,
     }),

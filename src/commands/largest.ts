@@ -17,10 +17,10 @@ const KEY_WIDTH = 64;
 const { limit: _, ...boundFlags } = rangeFlags;
 
 export default class Largest extends InspectingCommand<typeof Largest> {
-  static override summary = 'Print which prefixes, and which keys, are the largest.';
-  static override description = `A prefix is the first part of a key, up to what is no letter and no digit: "user:" of "user:42".
-Sizes are those of live rows, keys and values, as they were written: "nokv space" tells what files take. Reads no
-values. Opens the workdir read-only, also beside a running process.`;
+  static override summary = 'List the largest key prefixes and values.';
+  static override description = 'A prefix ends at the first character that is neither a letter nor a digit: the prefix of "user:42" is "user:". Sizes are the ' +
+'key and value bytes of live rows, before compression; `nokv space` shows disk usage. The command reads no values. It opens ' +
+'the workdir read-only, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> largest --workdir ./data',
     '<%= config.bin %> largest --prefix user: --depth 2 --limit 20 --workdir ./data',
@@ -29,14 +29,14 @@ values. Opens the workdir read-only, also beside a running process.`;
     workdir: workdirFlag,
     limit: integer({
       aliases: ['top'],
-      description: 'prefixes, and keys, that are shown',
+      description: 'number of prefixes, and of keys, to show',
       env: 'NOKV_LARGEST_TOP',
       default: 10,
       min: 1,
       max: 1000,
     }),
     depth: integer({
-      description: 'parts of a key that make its prefix',
+      description: 'number of key segments that form a prefix',
       env: 'NOKV_DEPTH',
       default: 1,
       min: 1,

@@ -12,11 +12,11 @@ const BY_HAND = 'WITHOUT A FILE';
 const REGIONS = 'WHERE REGIONS ARE';
 
 export default class Pd extends BaseCommand<typeof Pd> {
-  static override summary = 'Run the control plane of a cluster, or one of its three members.';
+  static override summary = 'Run a member of PD, the control plane of a cluster.';
   static override description =
-    'It knows the stores and regions, and gives out the timestamps that order writes of several regions. ' +
-    'A workdir becomes a member once, with --init; without it an empty one is refused, because it may be a lost disk. ' +
-    'Serves until SIGINT or SIGTERM. docs/operations/control-plane.md';
+    'PD (the placement driver) tracks stores and regions, schedules replicas, and issues the timestamps of transactions. It has ' +
+'one member or three. Initialize an empty workdir once, with --init or --join. Without these flags an empty workdir is ' +
+'refused, because it may be a lost disk. The member runs until SIGINT or SIGTERM. See docs/operations/control-plane.md.';
   static override examples = [
     '<%= config.bin %> pd --config raft_config.json --id 1 --init',
     '<%= config.bin %> pd --workdir ./pd --addr 127.0.0.1:20270 --init',
@@ -31,39 +31,39 @@ export default class Pd extends BaseCommand<typeof Pd> {
     }),
     scope: scopeFlag({ helpGroup: FILE }),
     id: integer({
-      description: 'which member this is, from 1',
+      description: 'id of this member, from 1',
       env: 'NOKV_PD_ID',
       default: 1,
       min: 1,
       max: 999,
     }),
     init: boolean({
-      description: 'make an empty workdir a member, once',
+      description: 'initialize an empty workdir as a member of a new PD',
       env: 'NOKV_INIT',
       default: false,
     }),
     join: boolean({
       description:
-        'the same for a control plane that is there: its other members give this one a copy',
+        'initialize an empty workdir for an existing PD, whose other members send it a snapshot',
       env: 'NOKV_JOIN',
       default: false,
       exclusive: ['init'],
     }),
     'serve-without-reports': boolean({
       description:
-        'give out timestamps and ids without waiting for the reports of stores; ids of missing regions may be reused',
+        'issue timestamps and ids without waiting for reports from the stores; ids of missing regions may be reused',
       env: 'NOKV_SERVE_WITHOUT_REPORTS',
       default: false,
     }),
     workdir: optionalWorkdirFlag,
     addr: string({
-      description: 'where it listens, and others reach it (default 127.0.0.1:20270)',
+      description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: BY_HAND,
     }),
     peer: string({
-      description: 'another member, repeatable: none or two (default none)',
+      description: 'id and address of another member; give it twice or not at all (default none)',
       env: 'NOKV_PD_PEERS',
       helpValue: 'ID=HOST:PORT',
       helpGroup: BY_HAND,
@@ -71,20 +71,20 @@ export default class Pd extends BaseCommand<typeof Pd> {
       delimiter: ',',
     }),
     'cluster-id': string({
-      description: 'that of the stores (default nokv for a new one, else as the workdir has it)',
+      description: 'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
       helpGroup: BY_HAND,
     }),
     'metrics-addr': string({
       aliases: ['http-addr'],
       description:
-        'address of the page with stores, regions and traffic, and of /tso, /health, /metrics and /debug/vars (default none)',
+        'serve the cluster page, /tso, /health, /metrics and /debug/vars on this address (default none)',
       env: 'NOKV_HTTP_ADDR',
       helpValue: 'HOST:PORT',
     }),
     replicas: integer({
       description:
-        'copies of each region; give all members the same, and likewise --dead-after and --balance',
+        'replicas per region; all members need the same --replicas, --dead-after and --balance',
       env: 'NOKV_REGION_REPLICAS',
       default: 3,
       min: 1,
@@ -92,13 +92,13 @@ export default class Pd extends BaseCommand<typeof Pd> {
       helpGroup: REGIONS,
     }),
     'dead-after': durationFlag({
-      description: 'others take the replicas of a store that is silent for so long',
+      description: 'replace the replicas of a store that has not reported for this long',
       env: 'NOKV_DEAD_AFTER',
       default: 1_800_000,
       helpGroup: REGIONS,
     }),
     balance: boolean({
-      description: 'share data and leaders evenly among the stores',
+      description: 'balance data and leaders across the stores',
       env: 'NOKV_BALANCE',
       default: true,
       allowNo: true,

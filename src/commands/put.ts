@@ -31,23 +31,23 @@ export default class Put extends BaseCommand<typeof Put> {
   ];
   static override args = {
     key: string({ description: 'the key', required: true }),
-    value: string({ description: 'the value; or give --value-file' }),
+    value: string({ description: 'the value, unless --value-file is given' }),
   };
   static override flags = {
     ...targetFlags,
     create: boolean({
-      description: 'create the workdir when it is not there',
+      description: 'create the database if it does not exist',
       env: 'NOKV_CREATE',
       default: false,
     }),
     'among-files': amongFilesFlag,
     'value-file': stringFlag({
-      description: 'file that holds the value, byte for byte; - for standard input',
+      description: 'read the value from this file, byte for byte; - means standard input',
       env: 'NOKV_VALUE_FILE',
       helpValue: 'FILE',
     }),
     ttl: durationFlag({
-      description: 'time after which the key is gone (default: never)',
+      description: 'time to live (default: the key never expires)',
       env: 'NOKV_TTL',
     }),
     durability: durabilityFlag(),

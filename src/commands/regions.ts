@@ -20,10 +20,11 @@ import type { StoredRegion } from '../tools/inspect/stored-regions.js';
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
 
 export default class Regions extends InspectingCommand<typeof Regions> {
-  static override summary = 'List the regions of a workdir, or of a cluster with leaders and lag.';
+  static override summary = 'List the regions of a cluster or of one node.';
   static override description =
-    'With --workdir it reads a node that is stopped, has crashed, or runs, and writes nothing. With --cluster it asks every node. Of ' +
-    'several regions it says who leads each; --region shows the replicas of one, and "regions explain" what to do about it.';
+    'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region. Add --region to ' +
+'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
+'which may be running, stopped or crashed.';
   static override examples = [
     '<%= config.bin %> regions --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> regions --cluster 127.0.0.1:20170',
@@ -39,13 +40,13 @@ export default class Regions extends InspectingCommand<typeof Regions> {
       min: 1,
     }),
     key: string({
-      description: 'only the region that has this key (default all)',
+      description: 'only the region that contains this key (default all)',
       env: 'NOKV_KEY',
     }),
     'key-format': keyFormatFlag(),
     problem: option({
       description:
-        'only regions with one of these: nobody leads, a member is away or has failed, a member is behind (default all)',
+        'only regions that have no leader, a replica that is down, or a replica that lags (default all)',
       env: 'NOKV_PROBLEM',
       options: REGION_PROBLEMS,
       multiple: true,
@@ -53,7 +54,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
       dependsOn: ['cluster'],
     })(),
     top: option({
-      description: `only the ${TOP_REGIONS} that are largest, or where most bytes are written or read (default all)`,
+      description: `only the ${TOP_REGIONS} regions with the most bytes stored, written or read (default all)`,
       env: 'NOKV_REGIONS_TOP',
       options: REGION_MEASURES,
       dependsOn: ['cluster'],

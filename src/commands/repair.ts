@@ -10,10 +10,15 @@ import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
 import { type RepairReport, repairWorkdir } from '../api/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
-  static override summary = 'Write what can be read of a damaged database into a new one.';
-  static override description = `The old directory is only read, and stays as it is. What is lost is named: file, offset and keys.
-Where a lost block may have held a newer value of a row, or a delete, the row is left out; --keep-doubtful keeps it.
-Status 6 when something is missing, 0 when everything was there. "nokv check" only looks.`;
+  static override summary = 'Copy the readable rows of a corrupt database to a new one.';
+  static override description = 'The old workdir is only read. The command copies the newest version of each row, with its expiry time, in all three column ' +
+'families. It does not copy older versions or the position of an import. It reports the file, offset and keys of everything ' +
+'that is lost, and then exits with status 6. To check without copying, use `nokv check`.\n\n' +
+'A corrupt table block loses its rows, about 4 KiB. A corrupt table index or footer loses the table. A corrupt value-log ' +
+'record loses its value. A corrupt write-ahead log loses all later writes, so their rows keep their earlier values. A corrupt ' +
+'filter, manifest or CURRENT file loses no rows.\n\n' +
+'A lost block may have overwritten or deleted a row that an older table still has. Such rows are skipped and counted, unless ' +
+'you give --keep-doubtful.';
   static override examples = [
     '<%= config.bin %> repair --workdir ./data --out ./repaired',
     '<%= config.bin %> repair --workdir ./data --out ./repaired --keep-doubtful --json',

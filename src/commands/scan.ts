@@ -13,10 +13,9 @@ import type { RowRange, StoredRow } from '../api/row-store.js';
 const JSON_HINT = 'Leave out --json, or give --keys-only';
 
 export default class Scan extends BaseCommand<typeof Scan> {
-  static override summary = 'Print keys and values in order.';
-  static override description = `One row a line: key, tab, value; a row that expires has a third column that says when. With --json one
-object a line, the last {"end":true}; "nokv import" reads these lines, too. Opens the workdir read-only, also
-beside a running process.`;
+  static override summary = 'Print keys and values in key order.';
+  static override description = 'Each line has a key, a tab and a value. A row that expires has its expiry time in a third column. With --json, each line is ' +
+'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> scan --prefix user: --limit 10 --workdir ./data',
     '<%= config.bin %> scan --from a --to b --reverse --keys-only --workdir ./data',
@@ -25,9 +24,9 @@ beside a running process.`;
     ...targetFlags,
     'as-of': pastFlag(),
     ...rangeFlags,
-    reverse: boolean({ description: 'in descending order', env: 'NOKV_REVERSE', default: false }),
+    reverse: boolean({ description: 'scan in descending order', env: 'NOKV_REVERSE', default: false }),
     'keys-only': boolean({
-      description: 'print no values, and read none',
+      description: 'do not read or print values',
       env: 'NOKV_KEYS_ONLY',
       default: false,
     }),

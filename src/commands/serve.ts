@@ -11,10 +11,11 @@ const FILE = 'WITH A TOPOLOGY FILE';
 const BY_HAND = 'WITHOUT A FILE';
 
 export default class Serve extends BaseCommand<typeof Serve> {
-  static override summary = 'Run a node of a replicated cluster.';
+  static override summary = 'Run a store node of a cluster.';
   static override description =
-    'Each node has a whole copy in its workdir, and goes on when others die. A workdir becomes a member once, with --init or --join; ' +
-    'without them an empty one is refused, because it may be a lost disk. Serves until SIGINT or SIGTERM. docs/operations/cluster.md';
+    'A store keeps its replicas in its workdir and replicates them with Raft. Initialize an empty workdir once, with --init or ' +
+'--join. Without these flags an empty workdir is refused, because it may be a lost disk. The node runs until SIGINT or ' +
+'SIGTERM. See docs/operations/cluster.md.';
   static override examples = [
     '<%= config.bin %> serve --config raft_config.json --store 1 --init',
     '<%= config.bin %> serve --workdir ./d --store 4 --addr 127.0.0.1:20173 --join',
@@ -36,32 +37,32 @@ export default class Serve extends BaseCommand<typeof Serve> {
     })(),
     store: integer({
       aliases: ['store-id'],
-      description: 'which store this is, from 1',
+      description: 'id of this store, from 1',
       env: 'NOKV_STORE_ID',
       required: true,
       min: 1,
     }),
     init: boolean({
-      description: 'make an empty workdir a member, once',
+      description: 'initialize an empty workdir as a store of a new cluster',
       env: 'NOKV_INIT',
       default: false,
     }),
     join: boolean({
       description:
-        'the same for a cluster that is there: waits until the control plane, or regions add-peer, adds it',
+        'initialize an empty workdir for an existing cluster, and wait for PD or `nokv regions add-peer` to add replicas',
       env: 'NOKV_JOIN',
       default: false,
       exclusive: ['init'],
     }),
     workdir: optionalWorkdirFlag,
     addr: string({
-      description: 'where it listens, and others reach it (default 127.0.0.1:20160)',
+      description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: BY_HAND,
     }),
     peer: string({
-      description: 'another store, repeatable (default none)',
+      description: 'id and address of another store; repeatable (default none)',
       env: 'NOKV_STORE_PEERS',
       helpValue: 'ID=HOST:PORT',
       helpGroup: BY_HAND,
@@ -70,36 +71,36 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     'cluster-id': string({
       description:
-        'what tells this cluster from others (default nokv for a new one, else as the workdir has it)',
+        'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
       helpGroup: BY_HAND,
     }),
     host: string({
       description:
-        'names the machine: stores that may fail together have one name (default that of the address)',
+        'failure domain; give stores that can fail together the same name (default: the host of the address)',
       env: 'NOKV_HOST_LABEL',
       helpValue: 'NAME',
     }),
     'metrics-addr': string({
-      description: 'address of /metrics, /debug/vars and /health (default none)',
+      description: 'serve /metrics, /debug/vars and /health on this address (default none)',
       env: 'NOKV_METRICS_ADDR',
       helpValue: 'HOST:PORT',
     }),
     'redis-addr': string({
-      description: 'serve Redis clients there, as "nokv redis --cluster" does (default none)',
+      description: 'also serve Redis clients on this address, like `nokv redis --cluster` (default none)',
       env: 'NOKV_SERVE_REDIS_ADDR',
       helpValue: 'HOST:PORT',
     }),
     requirepass: string({
       description:
-        'password that Redis clients must give (default none: clients of this machine only); prefer the variable',
+        'password for Redis clients; prefer the variable (default none, which admits only local clients)',
       env: 'NOKV_REDIS_PASSWORD',
       helpValue: 'PASSWORD',
       noCacheDefault: true,
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
     pd: string({
-      description: 'addresses of the control plane, where there are several regions (default none)',
+      description: 'addresses of PD, required with more than one region (default none)',
       env: 'NOKV_PD',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: BY_HAND,
@@ -109,7 +110,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     'region-size': regionSizeFlag,
     'region-rows': integer({
       description:
-        'split regions of which clients read and write more rows a second for half a minute; 0: none (default 20000)',
+        'split a region whose reads and writes exceed this many rows per second for 30 seconds; 0 disables it (default 20000)',
       env: 'NOKV_REGION_ROWS',
       min: 0,
     }),

@@ -24,11 +24,11 @@ import { openShellStore } from '../tools/shell-store.js';
 const SCAN_ROWS = 100;
 
 export default class Shell extends BaseCommand<typeof Shell> {
-  static override summary = 'Read and write by short commands.';
-  static override description = `Commands are get, put, del, scan, count, begin, commit, rollback, and those of .help. Tab completes
-them, and keys. What is piped in is a script: its first error ends it, with its line and status.
-Beside a process that has the database open, the shell only reads. Else it keeps others from opening the
-database to write, unless you give --read-only.`;
+  static override summary = 'Open an interactive shell, or run a script.';
+  static override description = 'The shell has get, put, del, scan, count, begin, commit and rollback; .help lists all commands. Tab completes commands and ' +
+'keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
+'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. See ' +
+'docs/reference/cli.md.';
   static override examples = [
     '<%= config.bin %> shell --workdir ./data',
     "<%= config.bin %> shell --cluster 127.0.0.1:20170 --exec 'get user:42'",
@@ -38,24 +38,24 @@ database to write, unless you give --read-only.`;
     ...targetFlags,
     exec: string({
       char: 'e',
-      description: 'run this command and end; repeatable (default none)',
+      description: 'run this command and exit; repeatable (default none)',
       env: 'NOKV_EXEC',
       helpValue: 'COMMAND',
       multiple: true,
     }),
     'read-only': boolean({
-      description: 'write nothing, and let others write',
+      description: 'refuse writes, and take no lock',
       env: 'NOKV_READ_ONLY',
       default: false,
     }),
     create: boolean({
-      description: 'create the workdir when it is not there',
+      description: 'create the database if it does not exist',
       env: 'NOKV_CREATE',
       default: false,
     }),
     history: string({
       description:
-        'file that keeps what is typed; empty: none (default .nokv_history in your home)',
+        'history file; an empty value disables the history (default ~/.nokv_history)',
       env: 'NOKV_HISTORY',
       helpValue: 'FILE',
     }),

@@ -25,13 +25,13 @@ function parseFaults(text: string): readonly FaultKind[] {
 }
 
 export default class Sim extends BaseCommand<typeof Sim> {
-  static override summary = 'Run whole clusters in this process, each from one number.';
+  static override summary = 'Run deterministic cluster simulations, one per seed.';
   static override description =
-    'Each seed is a cluster with its machines, disks, clocks, network and clients, and the faults that strike it. It must keep ' +
-    'its promises: single keys linearizable, transactions isolated, also over several regions, nothing acknowledged lost, replicas ' +
-    'equal, work goes on when the faults are over. ' +
-    'The same seed gives the same run, event by event, on every machine. Status 4 when a promise is broken, with the command that ' +
-    'repeats it, or when too little happened to prove anything.';
+    'Each seed defines a cluster with simulated machines, disks, clocks, network and clients, and the faults to inject. The ' +
+'simulator checks that single keys are linearizable, transactions are isolated across regions, no acknowledged write is lost, ' +
+'replicas are equal, and the cluster recovers after the faults.\n\n' +
+'The same seed gives the same run on every machine. The command exits with status 4 if a check fails, and prints the command ' +
+'that reproduces it. It also exits with status 4 if the runs did too little work to prove anything.';
   static override examples = [
     '<%= config.bin %> sim --seeds 100',
     '<%= config.bin %> sim --seed 17 --steps',
@@ -46,13 +46,13 @@ export default class Sim extends BaseCommand<typeof Sim> {
       min: 0,
     }),
     seeds: integer({
-      description: 'how many, one after the other, up to the first that fails',
+      description: 'number of consecutive seeds; the command stops at the first failure',
       env: 'NOKV_SEEDS',
       default: 1,
       min: 1,
     }),
     faults: custom<readonly FaultKind[]>({
-      description: `what may strike: all, none, or some of ${KINDS}`,
+      description: `faults to inject: all, none, or a comma-separated list of ${KINDS}`,
       env: 'NOKV_FAULTS',
       helpValue: 'KINDS',
       default: FAULT_KINDS,
@@ -60,21 +60,21 @@ export default class Sim extends BaseCommand<typeof Sim> {
       parse: (text) => Promise.resolve(parseFaults(text)),
     })(),
     seconds: integer({
-      description: 'how long faults strike in each run, in seconds of simulated time',
+      description: 'duration of fault injection per run, in simulated seconds',
       env: 'NOKV_SECONDS',
       default: 20,
       min: 1,
       max: 86_400,
     }),
     jobs: integer({
-      description: 'so many processes at a time',
+      description: 'number of parallel processes',
       env: 'NOKV_JOBS',
       default: () => Promise.resolve(Math.min(JOBS_MAX, availableParallelism())),
       defaultHelp: () => Promise.resolve('one for each core, up to 8'),
       min: 1,
     }),
     steps: boolean({
-      description: 'print what happens, line by line',
+      description: 'print every event of the run',
       env: 'NOKV_STEPS',
       default: false,
     }),

@@ -7,10 +7,10 @@ type Report = ReturnType<typeof readSpace>;
 
 export default class Space extends InspectingCommand<typeof Space> {
   static override summary =
-    'Print where the bytes of a workdir are, and what would give them back.';
+    'Show disk usage by category, and how to reclaim space.';
   static override description =
-    'The categories add up to the size of the directory, to the byte. Reads all tables once; read-only, also beside a ' +
-    'running process.';
+    'The categories add up to the exact size of the directory. The command reads every table once. It opens the workdir read-only, ' +
+'so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> space --workdir ./data',
     '<%= config.bin %> space --workdir ./data --json',

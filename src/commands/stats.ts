@@ -7,10 +7,10 @@ import { levelTables, type ShownStats, statsLines } from '../cli/reports/stats-t
 import { readStats } from '../tools/inspect/workdir.js';
 
 export default class Stats extends InspectingCommand<typeof Stats> {
-  static override summary = 'Print what a database consists of and what it is busy with.';
+  static override summary = 'Print the levels, logs, caches and activity of a database.';
   static override description =
-    'With --workdir from the files alone: read-only, without a lock, also beside a running process or after a crash; ' +
-    'figures that only a process has are "-", in JSON null. With --expvar from a running process.';
+    'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. Metrics ' +
+'that only a running process has are "-", or null in JSON. With --expvar, it queries a running process.';
   static override examples = [
     '<%= config.bin %> stats --workdir ./data',
     '<%= config.bin %> stats --expvar 127.0.0.1:6060 --json',
@@ -18,12 +18,12 @@ export default class Stats extends InspectingCommand<typeof Stats> {
   static override flags = {
     workdir: optionalWorkdirFlag,
     expvar: string({
-      description: 'address of the metrics server of a running process; wins over --workdir',
+      description: 'metrics address of a running process; overrides --workdir',
       env: 'NOKV_EXPVAR',
       helpValue: 'URL',
     }),
     'no-region-metrics': boolean({
-      description: 'leave out the figures of regions',
+      description: 'omit the metrics of regions',
       env: 'NOKV_NO_REGION_METRICS',
       default: false,
     }),

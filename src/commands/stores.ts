@@ -3,10 +3,10 @@ import { InspectingCommand } from '../cli/command/inspecting-command.js';
 import { STORE_COLUMNS, storeCells, storeJson } from '../cli/reports/store-report.js';
 
 export default class Stores extends InspectingCommand<typeof Stores> {
-  static override summary = 'List the stores of a cluster: what each has, and how it is.';
+  static override summary = 'List the stores of a cluster with their state and load.';
   static override description =
-    'As the control plane sees them: up, silent for some seconds, dead when others take its replicas, draining or drained. --cluster ' +
-    'takes the address of any store, or of the control plane. docs/operations/balancing.md';
+    'The states are those that PD reports: up, silent (no report for some seconds), dead (its replicas are being replaced), ' +
+'draining or drained. --cluster takes the address of any store or PD member. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores --json',

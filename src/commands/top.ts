@@ -22,10 +22,17 @@ interface Sample {
 }
 
 export default class Top extends BaseCommand<typeof Top> {
-  static override summary = 'Show live what a process or a cluster is doing.';
+  static override summary = 'Show live metrics of a process or a cluster.';
   static override description =
-    'On a terminal it fills the screen; q or Ctrl-C ends it. Into a pipe, or with --limit, it prints one line for each ' +
-    'interval. With --json each line is an object, and the last is {"end":true}. It goes on while a process restarts.';
+    'On a terminal the view fills the screen and graphs each metric; q or Ctrl-C exits with status 0. Into a pipe, or with ' +
+'--limit, the command prints one line per interval. With --json, each line is an object with all metrics, and the last line is ' +
+'{"end":true}. A cluster view lists the stores and the 20 busiest or unhealthy regions.\n\n' +
+'For a process, READS/s counts point reads ("-" with hotKeySampling: 0) and WRITES/s counts rows. For a cluster, both count ' +
+'rows, averaged by the leaders over the last seconds. WRITTEN/s and COMPACT/s are the bytes written to the log and by ' +
+'compactions. SYNC-P99 is rounded up, to at most twice the true value. STALLED sums the time that all writers were stopped or ' +
+'slowed. LEADS is the regions that a store leads, out of those that it holds.\n\n' +
+'The command fails if the first request gets no answer. Later it shows DOWN (in JSON, a line with "error") and keeps trying. A ' +
+'node that hangs delays each sample of its cluster by 3 seconds or more.';
   static override examples = [
     '<%= config.bin %> top --expvar 127.0.0.1:6060',
     '<%= config.bin %> top --cluster 127.0.0.1:20170',
@@ -44,7 +51,7 @@ export default class Top extends BaseCommand<typeof Top> {
     limit: integer({
       aliases: ['count'],
       char: 'n',
-      description: 'print so many samples as lines, then end (default: no end)',
+      description: 'print this many samples as lines, then exit (default: no limit)',
       env: 'NOKV_COUNT',
       min: 1,
     }),

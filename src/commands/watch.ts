@@ -13,26 +13,26 @@ import { formatKey, formatPieces, parseText } from '../cli/format/key-format.js'
 import { connectTo, nodesOf } from '../client/connect-to.js';
 
 export default class Watch extends BaseCommand<typeof Watch> {
-  static override summary = 'Print the changes of a cluster as they come.';
-  static override description = `One change a line: put, tab, key, tab, value; or del, tab, key. With --json one object a line, each
-with the token behind which --after goes on; the last is {"end":true}. It ends at an interrupt, with
-status 0, and says where it was.`;
+  static override summary = 'Stream the changes of a cluster.';
+  static override description = 'Each line is "put", key and value, or "del" and key, separated by tabs. With --json, each line is an object with a token that ' +
+'--after can resume from, and the last line is {"end":true}. On Ctrl-C the command prints the current token and exits with ' +
+'status 0.';
   static override examples = [
     '<%= config.bin %> watch user: --cluster 127.0.0.1:20170',
     '<%= config.bin %> watch --after c3xz2k9bq8w --json --cluster 127.0.0.1:20170',
   ];
   static override args = {
-    prefix: string({ description: 'only keys that begin with it (default: all)' }),
+    prefix: string({ description: 'only keys with this prefix (default: all)' }),
   };
   static override flags = {
     ...clusterFlags,
     after: text({
-      description: 'go on behind this token (default: from now on)',
+      description: 'resume after this token (default: start now)',
       env: 'NOKV_AFTER',
       helpValue: 'TOKEN',
     }),
     limit: integer({
-      description: 'end behind so many changes (default: never)',
+      description: 'exit after this many changes (default: never)',
       env: 'NOKV_WATCH_LIMIT',
       min: 1,
     }),

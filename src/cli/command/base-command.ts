@@ -44,19 +44,19 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
 
   static override baseFlags = {
     json: boolean({
-      description: 'print one JSON document',
+      description: 'print the result as JSON',
       env: 'NOKV_JSON',
       default: false,
       helpGroup: 'GLOBAL',
     }),
     quiet: boolean({
-      description: 'print no progress and no notes on stderr',
+      description: 'suppress progress and notes on standard error',
       env: 'NOKV_QUIET',
       default: false,
       helpGroup: 'GLOBAL',
     }),
     'no-color': boolean({
-      description: 'print no colors; NO_COLOR is honored too',
+      description: 'disable colors; NO_COLOR does the same',
       env: 'NOKV_NO_COLOR',
       default: false,
       helpGroup: 'GLOBAL',

@@ -23,14 +23,14 @@ const DEFAULT_WORKDIR = 'benchmark_data';
 export const benchRunFlags = {
   workdir: string({
     char: 'w',
-    description: 'directory of the nokv database; only one that a benchmark made is replaced',
+    description: 'directory for the NoKV database; an existing one is replaced only if a benchmark created it',
     env: 'NOKV_BENCH_WORKDIR',
     helpValue: 'DIR',
     helpGroup: RUN,
     default: DEFAULT_WORKDIR,
   }),
   rounds: integer({
-    description: 'runs of every engine, alternating; figures are medians (default 1)',
+    description: 'number of runs per engine, interleaved; the report shows medians',
     env: 'NOKV_BENCH_ROUNDS',
     helpGroup: RUN,
     min: 1,
@@ -41,26 +41,26 @@ export const benchRunFlags = {
 
 export const benchReportFlags = {
   csv: string({
-    description: 'write the rows of every round to this file as CSV (default none)',
+    description: 'write the results of every round to this CSV file (default none)',
     env: 'NOKV_BENCH_CSV',
     helpValue: 'FILE',
     helpGroup: REPORT,
   }),
   html: string({
-    description: 'write a report with charts to this file as HTML (default none)',
+    description: 'write a report with charts to this HTML file (default none)',
     env: 'NOKV_BENCH_HTML',
     helpValue: 'FILE',
     helpGroup: REPORT,
   }),
   compare: string({
-    description: 'JSON of an earlier run to compare with (default none)',
+    description: 'compare with the --json output of an earlier run (default none)',
     env: 'NOKV_BENCH_COMPARE',
     helpValue: 'FILE',
     helpGroup: REPORT,
   }),
   'fail-over': string({
     description:
-      'with --compare: exit with status 4 when a row is slower by more than this (default 10%)',
+      'with --compare, exit with status 4 if a result is slower by more than this',
     env: 'NOKV_BENCH_FAIL_OVER',
     helpValue: 'SHARE',
     helpGroup: REPORT,

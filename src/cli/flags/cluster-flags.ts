@@ -11,7 +11,7 @@ import { type KeyFormat, parseBound } from '../format/key-format.js';
 export const DEFAULT_HOME = './nokv-cluster';
 
 export const homeFlag = string({
-  description: 'folder of the cluster',
+  description: 'directory of the local cluster',
   env: 'NOKV_HOME',
   helpValue: 'DIR',
   default: DEFAULT_HOME,
@@ -26,7 +26,7 @@ export const configFlag = string({
 });
 
 export const scopeFlag = option({
-  description: 'which addresses and directories of the file to use',
+  description: 'which set of addresses and directories in the topology file to use',
   env: 'NOKV_SCOPE',
   options: ['host', 'docker'] as const,
   default: 'host' as const,
@@ -34,7 +34,7 @@ export const scopeFlag = option({
 
 /** Its value is bytes. */
 export const regionSizeFlag = custom<number>({
-  description: 'split regions that grow larger, where there is a control plane (default 96MiB)',
+  description: 'size above which a region is split; requires PD (default 96MiB)',
   env: 'NOKV_REGION_SIZE',
   helpValue: 'SIZE',
   parse: (text) => {
@@ -48,7 +48,7 @@ export const regionSizeFlag = custom<number>({
 export const beginningFlags = {
   regions: integer({
     description:
-      'regions of a new cluster: each gets an even share of the keys that begin with 0 to 9 and a to z (default 1)',
+      'initial number of regions; they evenly divide the keys that start with 0-9 or a-z (default 1)',
     env: 'NOKV_REGIONS',
     min: 1,
     max: 10_000,
@@ -56,7 +56,7 @@ export const beginningFlags = {
   }),
   split: string({
     description:
-      'key with which another region of a new cluster begins, repeatable: where you know your keys (default none)',
+      'start key of an additional initial region; repeatable (default none)',
     env: 'NOKV_SPLIT',
     helpValue: 'KEY',
     multiple: true,

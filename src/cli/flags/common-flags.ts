@@ -11,7 +11,7 @@ import { KEY_FORMATS } from '../format/key-format.js';
 /** `--workdir DIR`, required: the directory of a database. */
 export const workdirFlag = string({
   char: 'w',
-  description: 'directory of the database',
+  description: 'database directory',
   env: 'NOKV_WORKDIR',
   helpValue: 'DIR',
   required: true,
@@ -20,14 +20,14 @@ export const workdirFlag = string({
 /** `--workdir DIR` of commands that also take a file, or an address. */
 export const optionalWorkdirFlag = string({
   char: 'w',
-  description: 'directory of the database',
+  description: 'database directory',
   env: 'NOKV_WORKDIR',
   helpValue: 'DIR',
 });
 
 /** `--expvar` of commands that also take a cluster. */
 export const expvarFlag = string({
-  description: 'address of the metrics server of a running process (default none)',
+  description: 'metrics address of a running process (default none)',
   env: 'NOKV_EXPVAR',
   helpValue: 'URL',
 });
@@ -37,40 +37,40 @@ const CLUSTER = 'CLUSTER';
 /** `--cluster`, in the place of `--workdir`, and what its nodes may ask for. */
 export const clusterFlags = {
   cluster: string({
-    description: 'addresses of nodes of a cluster, in the place of --workdir (default none)',
+    description: 'addresses of one or more nodes of a running cluster',
     env: 'NOKV_CLUSTER',
     helpValue: 'HOST:PORT[,...]',
     helpGroup: CLUSTER,
   }),
   secret: string({
     description:
-      'the shared secret of the cluster (default none); others on the machine see arguments: prefer the variable, or the file',
+      'shared secret of the cluster (default none); other users can see arguments, so prefer the variable or --secret-file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
     helpGroup: CLUSTER,
     noCacheDefault: true,
   }),
   'secret-file': string({
-    description: 'file with the shared secret, in the place of --secret (default none)',
+    description: 'file that holds the shared secret, instead of --secret (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
     helpGroup: CLUSTER,
   }),
   'tls-ca': string({
     description:
-      'speak TLS; the authority that signed the certificates of the nodes, PEM (default none)',
+      'connect with TLS, and verify the nodes against this CA certificate, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
     helpGroup: CLUSTER,
   }),
   'tls-cert': string({
-    description: 'certificate of this client, where nodes ask for one, PEM (default none)',
+    description: 'client certificate for nodes that require one, PEM (default none)',
     env: 'NOKV_TLS_CERT',
     helpValue: 'FILE',
     helpGroup: CLUSTER,
   }),
   'tls-key': string({
-    description: 'its key, PEM (default none)',
+    description: 'private key of the client certificate, PEM (default none)',
     env: 'NOKV_TLS_KEY',
     helpValue: 'FILE',
     helpGroup: CLUSTER,
@@ -82,7 +82,7 @@ export const targetFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
 
 /** `--ratio`: the share of garbage at which a value-log segment is collected. */
 export const ratioFlag = custom<number>({
-  description: 'share of garbage at which a segment is collected, between 0 and 1',
+  description: 'fraction of garbage at which a segment is collected, between 0 and 1',
   env: 'NOKV_RATIO',
   helpValue: 'SHARE',
   default: 0.5,
@@ -91,7 +91,7 @@ export const ratioFlag = custom<number>({
 
 /** `--key-format`: how keys are read from the arguments and printed. */
 export const keyFormatFlag = option({
-  description: 'how keys are given and printed',
+  description: 'encoding of keys in arguments and output',
   env: 'NOKV_KEY_FORMAT',
   options: KEY_FORMATS,
   default: 'auto' as const,
@@ -99,7 +99,7 @@ export const keyFormatFlag = option({
 
 /** `--value-format`: the same for values. */
 export const valueFormatFlag = option({
-  description: 'how values are given and printed',
+  description: 'encoding of values in arguments and output',
   env: 'NOKV_VALUE_FORMAT',
   options: KEY_FORMATS,
   default: 'auto' as const,
@@ -115,28 +115,28 @@ export const columnFamilyFlag = option({
 
 /** `--options FILE` of commands that open a workdir for writing. */
 export const optionsFlag = string({
-  description: 'TOML file with options of the database (default none)',
+  description: 'TOML file with database options (default none)',
   env: 'NOKV_OPTIONS',
   helpValue: 'FILE',
 });
 
 /** `--among-files` of commands that may begin a database. */
 export const amongFilesFlag = boolean({
-  description: 'begin a database also in a directory that holds other files',
+  description: 'allow creating a database in a directory that holds other files',
   env: 'NOKV_AMONG_FILES',
   default: false,
 });
 
 /** `--keep-doubtful` of commands that read damaged workdirs. */
 export const keepDoubtfulFlag = boolean({
-  description: 'keep rows in whose place a newer value, or a delete, may be lost',
+  description: 'keep rows that a lost block may have overwritten or deleted',
   env: 'NOKV_KEEP_DOUBTFUL',
   default: false,
 });
 
 /** `--durability`: when a write counts as done. Wins over the file of options. */
 export const durabilityFlag = option({
-  description: 'what an acknowledged write survives: os = kill -9, disk = power loss (default os)',
+  description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
   env: 'NOKV_DURABILITY',
   options: ['os', 'disk'] as const,
 });
@@ -165,9 +165,9 @@ export const durationFlag = custom<number>({
 /** Of the commands that change the members of a region. */
 export const memberFlags = {
   store: integer({ description: 'id of the store', env: 'NOKV_STORE', required: true, min: 1 }),
-  region: integer({ description: 'which region', env: 'NOKV_REGION', default: 1, min: 1 }),
+  region: integer({ description: 'id of the region', env: 'NOKV_REGION', default: 1, min: 1 }),
   wait: durationFlag({
-    description: 'how long to wait until it is so',
+    description: 'how long to wait for the change to complete',
     env: 'NOKV_WAIT',
     default: 60_000,
   }),
@@ -194,7 +194,7 @@ function parseShare(text: string): number {
 
 export const keyspaceEventsFlag = string({
   description:
-    'keyspace events that Redis clients can subscribe to, in the letters of Redis: Ex, KEA (default none)',
+    'keyspace events to publish, in the notation of Redis, such as Ex or KEA (default none)',
   env: 'NOKV_REDIS_NOTIFY_KEYSPACE_EVENTS',
   helpValue: 'LETTERS',
 });

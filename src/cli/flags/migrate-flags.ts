@@ -23,19 +23,19 @@ export const credentialFlags = {
 export const statusFlags = {
   cluster: string({
     aliases: ['addr'],
-    description: 'also ask the node at this address (default none)',
+    description: 'also query the running node at this address (default none)',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
   }),
   region: integer({
-    description: 'which region to ask for; 0: the one of the workdir',
+    description: 'id of the region to query; 0 means the region of the workdir',
     env: 'NOKV_REGION',
     default: 0,
     min: 0,
   }),
   wait: durationFlag({
     aliases: ['timeout'],
-    description: 'how long to wait for the node',
+    description: 'how long to wait for the node to answer',
     env: 'NOKV_TIMEOUT',
     default: 3000,
   }),
@@ -51,20 +51,20 @@ export const membersFlags = {
     helpValue: 'HOST:PORT',
     required: true,
   }),
-  region: integer({ description: 'which region', env: 'NOKV_REGION', default: 1, min: 1 }),
+  region: integer({ description: 'id of the region', env: 'NOKV_REGION', default: 1, min: 1 }),
   workdir: string({
     char: 'w',
-    description: 'the migrated directory, to note there how far it came (default none)',
+    description: 'migrated workdir in which to record the progress (default none)',
     env: 'NOKV_WORKDIR',
     helpValue: 'DIR',
   }),
   wait: durationFlag({
-    description: 'how long to wait until it is so; 0: not at all',
+    description: 'how long to wait for the change to complete; 0 returns at once',
     env: 'NOKV_WAIT',
     default: 30_000,
   }),
   'poll-interval': durationFlag({
-    description: 'accepted for scripts; it is looked at every half second',
+    description: 'ignored, and accepted for compatibility; the command polls every half second',
     env: 'NOKV_POLL_INTERVAL',
     default: 200,
   }),
@@ -74,14 +74,14 @@ export const membersFlags = {
 /** Which replica: by store, or by its own id. */
 export const memberFlags = {
   store: integer({
-    description: 'store of the replica',
+    description: 'id of the store that holds the replica',
     env: 'NOKV_STORE',
     min: 1,
     exactlyOne: ['store', 'peer'],
   }),
-  peer: integer({ description: 'id of the replica', env: 'NOKV_PEER_ID', min: 1 }),
+  peer: integer({ description: 'peer id of the replica, instead of --store', env: 'NOKV_PEER_ID', min: 1 }),
   'target-addr': string({
-    description: 'accepted for scripts; nodes know where the others are',
+    description: "ignored, and accepted for compatibility; the nodes know each other's addresses",
     env: 'NOKV_TARGET_ADDR',
     helpValue: 'HOST:PORT',
   }),

@@ -5,12 +5,12 @@ import { parseBound, parseKey, parseText, type KeyFormat } from '../format/key-f
 
 export const rangeFlags = {
   prefix: string({
-    description: 'only keys that begin with it (default: all)',
+    description: 'only keys with this prefix (default: all)',
     env: 'NOKV_KEY_PREFIX',
   }),
-  from: string({ description: 'first key, included (default: all)', env: 'NOKV_FROM_KEY' }),
-  to: string({ description: 'last key, not included (default: all)', env: 'NOKV_TO_KEY' }),
-  limit: integer({ description: 'rows at most (default: all)', env: 'NOKV_ROW_LIMIT', min: 0 }),
+  from: string({ description: 'start of the key range, inclusive (default: the first key)', env: 'NOKV_FROM_KEY' }),
+  to: string({ description: 'end of the key range, exclusive (default: no end)', env: 'NOKV_TO_KEY' }),
+  limit: integer({ description: 'maximum number of rows (default: all)', env: 'NOKV_ROW_LIMIT', min: 0 }),
   'key-format': keyFormatFlag(),
   'column-family': columnFamilyFlag(),
 };

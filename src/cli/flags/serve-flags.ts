@@ -7,39 +7,39 @@ const SAFETY = 'WHO MAY CONNECT';
 export const accessFlags = {
   secret: string({
     description:
-      'what clients and stores must know (default none); others on the machine see arguments: prefer the variable, or the file',
+      'shared secret that clients and nodes must know (default none); other users can see arguments, so prefer --secret-file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
     helpGroup: SAFETY,
     noCacheDefault: true,
   }),
   'secret-file': string({
-    description: 'file with the shared secret, in the place of --secret (default none)',
+    description: 'file that holds the shared secret, instead of --secret (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
     helpGroup: SAFETY,
   }),
   'tls-cert': string({
-    description: 'certificate of this node, PEM (default none)',
+    description: 'TLS certificate of this node, PEM (default none)',
     env: 'NOKV_TLS_CERT',
     helpValue: 'FILE',
     helpGroup: SAFETY,
   }),
   'tls-key': string({
-    description: 'its key, PEM (default none)',
+    description: 'private key of the certificate, PEM (default none)',
     env: 'NOKV_TLS_KEY',
     helpValue: 'FILE',
     helpGroup: SAFETY,
   }),
   'tls-ca': string({
-    description: 'clients and stores need a certificate of this one, PEM (default none)',
+    description: 'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
     helpGroup: SAFETY,
   }),
   'let-everybody-in': boolean({
     description:
-      'listen for other machines without secret and TLS: whoever reaches the port can read and delete everything',
+      'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
     env: 'NOKV_LET_EVERYBODY_IN',
     helpGroup: SAFETY,
     default: false,
@@ -48,7 +48,8 @@ export const accessFlags = {
 
 export const tickFlag = integer({
   description:
-    'milliseconds of a tick: heartbeats every 2, a new leader after 6 to 12; the same on all nodes',
+    'Raft tick in milliseconds, the same on all nodes; a leader sends heartbeats every 2 ticks, and elections start after 6 to ' +
+'12',
   env: 'NOKV_TICK_MS',
   default: 100,
   min: 5,

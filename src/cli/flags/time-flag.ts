@@ -44,7 +44,8 @@ export const timeFlag = custom<number>({
 /** `--as-of` of the commands that read rows of a cluster. */
 export const pastFlag = custom<number>({
   description:
-    'with --cluster: what there was at this time, up to ten minutes ago: -5m, a date, milliseconds since 1970 (default: now)',
+    'with --cluster, read the snapshot at this time, up to ten minutes ago: -5m, a date, or milliseconds since 1970 (default: ' +
+'now)',
   env: 'NOKV_READ_AS_OF',
   helpValue: 'TIME',
   parse: (text) => Promise.resolve(parseTime(text, Date.now())),

@@ -6,14 +6,14 @@ import type { Column } from '../format/table.js';
 /** `--backups DIR` for the commands that read existing backups. */
 export const backupsFlag = string({
   aliases: ['from'],
-  description: 'directory of the backups',
+  description: 'directory that holds the backups',
   env: 'NOKV_BACKUPS',
   helpValue: 'DIR',
   required: true,
 });
 
 export const idFlag = integer({
-  description: 'number of the backup, as "nokv backup list" shows it',
+  description: 'id of the backup, as `nokv backup list` shows it',
   env: 'NOKV_BACKUP_ID',
   min: 1,
   helpValue: 'N',

@@ -16,15 +16,17 @@ interface Summary extends ReportedBackup {
 }
 
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
-  static override summary = 'Add a backup of a database, also while a process writes to it.';
-  static override description = `The backup has one moment, and every write that was acknowledged before the command began. Files that an
-earlier backup in DIR has are checked, and copied again only when they are damaged.
-On the disk of the database new files get a second name (hard
-link) in place of a copy. What is new is read back and checked. Stopped or killed, it leaves the earlier backups whole, and the next
-one goes on with what was copied. Put DIR on another disk: links do not outlive the disk of the database.
-
-Status 5 while another backup into DIR is under way, 6 when a file of the database is damaged, 8 when the disk is
-full, 10 for a replica of a cluster.`;
+  static override summary = 'Create an incremental backup, also of a database in use.';
+  static override description = 'The backup is a consistent snapshot with every write that was acknowledged before the command started. Never copy a running ' +
+'database with `cp -r`: the files would be from different points in time. Give each database its own backup directory. You can ' +
+'copy that directory with any tool while no create or prune is running.\n\n' +
+'Only new files are copied, and each is read back and checked. Files shared with earlier backups are checked too, and replaced ' +
+'if they are corrupt. On the same file system, new files are hard-linked unless you give --copy. A link takes no space but ' +
+'shares any corruption with the database, so keep backups on another disk. An interrupted run leaves earlier backups intact, ' +
+'and the next run reuses what was copied.\n\n' +
+'The command exits with status 5 if another backup into the directory is running, 6 if a database file is corrupt, 8 if the ' +
+'disk is full, and 10 for a cluster node. To save the rows of a cluster, use `nokv export --cluster`. See ' +
+'docs/internals/formats/backup.md.';
   static override examples = [
     '<%= config.bin %> backup create --workdir ./data --backups /mnt/backups/shop',
     '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',
@@ -33,18 +35,18 @@ full, 10 for a replica of a cluster.`;
     workdir: workdirFlag,
     backups: string({
       aliases: ['to'],
-      description: 'directory of the backups; created when it is not there',
+      description: 'directory that holds the backups; created if missing',
       env: 'NOKV_BACKUPS',
       helpValue: 'DIR',
       required: true,
     }),
     copy: boolean({
-      description: 'copy every file that is new, also on the disk of the database',
+      description: 'copy new files instead of hard-linking them on the same file system',
       env: 'NOKV_COPY',
       default: false,
     }),
     quick: boolean({
-      description: 'do not read the files of earlier backups; damage in them is not found',
+      description: 'do not read the files of earlier backups; corruption in them goes undetected',
       env: 'NOKV_BACKUP_QUICK',
       default: false,
     }),

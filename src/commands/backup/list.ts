@@ -14,10 +14,11 @@ interface Report {
 }
 
 export default class BackupList extends BaseCommand<typeof BackupList> {
-  static override summary = 'List the backups of a directory.';
+  static override summary = 'List the backups in a directory, oldest first.';
   static override description =
-    'Oldest first. SIZE is what a restore writes; backups share their files, so that a directory is smaller than their sum. ' +
-    'A backup whose record cannot be read is listed with the reason. Reads no data: see "nokv backup verify".';
+    'SIZE is what a restore would write. Backups share files, so the directory is smaller than the sum. DATABASE is the same for ' +
+'all backups of one database; the numbers follow the oldest backups, so a prune may change them. A backup with an unreadable ' +
+'record is listed with the reason. The command reads no data; `nokv backup verify` does.';
   static override examples = [
     '<%= config.bin %> backup list --backups /mnt/backups/shop',
     '<%= config.bin %> backup list --backups /mnt/backups/shop --json',

@@ -12,10 +12,13 @@ interface Report {
 }
 
 export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
-  static override summary = 'Remove all backups but the newest ones of each database.';
+  static override summary = 'Remove all but the newest backups of each database.';
   static override description =
-    'A database at another path, or a new one at the same path, counts separately, so it never pushes out the backups of another. ' +
-    'Files that no other backup needs are removed, too. Status 5 while a backup into the directory is under way.';
+    'A database at another path, or a new database at the same path, counts separately. A service that starts on an empty volume ' +
+'therefore never pushes out real backups. Files that no remaining backup needs are removed too.\n\n' +
+'A backup with a missing or wrongly sized file is reported and does not count, so an older one is kept as well. The command ' +
+'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the directory ' +
+'is running.';
   static override examples = [
     '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 30',
     '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 7 --json',
@@ -23,14 +26,14 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
   static override flags = {
     backups: backupsFlag,
     keep: integer({
-      description: 'how many backups of each database stay',
+      description: 'number of backups to keep per database',
       env: 'NOKV_KEEP',
       helpValue: 'N',
       min: 1,
       required: true,
     }),
     'across-databases': boolean({
-      description: 'count the backups of all databases together; may remove every backup of one',
+      description: 'count the backups of all databases together, which may remove every backup of an abandoned one',
       env: 'NOKV_ACROSS_DATABASES',
       default: false,
     }),

@@ -11,10 +11,11 @@ import { startProgress } from '../../cli/io/progress.js';
 import { restoreBackup } from '../../api/backups.js';
 
 export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
-  static override summary = 'Make a backup an ordinary workdir again.';
+  static override summary = 'Restore a backup into a new workdir.';
   static override description =
-    'The new workdir has the rows of the moment of the backup, and can be opened at once. It must be empty or absent: nothing is ever ' +
-    'overwritten. Every file is a copy, checked while it is written; a damaged one ends the restore with status 6, and nothing is left.';
+    'The command restores the newest backup unless you give --id, which is required if the directory has backups of several ' +
+'databases. It never overwrites anything. To go back to a backup, stop the process, move the old workdir aside, and restore ' +
+'into its place. Every file is copied and checked. A corrupt file stops the restore with status 6, and nothing is left behind.';
   static override examples = [
     '<%= config.bin %> backup restore --backups /mnt/backups/shop --out ./data-restored',
     '<%= config.bin %> backup restore --backups /mnt/backups/shop --id 12 --out ./data-restored',
@@ -23,7 +24,7 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
     backups: backupsFlag,
     out: string({
       aliases: ['to'],
-      description: 'the new workdir',
+      description: 'directory of the new database; it must be absent or empty',
       env: 'NOKV_RESTORE_TO',
       helpValue: 'NEWDIR',
       required: true,

@@ -14,10 +14,11 @@ interface Report {
 }
 
 export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
-  static override summary = 'Read every file of the backups, and compare it with its checksum.';
+  static override summary = 'Verify the checksums of all files in the backups.';
   static override description =
-    'Changes nothing and takes no lock. Status 6 when a file is damaged or missing: it is named, with the backups that need it. ' +
-    'The next backup without --quick replaces a damaged file, if the database still has it. That repairs the older ones, too.';
+    'Run it regularly: unlike `nokv backup create`, it also reads the files that only older backups need. It changes nothing and ' +
+'takes no lock. If a file is corrupt or missing, the command names it and the backups that need it, and exits with status 6. ' +
+'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.';
   static override examples = [
     '<%= config.bin %> backup verify --backups /mnt/backups/shop',
     '<%= config.bin %> backup verify --backups /mnt/backups/shop --id 12 --json',

@@ -24,12 +24,12 @@ const RUN = 'RUN';
 const DATABASE = 'DATABASE';
 
 export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer> {
-  static override summary = 'Measure transactions that move money between accounts';
+  static override summary = 'Benchmark transactions with a bank transfer workload.';
 
-  static override description = `N clients move money between two accounts each, one transaction after the other, while a reader adds up all
-accounts as of one moment, again and again. When money has come or gone, or an account has something else than was
-acknowledged, the command ends with status 4. The workdir is left as the database of the run. With --cluster the accounts
-are spread over all regions, and removed at the end; other rows are let be.`;
+  static override description = 'Each client repeatedly moves money between two accounts in a transaction, while a reader keeps summing all accounts in a ' +
+'snapshot. The command exits with status 4 if the total changes or a balance disagrees with the acknowledged transfers.\n\n' +
+'The workdir keeps the database of the run. With --cluster, the accounts are spread over all regions and removed at the end; ' +
+'other rows are not touched.';
 
   static override examples = [
     '<%= config.bin %> bench transfer',
@@ -41,51 +41,51 @@ are spread over all regions, and removed at the end; other rows are let be.`;
     ...benchRunFlags,
     ...clusterFlags,
     overwrite: boolean({
-      description: 'replace whatever the workdir holds (default: refuse)',
+      description: 'replace the workdir even if a benchmark did not create it (default: refuse)',
       env: 'NOKV_BENCH_OVERWRITE',
       helpGroup: RUN,
     }),
     accounts: integer({
-      description: `accounts (default ${DEFAULTS.accounts})`,
+      description: `number of accounts (default ${DEFAULTS.accounts})`,
       env: 'NOKV_BENCH_ACCOUNTS',
       helpGroup: RUN,
     }),
     cross: string({
       description:
-        'of 100 transfers so many are between two regions; several: one after the other (default 0, and 100 if there are regions)',
+        'percentage of transfers that span two regions; each value is one run (default 0, and also 100 with several regions)',
       env: 'NOKV_BENCH_CROSS',
       helpValue: 'PERCENT[,...]',
       helpGroup: RUN,
     }),
     duration: durationFlag({
-      description: `how long each is measured (default ${formatDuration(DEFAULTS.durationMs)})`,
+      description: `duration of each run (default ${formatDuration(DEFAULTS.durationMs)})`,
       env: 'NOKV_BENCH_DURATION',
       helpGroup: RUN,
     }),
     concurrency: integer({
-      description: `clients, each with one transfer under way (default ${DEFAULTS.concurrency})`,
+      description: `number of clients, each with one transfer in flight (default ${DEFAULTS.concurrency})`,
       env: 'NOKV_BENCH_CONCURRENCY',
       helpGroup: RUN,
     }),
     seed: integer({
-      description: `seed of accounts and amounts (default ${DEFAULTS.seed})`,
+      description: `random seed for accounts and amounts (default ${DEFAULTS.seed})`,
       env: 'NOKV_BENCH_SEED',
       helpGroup: RUN,
     }),
     'value-size': bytesFlag({
-      description: `size of the row of an account (default ${DEFAULTS.valueSize} bytes)`,
+      description: `size of an account's value (default ${DEFAULTS.valueSize} bytes)`,
       env: 'NOKV_BENCH_VALUE_SIZE',
       helpGroup: RUN,
     }),
     durability: option({
       description:
-        'os: acknowledged survives a crash of the process; disk: it is synced, as in every cluster (default os)',
+        'what an acknowledged write survives: os, a process crash; disk, a power loss, as in every cluster (default os)',
       env: 'NOKV_BENCH_DURABILITY',
       options: ['os', 'disk'] as const,
       helpGroup: DATABASE,
     })(),
     options: string({
-      description: 'TOML file with options of the database; flags win (default none)',
+      description: 'TOML file with database options; flags override it (default none)',
       env: 'NOKV_BENCH_OPTIONS',
       helpValue: 'FILE',
       helpGroup: DATABASE,

@@ -42,14 +42,13 @@ const number = (text: string): Promise<number> => {
 };
 
 export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
-  static override summary = 'Measure nokv and other engines with the YCSB workloads';
+  static override summary = 'Benchmark NoKV and other engines with the YCSB workloads.';
 
-  static override description = `Loads rows, then runs the workloads A to G (or a mix of your own) with N clients in this
-process, engine by engine, round by round. Keys, values and operations are made before anything is
-timed; the engine "null" shows what the harness itself costs. The workdir is left as the nokv database
-of the last run; other engines work in WORKDIR.rivals, which is removed. Neither directory is taken when it
-holds data of something else, or somebody has it open. With --cluster the cluster is measured, by one client; the rows
-whose keys begin with "user" are replaced, when a benchmark made them, and stay.`;
+  static override description = 'The command loads rows, then runs the workloads A to G or a custom mix on each engine, with concurrent clients in this ' +
+'process. Keys, values and operations are generated before timing starts. The engine "null" measures the harness itself.\n\n' +
+'The workdir keeps the NoKV database of the last run. Other engines use WORKDIR.rivals, which is removed afterwards. Either ' +
+'directory is refused if it holds other data or is in use. With --cluster, one client measures the cluster. It replaces rows ' +
+'whose keys start with "user" only if a benchmark wrote them, and leaves its rows behind.';
 
   static override examples = [
     '<%= config.bin %> bench ycsb --records 100000 --operations 100000 --workloads AC',
@@ -63,85 +62,85 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
     ...benchRunFlags,
     ...clusterFlags,
     overwrite: boolean({
-      description: 'replace whatever the workdir and WORKDIR.rivals hold (default: refuse)',
+      description: 'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
       env: 'NOKV_BENCH_OVERWRITE',
       helpGroup: RUN,
     }),
     workloads: string({
-      description: `letters from A to G, together or with commas (default ${DEFAULTS.workloads})`,
+      description: `workloads to run: letters from A to G, with or without commas (default ${DEFAULTS.workloads})`,
       env: 'NOKV_BENCH_WORKLOADS',
       helpValue: 'LETTERS',
       helpGroup: RUN,
     }),
     mix: string({
       description:
-        'a workload of your own: weights of read, update, insert, scan, rmw (default none)',
+        'custom workload: weights for read, update, insert, scan and rmw (default none)',
       env: 'NOKV_BENCH_MIX',
       helpValue: 'WEIGHTS',
       helpGroup: RUN,
     }),
     distribution: option({
-      description: 'which records the mix touches (default zipfian)',
+      description: 'key distribution of --mix (default zipfian)',
       env: 'NOKV_BENCH_DISTRIBUTION',
       options: DISTRIBUTIONS,
       helpGroup: RUN,
     })(),
     'property-file': string({
-      description: 'a YCSB core property file: a workload and settings; flags win (default none)',
+      description: 'YCSB core property file with a workload and settings; flags override it (default none)',
       env: 'NOKV_BENCH_PROPERTY_FILE',
       helpValue: 'FILE',
       helpGroup: RUN,
     }),
     records: integer({
-      description: `rows to load (default ${DEFAULTS.records})`,
+      description: `number of rows to load (default ${DEFAULTS.records})`,
       env: 'NOKV_BENCH_RECORDS',
       helpGroup: RUN,
     }),
     operations: integer({
-      description: `operations of each workload (default ${DEFAULTS.operations})`,
+      description: `number of operations per workload (default ${DEFAULTS.operations})`,
       env: 'NOKV_BENCH_OPERATIONS',
       helpGroup: RUN,
     }),
     warmup: integer({
-      description: `operations before each workload that are not counted (default ${DEFAULTS.warmup})`,
+      description: `number of unmeasured operations before each workload (default ${DEFAULTS.warmup})`,
       env: 'NOKV_BENCH_WARMUP',
       helpGroup: RUN,
     }),
     concurrency: integer({
-      description: `clients, each with one operation under way (default ${DEFAULTS.concurrency})`,
+      description: `number of clients, each with one operation in flight (default ${DEFAULTS.concurrency})`,
       env: 'NOKV_BENCH_CONCURRENCY',
       helpGroup: RUN,
     }),
     readers: integer({
       description:
-        'threads of nokv that take part in reads and scans, beside the one that writes (default 0)',
+        'number of NoKV reader threads in addition to the writing thread (default 0)',
       env: 'NOKV_BENCH_READERS',
       helpGroup: RUN,
     }),
     rate: integer({
       description:
-        'operations per second of all clients, latency from the time one was due; 0 = no limit (default 0)',
+        'total operations per second, with latency measured from the scheduled start; 0 means unlimited (default 0)',
       env: 'NOKV_BENCH_RATE',
       helpGroup: RUN,
     }),
     fresh: boolean({
-      description: 'load an empty database before every workload (default: one load, inserts last)',
+      description: 'load a new database for every workload (default: load once, and run workloads with inserts last)',
       env: 'NOKV_BENCH_FRESH',
       helpGroup: RUN,
     }),
     transactions: boolean({
       description:
-        'make each read-modify-write (F, mix) a transaction, repeated after a conflict (default: a read, then a write)',
+        'run each read-modify-write as a transaction, retried on conflict (default: a read, then a write)',
       env: 'NOKV_BENCH_TRANSACTIONS',
       helpGroup: RUN,
     }),
     seed: integer({
-      description: `seed of keys, values and operations (default ${DEFAULTS.seed})`,
+      description: `random seed for keys, values and operations (default ${DEFAULTS.seed})`,
       env: 'NOKV_BENCH_SEED',
       helpGroup: RUN,
     }),
     'value-size': bytesFlag({
-      description: `size of a value, or the mean of sizes (default ${DEFAULTS.valueSize} bytes)`,
+      description: `value size, or its mean (default ${DEFAULTS.valueSize} bytes)`,
       env: 'NOKV_BENCH_VALUE_SIZE',
       helpGroup: DATA,
     }),
@@ -152,17 +151,17 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
       helpGroup: DATA,
     })(),
     'value-min': bytesFlag({
-      description: 'smallest value (default the value size)',
+      description: 'minimum value size (default: --value-size)',
       env: 'NOKV_BENCH_VALUE_MIN',
       helpGroup: DATA,
     }),
     'value-max': bytesFlag({
-      description: 'largest value (default the value size)',
+      description: 'maximum value size (default: --value-size)',
       env: 'NOKV_BENCH_VALUE_MAX',
       helpGroup: DATA,
     }),
     'value-std': bytesFlag({
-      description: 'standard deviation of normal sizes (default a quarter of the value size)',
+      description: 'standard deviation of the normal distribution (default: a quarter of --value-size)',
       env: 'NOKV_BENCH_VALUE_STD',
       helpGroup: DATA,
     }),
@@ -172,12 +171,12 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
       helpGroup: DATA,
     }),
     'value-compressibility': string({
-      description: 'share of each value that compresses away, 0 to 1 (default 0)',
+      description: 'compressible fraction of each value, 0 to 1 (default 0)',
       env: 'NOKV_BENCH_VALUE_COMPRESSIBILITY',
       helpGroup: DATA,
     }),
     'insert-order': option({
-      description: 'hashed: keys in no order; ordered: ascending keys (default hashed)',
+      description: 'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
       env: 'NOKV_BENCH_INSERT_ORDER',
       options: ['hashed', 'ordered'] as const,
       helpGroup: DATA,
@@ -188,22 +187,22 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
       helpGroup: DATA,
     }),
     'hot-records': string({
-      description: 'hotspot: share of the records that is hot, 0 to 1 (default 0.2)',
+      description: 'for hotspot, the fraction of records that are hot, 0 to 1 (default 0.2)',
       env: 'NOKV_BENCH_HOT_RECORDS',
       helpGroup: DATA,
     }),
     'hot-operations': string({
-      description: 'hotspot: share of the operations on hot records, 0 to 1 (default 0.8)',
+      description: 'for hotspot, the fraction of operations on hot records, 0 to 1 (default 0.8)',
       env: 'NOKV_BENCH_HOT_OPERATIONS',
       helpGroup: DATA,
     }),
     'scan-length': integer({
-      description: `rows of the longest scan; lengths are uniform from 1 (default ${DEFAULTS.scanLength})`,
+      description: `maximum rows per scan; lengths are uniform from 1 (default ${DEFAULTS.scanLength})`,
       env: 'NOKV_BENCH_SCAN_LENGTH',
       helpGroup: DATA,
     }),
     engines: string({
-      description: `names from ${ENGINE_NAMES.join(', ')}`,
+      description: `engines to measure, from ${ENGINE_NAMES.join(', ')}`,
       env: 'NOKV_BENCH_ENGINES',
       helpValue: 'NAMES',
       helpGroup: ENGINE,
@@ -211,13 +210,13 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
     }),
     durability: option({
       description:
-        'os: acknowledged survives a crash of the process; disk: it is synced (default os)',
+        'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
       env: 'NOKV_BENCH_DURABILITY',
       options: ['os', 'disk'] as const,
       helpGroup: ENGINE,
     })(),
     memtable: option({
-      description: 'index of the memtables of nokv (default art)',
+      description: "index structure of NoKV's memtables (default art)",
       env: 'NOKV_BENCH_MEMTABLE',
       options: ['art', 'skiplist'] as const,
       helpGroup: ENGINE,
@@ -237,12 +236,12 @@ whose keys begin with "user" are replaced, when a benchmark made them, and stay.
       max: 1024,
     }),
     'value-threshold': bytesFlag({
-      description: `size from which nokv puts values into the value log (default ${DEFAULTS.valueThreshold} bytes)`,
+      description: `size from which NoKV stores values in the value log (default ${DEFAULTS.valueThreshold} bytes)`,
       env: 'NOKV_BENCH_VALUE_THRESHOLD',
       helpGroup: ENGINE,
     }),
     options: string({
-      description: 'TOML file with options of nokv; flags win (default none)',
+      description: 'TOML file with NoKV options; flags override it (default none)',
       env: 'NOKV_BENCH_OPTIONS',
       helpValue: 'FILE',
       helpGroup: ENGINE,

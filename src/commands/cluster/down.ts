@@ -6,7 +6,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 const GRACE_MS = 5000;
 
 export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
-  static override summary = 'Stop a cluster on this machine and delete all of its data.';
+  static override summary = 'Stop a local cluster and delete all its data.';
   static override examples = [
     '<%= config.bin %> cluster down --yes',
     '<%= config.bin %> cluster down --yes --home ./five',
@@ -14,7 +14,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   static override flags = {
     home: homeFlag,
     yes: boolean({
-      description: 'delete the folder with everything in it',
+      description: 'confirm that the cluster directory is to be deleted',
       env: 'NOKV_CLUSTER_DOWN_YES',
       default: false,
     }),

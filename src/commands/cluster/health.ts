@@ -4,7 +4,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
   static override summary =
-    'Say whether a cluster on this machine answers; status 4 when it does not.';
+    'Check the health of a local cluster.';
+  static override description = 'The cluster is healthy if all nodes answer and it has a leader. Otherwise the command exits with status 4.';
   static override examples = [
     '<%= config.bin %> cluster health --wait 20s',
     '<%= config.bin %> cluster health --json',
@@ -12,7 +13,7 @@ export default class ClusterHealth extends InspectingCommand<typeof ClusterHealt
   static override flags = {
     home: homeFlag,
     wait: durationFlag({
-      description: 'time in which all nodes must answer, and one must lead',
+      description: 'how long to wait for the cluster to become healthy',
       env: 'NOKV_WAIT',
       default: 0,
     }),

@@ -3,16 +3,17 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterIsolation extends InspectingCommand<typeof ClusterIsolation> {
-  static override summary = 'Show or change the default isolation of transactions on a cluster.';
+  static override summary = 'Show or change the default transaction isolation of a cluster.';
   static override description =
-    'Connected clients use a new default within seconds. A transaction that names its isolation is not affected. docs/reference/client.md';
+    'Connected clients adopt a new default within seconds. A transaction that sets its own isolation is not affected. See ' +
+'docs/reference/client.md.';
   static override examples = [
     '<%= config.bin %> cluster isolation serializable --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster isolation --json',
   ];
   static override args = {
     level: string({
-      description: 'the new default; without it, the current one is shown',
+      description: 'the new default; omit it to show the current one',
       options: ['serializable', 'snapshot'],
     }),
   };

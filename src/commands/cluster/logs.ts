@@ -4,7 +4,7 @@ import { BaseCommand } from '../../cli/command/base-command.js';
 import { homeFlag } from '../../cli/flags/cluster-flags.js';
 
 export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
-  static override summary = 'Print what the nodes of a cluster have said.';
+  static override summary = 'Print the logs of a local cluster.';
   static override examples = [
     '<%= config.bin %> cluster logs node-1 --follow',
     '<%= config.bin %> cluster logs --last 200',
@@ -14,13 +14,13 @@ export default class ClusterLogs extends BaseCommand<typeof ClusterLogs> {
     home: homeFlag,
     follow: boolean({
       char: 'f',
-      description: 'go on until SIGINT',
+      description: 'keep printing new lines until interrupted',
       env: 'NOKV_FOLLOW',
       default: false,
     }),
     last: integer({
       aliases: ['lines'],
-      description: 'last lines of each node to begin with',
+      description: 'start with this many recent lines of each node',
       env: 'NOKV_LINES',
       default: 50,
       min: 0,

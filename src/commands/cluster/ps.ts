@@ -3,7 +3,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { PlaygroundNode } from '../../tools/playground/playground.js';
 
 export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
-  static override summary = 'List the nodes of a cluster on this machine.';
+  static override summary = 'List the nodes of a local cluster.';
   static override examples = [
     '<%= config.bin %> cluster ps',
     '<%= config.bin %> cluster ps --json',

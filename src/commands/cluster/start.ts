@@ -5,7 +5,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 const READY_MS = 30_000;
 
 export default class ClusterStart extends InspectingCommand<typeof ClusterStart> {
-  static override summary = 'Start the nodes of a cluster that do not run, or one of them.';
+  static override summary = 'Start the stopped nodes of a local cluster, or one node.';
   static override examples = [
     '<%= config.bin %> cluster start',
     '<%= config.bin %> cluster start node-2',

@@ -4,7 +4,7 @@ import { durationFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterStop extends InspectingCommand<typeof ClusterStop> {
-  static override summary = 'Stop the nodes of a cluster, or one of them; data and ports are kept.';
+  static override summary = 'Stop a local cluster or one node, keeping data and ports.';
   static override examples = [
     '<%= config.bin %> cluster stop',
     '<%= config.bin %> cluster stop node-2',
@@ -13,7 +13,7 @@ export default class ClusterStop extends InspectingCommand<typeof ClusterStop> {
   static override flags = {
     home: homeFlag,
     grace: durationFlag({
-      description: 'time after which a node is killed; nothing is lost by it',
+      description: 'how long to wait before killing a node; a kill loses no data',
       env: 'NOKV_GRACE',
       default: 10_000,
     }),

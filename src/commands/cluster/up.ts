@@ -18,10 +18,10 @@ interface Result {
 }
 
 export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
-  static override summary = 'Start a replicated cluster on this machine.';
+  static override summary = 'Start a local cluster.';
   static override description =
-    'Three nodes, each with a whole copy in a folder of its own, and the control plane (PD), which orders writes of several regions. ' +
-    'Data and ports are kept: run it again to go on. Without --detach the cluster runs until SIGINT or SIGTERM.';
+    'By default the cluster has three stores and one PD member, each a process with its own directory. Data and ports are kept, so ' +
+'running the command again restarts the same cluster. Without --detach, the cluster runs until SIGINT or SIGTERM.';
   static override examples = [
     '<%= config.bin %> cluster up --detach',
     '<%= config.bin %> cluster up --nodes 5 --home ./five',
@@ -31,25 +31,25 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     home: homeFlag,
     nodes: integer({
       char: 'n',
-      description: 'nodes of a new cluster (default 3)',
+      description: 'number of stores in a new cluster (default 3)',
       env: 'NOKV_NODE_COUNT',
       min: 1,
       max: 9,
     }),
     ...beginningFlags,
     pd: option({
-      description: 'processes of the control plane of a new cluster (default 1)',
+      description: 'number of PD members in a new cluster (default 1)',
       env: 'NOKV_PD_COUNT',
       options: PD_COUNTS,
     })(),
     detach: boolean({
       char: 'd',
-      description: 'end when the cluster is ready; it runs on',
+      description: 'exit when the cluster is ready, and leave it running',
       env: 'NOKV_DETACH',
       default: false,
     }),
     wait: durationFlag({
-      description: 'time in which it must be ready',
+      description: 'how long to wait for the cluster to become ready',
       env: 'NOKV_WAIT',
       default: 30_000,
     }),

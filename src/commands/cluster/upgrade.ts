@@ -4,8 +4,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgrade> {
   static override summary = 'Raise the cluster version after all nodes have been upgraded.';
   static override description =
-    'Refused while a store or a member of the control plane runs an older version or cannot be asked. Afterwards the cluster refuses ' +
-    'older nodes, and older Redis gateways cannot change collections. This cannot be undone. docs/operations/upgrading.md';
+    'The command fails if a store or PD member runs an older release or is unreachable. Afterwards the cluster rejects older ' +
+'nodes, and older Redis gateways cannot modify collections. This cannot be undone. See docs/operations/upgrading.md.';
   static override examples = [
     '<%= config.bin %> cluster upgrade --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster upgrade --json',

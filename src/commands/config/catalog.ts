@@ -4,10 +4,10 @@ import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalog> {
-  static override summary = 'Make an empty workdir a member of the cluster, without serving.';
+  static override summary = 'Initialize the workdir of a store without starting it.';
   static override description =
-    'Writes the catalog of regions of one store. After it `nokv serve` needs no --init, so that a service which is started again and ' +
-    'again never takes a lost disk for a first start. A workdir that is a member stays as it is.';
+    'The command writes the region catalog of one store. `nokv serve` then needs no --init, so a service that restarts ' +
+'automatically never mistakes a lost disk for a first start. An initialized workdir is left unchanged.';
   static override examples = [
     '<%= config.bin %> config catalog --config raft_config.json --store 1',
     '<%= config.bin %> config catalog --store 2 --workdir /var/lib/nokv',
@@ -16,13 +16,13 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
     config: configFlag,
     store: integer({
       aliases: ['store-id'],
-      description: 'which store this is, from 1',
+      description: 'id of the store, from 1',
       env: 'NOKV_STORE_ID',
       required: true,
       min: 1,
     }),
     scope: option({
-      description: 'which directories of the file to use',
+      description: 'which set of directories in the topology file to use',
       env: 'NOKV_SCOPE',
       options: ['host', 'docker'] as const,
       default: 'host' as const,

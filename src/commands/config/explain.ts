@@ -11,7 +11,7 @@ interface Setting {
 }
 
 export default class ConfigExplain extends InspectingCommand<typeof ConfigExplain> {
-  static override summary = 'Say what a store gets from a topology file, and from which field.';
+  static override summary = 'Show the settings of a store, and the fields they come from.';
   static override examples = [
     '<%= config.bin %> config explain --store 1 --scope docker',
     '<%= config.bin %> config explain --store 2',
@@ -21,7 +21,7 @@ export default class ConfigExplain extends InspectingCommand<typeof ConfigExplai
     scope: scopeFlag(),
     store: integer({
       aliases: ['store-id'],
-      description: 'which store',
+      description: 'id of the store',
       env: 'NOKV_STORE_ID',
       default: 1,
       min: 1,

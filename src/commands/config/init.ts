@@ -9,8 +9,9 @@ const PD_OFFSET = 100;
 export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   static override summary = 'Write the topology file of a new cluster.';
   static override description =
-    'It draws the id that tells the disks of this cluster from those of others. Change addresses and directories as you need them, and ' +
-    'give every machine the same file. Several regions need a control plane (PD): --regions and --split add it.';
+    'The command generates a random cluster id, which keeps the disks of different clusters apart. Edit the addresses and ' +
+'directories as needed, and give every machine the same file. More than one region requires PD, so --regions and --split add ' +
+'it.';
   static override examples = [
     '<%= config.bin %> config init --nodes 3 --config raft_config.json',
     '<%= config.bin %> config init --nodes 5 --host 10.0.0.1 --port 7000',
@@ -19,14 +20,14 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   ];
   static override flags = {
     config: configFlag,
-    nodes: integer({ description: 'stores', env: 'NOKV_NODE_COUNT', default: 3, min: 1, max: 99 }),
+    nodes: integer({ description: 'number of stores', env: 'NOKV_NODE_COUNT', default: 3, min: 1, max: 99 }),
     host: string({
       description: 'host of all stores',
       env: 'NOKV_CONFIG_HOST',
       default: '127.0.0.1',
     }),
     port: integer({
-      description: 'port of the first store; the others have the next ones',
+      description: 'port of the first store; the others use the following ports',
       env: 'NOKV_PORT',
       default: 20_170,
       min: 1,
@@ -34,7 +35,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
     }),
     ...beginningFlags,
     pd: option({
-      description: 'processes of the control plane (default 1 for several regions, else none)',
+      description: 'number of PD members (default 1 with --regions or --split, otherwise none)',
       env: 'NOKV_PD_COUNT',
       options: PD_COUNTS,
     })(),

@@ -4,7 +4,7 @@ import { configFlag, scopeFlag } from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
-  static override summary = 'Print addresses or workdir of the control plane in a topology file.';
+  static override summary = 'Print the addresses or workdirs of PD from a topology file.';
   static override examples = [
     '<%= config.bin %> config pd --field addr --scope docker',
     '<%= config.bin %> config pd --field workdir',
@@ -13,12 +13,12 @@ export default class ConfigPd extends InspectingCommand<typeof ConfigPd> {
     config: configFlag,
     scope: scopeFlag(),
     id: integer({
-      description: 'of which process (default all, separated by commas)',
+      description: 'id of the PD member (default all, separated by commas)',
       env: 'NOKV_PD_ID',
       min: 1,
     }),
     field: option({
-      description: 'what to print',
+      description: 'the field to print',
       env: 'NOKV_FIELD',
       options: ['addr', 'workdir', 'http'] as const,
       default: 'addr' as const,

@@ -4,7 +4,7 @@ import { regionBound } from '../../cli/format/region-bound.js';
 import type { TopologyRegion } from '../../config/topology.js';
 
 export default class ConfigRegions extends InspectingCommand<typeof ConfigRegions> {
-  static override summary = 'List the regions with which a cluster begins, in the order of keys.';
+  static override summary = 'List the initial regions of a topology file, in key order.';
   static override examples = [
     '<%= config.bin %> config regions --json',
     '<%= config.bin %> config regions --config raft_config.json',

@@ -4,7 +4,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
   static override summary =
-    'Check a topology file: fields, addresses, stores, regions, control plane.';
+    'Validate a topology file.';
   static override examples = [
     '<%= config.bin %> config validate --config raft_config.json',
     '<%= config.bin %> config validate --json',

@@ -4,10 +4,10 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkManifest } from '../../tools/inspect/workdir.js';
 
 export default class ManifestCheck extends InspectingCommand<typeof ManifestCheck> {
-  static override summary = 'Check the manifest, and that the files it names are there.';
+  static override summary = 'Check the manifest and the files that it references.';
   static override description =
-    'Every record of the manifest is checked, every file it names is opened, and its length and identity compared. ' +
-    '"nokv check" also reads what is inside. Status 6 when damage is found.';
+    'The command verifies every record of the manifest, and the length and identity of every referenced file. `nokv check` also ' +
+'verifies their contents. Exits with status 6 if it finds corruption.';
   static override examples = [
     '<%= config.bin %> manifest check --workdir ./data',
     '<%= config.bin %> manifest check --workdir ./data --json',

@@ -9,16 +9,16 @@ type Dump = ReturnType<typeof dumpManifest>;
 type Edit = Dump['edits'][number];
 
 export default class ManifestDump extends InspectingCommand<typeof ManifestDump> {
-  static override summary = 'Print every edit of the manifest, with time, reason and offset.';
+  static override summary = 'Print each manifest edit with its time, reason and offset.';
   static override description =
-    'With --json one edit a line, the last line {"end":true}. Read-only, also beside a running process.';
+    'With --json, each line is one edit, and the last line is {"end":true}. The command only reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest dump --workdir ./data',
     '<%= config.bin %> manifest dump --workdir ./data --last 10 --json',
   ];
   static override flags = {
     workdir: workdirFlag,
-    last: integer({ description: 'only the last edits (default: all)', env: 'NOKV_LAST', min: 0 }),
+    last: integer({ description: 'only this many of the most recent edits (default: all)', env: 'NOKV_LAST', min: 0 }),
     'key-format': keyFormatFlag(),
   };
 

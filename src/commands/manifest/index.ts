@@ -6,9 +6,10 @@ import { readManifestState } from '../../tools/inspect/workdir.js';
 type Report = ReturnType<typeof readManifestState>;
 
 export default class Manifest extends InspectingCommand<typeof Manifest> {
-  static override summary = 'Print what the manifest says a workdir consists of.';
+  static override summary = 'Print the state that the manifest records.';
   static override description =
-    'The state that all edits add up to: levels, log segments, value log. Read-only, also beside a running process.';
+    'The state is the result of all edits: the levels, the write-ahead logs and the value log. The command only reads, so the ' +
+'workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest --workdir ./data',
     '<%= config.bin %> manifest --workdir ./data --json',

@@ -1,9 +1,9 @@
 import { FilePrintingCommand, type PackagedFile } from '../../cli/io/packaged-file.js';
 
 export default class MetricsDashboard extends FilePrintingCommand {
-  static override summary = 'Print a dashboard for Grafana.';
-  static override description = `Import it in Grafana, and choose the Prometheus that scrapes your processes.
-It has databases, Redis gateways and nodes of clusters.`;
+  static override summary = 'Print a Grafana dashboard.';
+  static override description = 'Import the file into Grafana, and select the Prometheus that scrapes your processes. The dashboard covers databases, Redis ' +
+'gateways and cluster nodes.';
   static override examples = [
     '<%= config.bin %> metrics dashboard > nokv-dashboard.json',
     '<%= config.bin %> metrics dashboard --json',

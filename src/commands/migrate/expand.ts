@@ -4,9 +4,10 @@ import { membersFlags } from '../../cli/flags/migrate-flags.js';
 import type { ExpandedTarget } from '../../migrate/replicas.js';
 
 export default class MigrateExpand extends InspectingCommand<typeof MigrateExpand> {
-  static override summary = 'Give other nodes a replica of a migrated directory.';
+  static override summary = 'Add replicas of a migrated database on other stores.';
   static override description =
-    'One after the other, while clients go on. Each node waits with an empty directory: nokv serve --join. Interrupted, run it again.';
+    'The replicas are added one at a time while clients keep working. Start each new node with an empty workdir and `nokv serve ' +
+'--join`. If the command is interrupted, run it again.';
   static override examples = [
     '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --store 3@10.0.0.3:20160',
     '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --workdir ./data --json',
@@ -16,7 +17,7 @@ export default class MigrateExpand extends InspectingCommand<typeof MigrateExpan
     ...membersFlags,
     store: string({
       aliases: ['target'],
-      description: 'a store, and where all nodes reach it; repeatable',
+      description: 'id and address of a store that gets a replica; repeatable',
       env: 'NOKV_TARGET',
       helpValue: 'STORE[:PEER][@HOST:PORT]',
       multiple: true,

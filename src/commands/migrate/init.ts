@@ -14,10 +14,11 @@ interface Result {
 }
 
 export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
-  static override summary = 'Make a database the first replica of a cluster, in place.';
+  static override summary = 'Convert a database in place into the first replica of a cluster.';
   static override description =
-    'Stop the application first. No row is copied: it takes as long as opening the directory. Interrupted anywhere, run it again. ' +
-    'Afterwards the directory opens with `nokv serve`, and `nokv migrate rollback` gives it back. docs/operations/migration.md';
+    'Stop the application first. No rows are copied, so this takes about as long as opening the database. If it is interrupted, ' +
+'run it again. Afterwards, start the workdir with `nokv serve`, or undo the conversion with `nokv migrate rollback`. See ' +
+'docs/operations/migration.md.';
   static override examples = [
     '<%= config.bin %> migrate init --workdir ./data',
     '<%= config.bin %> migrate init --workdir ./data --store 1 --region 1 --peer 101 --json',
@@ -25,32 +26,32 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   static override flags = {
     workdir: workdirFlag,
     store: integer({
-      description: 'id of the store that it becomes (default 1)',
+      description: 'id to assign to the store (default 1)',
       env: 'NOKV_FIRST_STORE',
       min: 1,
     }),
     region: integer({
-      description: 'id of the region that covers all keys (default 1)',
+      description: 'id to assign to the region that covers all keys (default 1)',
       env: 'NOKV_FIRST_REGION',
       min: 1,
     }),
     peer: integer({
-      description: 'id of the replica (default: drawn)',
+      description: 'peer id to assign to the replica (default: random)',
       env: 'NOKV_PEER_ID',
       min: 1,
     }),
     'cluster-id': string({
-      description: 'what tells this cluster from others (default: drawn)',
+      description: 'id that distinguishes this cluster from others (default: random)',
       env: 'NOKV_CLUSTER_ID',
     }),
     recover: boolean({
-      description: 'also with a log that ends torn, as a crash leaves it: cut it, as any open does',
+      description: 'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
       env: 'NOKV_RECOVER',
       default: false,
     }),
     'keep-history': boolean({
       description:
-        'keep every version of a row until `nokv regions drop-history` (default: when versions of the application are found)',
+        'keep every version of each row until `nokv regions drop-history` (default: on if the application wrote its own versions)',
       env: 'NOKV_KEEP_HISTORY',
       allowNo: true,
     }),

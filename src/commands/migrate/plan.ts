@@ -6,10 +6,10 @@ import type { Finding } from '../../engine/inspect/findings.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   static override summary =
-    'Say whether a directory can become a cluster, and what stands in the way.';
+    'Check whether a database can be migrated to a cluster.';
   static override description =
-    'Reads the metadata of the directory, with --full also all data, and writes nothing. ' +
-    'Each blocker names what mends it; status 4 when there is one.';
+    'The command reads the metadata of the workdir and writes nothing. It lists the blockers and how to fix them, and exits with ' +
+'status 4 if there are any.';
   static override examples = [
     '<%= config.bin %> migrate plan --workdir ./data',
     '<%= config.bin %> migrate plan --workdir ./data --full --json',
@@ -17,7 +17,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
   static override flags = {
     workdir: workdirFlag,
     full: boolean({
-      description: 'also read every row and value, as `nokv check` does',
+      description: 'also verify every row and value, like `nokv check`',
       env: 'NOKV_FULL',
       default: false,
     }),

@@ -4,9 +4,9 @@ import { statusFlags } from '../../cli/flags/migrate-flags.js';
 import type { MigrationReport } from '../../migrate/status.js';
 
 export default class MigrateReport extends InspectingCommand<typeof MigrateReport> {
-  static override summary = 'Show what a directory is ready for, and all steps that are left.';
+  static override summary = 'Show the migration state and all remaining steps.';
   static override description =
-    'Everything that `migrate plan` and `migrate status` find, with the commands to go on with. Writes nothing.';
+    'The report combines `nokv migrate plan` and `nokv migrate status`, and lists the commands to run next. It writes nothing.';
   static override examples = [
     '<%= config.bin %> migrate report --workdir ./data',
     '<%= config.bin %> migrate report --workdir ./data --cluster 127.0.0.1:20160 --json',

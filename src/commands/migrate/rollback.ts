@@ -3,10 +3,10 @@ import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { formatDuration } from '../../cli/format/units.js';
 
 export default class MigrateRollback extends BaseCommand<typeof MigrateRollback> {
-  static override summary = 'Make a migrated directory an ordinary database again.';
+  static override summary = 'Turn a migrated workdir back into an embedded database.';
   static override description =
-    'Works as long as no other store has a replica; stop its node first. All rows stay, also those written since `migrate init`. ' +
-    'Interrupted anywhere, run it again.';
+    'Stop its node first. No other store may have a replica. All rows are kept, including those written since `nokv migrate init`. ' +
+'If the command is interrupted, run it again.';
   static override examples = [
     '<%= config.bin %> migrate rollback --workdir ./data',
     '<%= config.bin %> migrate rollback --workdir ./data --json',

@@ -12,11 +12,11 @@ const HERE = 'ONTO THIS MACHINE';
 const ELSEWHERE = 'ONTO OTHER MACHINES';
 
 export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
-  static override summary = 'Turn a database into a replicated cluster, in one command.';
+  static override summary = 'Run all steps of a migration to a replicated cluster.';
   static override description =
-    'Checks the directory, makes it the first replica in place, serves it, and gives every other node its copy while clients go on. ' +
-    'Interrupted anywhere, run it again. Without --nodes the other nodes are processes on this machine, as with `cluster up`. ' +
-    'docs/operations/migration.md';
+    'The command checks the workdir, converts it in place into the first replica, serves it, and adds a replica on every other ' +
+'node while clients keep working. If it is interrupted, run it again. Without --nodes, the other nodes are local processes, as ' +
+'with `nokv cluster up`. See docs/operations/migration.md.';
   static override examples = [
     '<%= config.bin %> migrate run --workdir ./data --detach',
     '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160',
@@ -24,23 +24,23 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   static override flags = {
     workdir: workdirFlag,
     'dry-run': boolean({
-      description: 'check everything, show the steps, change nothing',
+      description: 'run the checks and show the steps, but change nothing',
       env: 'NOKV_DRY_RUN',
       default: false,
     }),
     recover: boolean({
-      description: 'also with a log that ends torn, as a crash leaves it: cut it, as any open does',
+      description: 'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
       env: 'NOKV_RECOVER',
       default: false,
     }),
     wait: durationFlag({
-      description: 'time in which each node must have its copy',
+      description: 'how long to wait for each new replica to catch up',
       env: 'NOKV_WAIT',
       default: 3_600_000,
     }),
     home: homeFlag,
     replicas: integer({
-      description: 'nodes of the cluster, this directory included',
+      description: 'number of stores in the local cluster, including this workdir',
       env: 'NOKV_MIGRATE_REPLICAS',
       default: 3,
       min: 1,
@@ -49,7 +49,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     }),
     pd: option({
       description:
-        'processes of a control plane: regions are split as they grow, and spread over the nodes (default none)',
+        'number of PD members; with PD, regions split as they grow and are balanced across stores (default none)',
       env: 'NOKV_PD_COUNT',
       options: PD_COUNTS,
       helpGroup: HERE,
@@ -57,20 +57,20 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     })(),
     detach: boolean({
       char: 'd',
-      description: 'end when the cluster is ready; it runs on',
+      description: 'exit when the cluster is ready, and leave it running',
       env: 'NOKV_DETACH',
       default: false,
       helpGroup: HERE,
       exclusive: ['nodes'],
     }),
     nodes: string({
-      description: 'nodes that wait with an empty directory: nokv serve --join (default none)',
+      description: 'addresses of empty nodes started with `nokv serve --join` (default none)',
       env: 'NOKV_MIGRATE_NODES',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: ELSEWHERE,
     }),
     addr: string({
-      description: 'where this machine serves the directory, and the others reach it',
+      description: 'address on which this machine serves the workdir, which other nodes also connect to',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       default: '127.0.0.1:20160',
@@ -78,7 +78,7 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     }),
     'let-everybody-in': boolean({
       description:
-        'listen for other machines without secret and TLS: whoever reaches the port can read and delete everything',
+        'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
       env: 'NOKV_LET_EVERYBODY_IN',
       default: false,
       helpGroup: ELSEWHERE,

@@ -4,9 +4,9 @@ import { statusFlags } from '../../cli/flags/migrate-flags.js';
 import type { MigrationStatus } from '../../migrate/status.js';
 
 export default class MigrateStatus extends InspectingCommand<typeof MigrateStatus> {
-  static override summary = 'Show how far the migration of a directory is.';
+  static override summary = 'Show the migration state of a workdir.';
   static override description =
-    'Reads the directory, whoever has it open, and writes nothing. With --cluster it also asks the node that serves it.';
+    'The command only reads, so the workdir may be in use. With --cluster, it also queries the node that serves the workdir.';
   static override examples = [
     '<%= config.bin %> migrate status --workdir ./data',
     '<%= config.bin %> migrate status --workdir ./data --cluster 127.0.0.1:20160 --json',

@@ -2,7 +2,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
 
 export default class MigrateTransferLeader extends InspectingCommand<typeof MigrateTransferLeader> {
-  static override summary = 'Let another replica lead.';
+  static override summary = 'Transfer leadership to another replica of a migrated database.';
   static override examples = [
     '<%= config.bin %> migrate transfer-leader --cluster 10.0.0.1:20160 --store 2',
     '<%= config.bin %> migrate transfer-leader --cluster 10.0.0.1:20160 --peer 201 --json',

@@ -4,10 +4,11 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 
 export default class PdOperators extends InspectingCommand<typeof PdOperators> {
-  static override summary = 'Say what the control plane does with regions, and why.';
+  static override summary = 'List the operators that PD runs, and their reasons.';
   static override description =
-    'What is running and planned, what should be done and cannot be, and the last hundred that have ended. --cluster takes the address ' +
-    'of any store, or of the control plane. docs/operations/balancing.md';
+    'An operator is a scheduling step, such as moving a replica or a leader. The list has the running, planned and blocked ' +
+'operators, and the last hundred that finished. --cluster takes the address of any store or PD member. See ' +
+'docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> pd operators --cluster 127.0.0.1:20170',
     '<%= config.bin %> pd operators --json',

@@ -4,10 +4,10 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { DumpedPart } from '../../tools/inspect/raft-dump.js';
 
 export default class RaftDump extends InspectingCommand<typeof RaftDump> {
-  static override summary = 'Print every record of the raft log of a node.';
+  static override summary = 'Print every record of the Raft log of a node.';
   static override description =
-    'What each turn wrote, by region: entries, term, vote, commit index. With --json one record a line, the last {"end":true}. ' +
-    'Reads only, also beside a running node.';
+    'A record holds one batch of Raft writes: for each region its entries, term, vote and commit index. With --json, each line is ' +
+'one record, and the last line is {"end":true}. The command only reads, so the node may be running.';
   static override examples = [
     '<%= config.bin %> raft dump --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> raft dump --workdir ./nokv-cluster/node-1/data --limit 10 --json',
@@ -15,7 +15,7 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   static override flags = {
     workdir: workdirFlag,
     limit: integer({
-      description: 'records at most (default: all)',
+      description: 'maximum number of records (default: all)',
       env: 'NOKV_DUMP_LIMIT',
       min: 0,
     }),

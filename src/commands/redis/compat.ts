@@ -2,7 +2,7 @@ import { formatCountOf } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RedisCompat extends InspectingCommand<typeof RedisCompat> {
-  static override summary = 'List every command of Redis 7 and whether the gateway has it.';
+  static override summary = 'List the commands of Redis 7 and their support status.';
   static override examples = [
     '<%= config.bin %> redis compat',
     '<%= config.bin %> redis compat --json',

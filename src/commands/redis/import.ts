@@ -37,17 +37,17 @@ interface ImportSummary {
 }
 
 export default class RedisImport extends BaseCommand<typeof RedisImport> {
-  static override summary = 'Copy the keys of an RDB file or of a running Redis.';
-  static override description = `Copies all types, databases and expiry times. The whole source is checked before the first key is written.
-A key that exists is replaced. Each key appears whole or not at all, and an import that was cut can be run again.
-The workdir is created when it is not there. docs/guides/redis-import.md says more.`;
+  static override summary = 'Import the keys of an RDB file or a running Redis server.';
+  static override description = 'The command copies all types, databases and expiry times, and replaces existing keys. It checks the whole source before the ' +
+'first write. Each key is written atomically, so you can rerun an interrupted import. A missing database is created. See ' +
+'docs/guides/redis-import.md.';
   static override examples = [
     '<%= config.bin %> redis import dump.rdb --workdir ./work_redis',
     'NOKV_SOURCE_PASSWORD=secret <%= config.bin %> redis import redis://127.0.0.1:6379 --cluster 127.0.0.1:20170',
   ];
   static override args = {
     source: stringArgument({
-      description: 'an RDB file; - for standard input; or redis[s]://[USER@]HOST[:PORT][/DATABASE]',
+      description: 'an RDB file, - for standard input, or redis[s]://[USER@]HOST[:PORT][/DATABASE]',
       required: true,
     }),
   };
@@ -56,43 +56,43 @@ The workdir is created when it is not there. docs/guides/redis-import.md says mo
     options: optionsFlag,
     'among-files': amongFilesFlag,
     'keep-existing': boolean({
-      description: 'leave keys that exist as they are',
+      description: 'do not replace existing keys',
       env: 'NOKV_KEEP_EXISTING',
       default: false,
     }),
     'skip-unsupported': boolean({
-      description: 'leave out keys that cannot be stored, such as those of modules, and count them',
+      description: 'skip and count keys that NoKV cannot store, such as module types',
       env: 'NOKV_SKIP_UNSUPPORTED',
       default: false,
     }),
     scan: boolean({
-      description: 'read the server with SCAN and DUMP, without asking for a snapshot',
+      description: 'read the server with SCAN and DUMP instead of requesting a snapshot',
       env: 'NOKV_SOURCE_SCAN',
       helpGroup: SOURCE,
       default: false,
     }),
     'source-password': string({
       description:
-        'password of the server (default none); others on the machine see arguments: prefer the variable',
+        'password of the source server (default none); other users can see arguments, so prefer the variable',
       env: 'NOKV_SOURCE_PASSWORD',
       helpValue: 'PASSWORD',
       helpGroup: SOURCE,
       noCacheDefault: true,
     }),
     'source-tls-ca': string({
-      description: "authority of the server's certificate, PEM (default: those that Node trusts)",
+      description: 'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
       env: 'NOKV_SOURCE_TLS_CA',
       helpValue: 'FILE',
       helpGroup: SOURCE,
     }),
     'source-tls-cert': string({
-      description: 'certificate to show to the server, PEM (default none)',
+      description: 'client certificate for the source server, PEM (default none)',
       env: 'NOKV_SOURCE_TLS_CERT',
       helpValue: 'FILE',
       helpGroup: SOURCE,
     }),
     'source-tls-key': string({
-      description: 'its key, PEM (default none)',
+      description: 'private key of the client certificate, PEM (default none)',
       env: 'NOKV_SOURCE_TLS_KEY',
       helpValue: 'FILE',
       helpGroup: SOURCE,

@@ -16,11 +16,11 @@ const CLIENTS = 'CLIENTS';
 const CLUSTER = 'CLUSTER';
 
 export default class Redis extends BaseCommand<typeof Redis> {
-  static override summary = 'Serve a database, or a cluster, to Redis clients.';
+  static override summary = 'Serve a database or a cluster to Redis clients.';
   static override description =
-    'Speaks RESP2 and RESP3 on TCP, TLS and a Unix socket; creates the workdir when it is not there. Serves until SIGINT ' +
-    'or SIGTERM: then it answers what it has received, makes everything durable and ends with status 0. With --json it ' +
-    'prints a line when it is ready and a last one when it has stopped. docs/reference/redis.md says what is supported.';
+    'The gateway speaks RESP2 and RESP3 over TCP, TLS and Unix sockets. A missing database is created. On SIGINT or SIGTERM it ' +
+'answers the commands that it has received, syncs all data and exits with status 0. With --json it prints one line when it is ' +
+'ready and one when it has stopped. See docs/reference/redis.md.';
   static override examples = [
     '<%= config.bin %> redis --workdir ./work_redis',
     '<%= config.bin %> redis --workdir ./work_redis --appendfsync always --metrics-addr 127.0.0.1:9100',
@@ -30,7 +30,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
   static override flags = {
     workdir: string({
       char: 'w',
-      description: 'directory of the database',
+      description: 'database directory',
       env: 'NOKV_WORKDIR',
       helpValue: 'DIR',
       default: './work_redis',
@@ -38,7 +38,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     'among-files': amongFilesFlag,
     // Not by NOKV_CLUSTER: a server that was started without it must not serve other data because a shell has that set.
     cluster: string({
-      description: 'addresses of nodes of a cluster, in the place of --workdir (default none)',
+      description: 'serve the cluster at these node addresses instead of a workdir (default none)',
       env: 'NOKV_REDIS_CLUSTER',
       helpValue: 'HOST:PORT[,...]',
       helpGroup: CLUSTER,
@@ -50,7 +50,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     'cluster-tls-cert': clusterFlags['tls-cert'],
     'cluster-tls-key': clusterFlags['tls-key'],
     addr: string({
-      description: 'address to listen on; port 0 takes any free one, "none" listens on no TCP port',
+      description: 'address to listen on; port 0 picks a free port, and "none" disables plain TCP',
       env: 'NOKV_REDIS_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: LISTENING,
@@ -63,46 +63,46 @@ export default class Redis extends BaseCommand<typeof Redis> {
       helpGroup: LISTENING,
     }),
     'tls-port': integer({
-      description: 'port to listen on with TLS, on the host of --addr (default none)',
+      description: 'TLS port, on the host of --addr (default none)',
       env: 'NOKV_REDIS_TLS_PORT',
       helpGroup: LISTENING,
       min: 0,
       max: 65_535,
     }),
     'tls-cert': string({
-      description: 'certificate of the server, PEM (default none)',
+      description: 'TLS certificate of the gateway, PEM (default none)',
       env: 'NOKV_REDIS_TLS_CERT',
       helpValue: 'FILE',
       helpGroup: LISTENING,
     }),
     'tls-key': string({
-      description: 'its key, PEM (default none)',
+      description: 'private key of the certificate, PEM (default none)',
       env: 'NOKV_REDIS_TLS_KEY',
       helpValue: 'FILE',
       helpGroup: LISTENING,
     }),
     'tls-ca': string({
-      description: 'clients need a certificate of this one, PEM (default: they need none)',
+      description: 'require Redis clients to present a certificate signed by this CA, PEM (default none)',
       env: 'NOKV_REDIS_TLS_CA',
       helpValue: 'FILE',
       helpGroup: LISTENING,
     }),
     'metrics-addr': string({
-      description: 'address of /debug/vars and /metrics (default none)',
+      description: 'serve /metrics and /debug/vars on this address (default none)',
       env: 'NOKV_METRICS_ADDR',
       helpValue: 'HOST:PORT',
       helpGroup: LISTENING,
     }),
     requirepass: string({
       description:
-        'password that clients must give (default none); others on the machine see arguments: prefer the variable',
+        'password for clients (default none); other users can see arguments, so prefer the variable',
       env: 'NOKV_REDIS_PASSWORD',
       helpValue: 'PASSWORD',
       helpGroup: CLIENTS,
       noCacheDefault: true,
     }),
     maxclients: integer({
-      description: 'clients at a time',
+      description: 'maximum number of connected clients',
       env: 'NOKV_REDIS_MAXCLIENTS',
       helpGroup: CLIENTS,
       default: 10_000,
@@ -110,14 +110,14 @@ export default class Redis extends BaseCommand<typeof Redis> {
       max: 1_000_000,
     }),
     'protected-mode': boolean({
-      description: 'without a password let in only clients of this machine',
+      description: 'admit only local clients when no password is set',
       env: 'NOKV_REDIS_PROTECTED_MODE',
       helpGroup: CLIENTS,
       default: true,
       allowNo: true,
     }),
     timeout: integer({
-      description: 'seconds after which an idle client is closed; 0: never (default 0)',
+      description: 'close a connection after this many idle seconds; 0 means never',
       env: 'NOKV_REDIS_TIMEOUT',
       helpGroup: CLIENTS,
       default: 0,
@@ -125,13 +125,13 @@ export default class Redis extends BaseCommand<typeof Redis> {
     }),
     appendfsync: option({
       description:
-        'what an answered write survives: always = power loss, everysec = power loss but for the last second, no = kill -9',
+        'when to sync writes: always, before each reply; everysec, once a second; no, never, so writes survive only a process crash',
       env: 'NOKV_REDIS_APPENDFSYNC',
       options: ['always', 'everysec', 'no'] as const,
       default: 'everysec' as const,
     })(),
     'slowlog-log-slower-than': integer({
-      description: 'microseconds from which a command is in SLOWLOG; -1: none is',
+      description: 'record commands that take at least this many microseconds in SLOWLOG; -1 disables it',
       env: 'NOKV_REDIS_SLOWLOG_LOG_SLOWER_THAN',
       default: 10_000,
       min: -1,

@@ -3,16 +3,16 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsDropHistory extends InspectingCommand<typeof RegionsDropHistory> {
-  static override summary = 'Let old versions go that an application wrote before its migration.';
+  static override summary = 'Stop keeping all old versions of a migrated database.';
   static override description =
-    'A database whose rows have versions of the application keeps all of them as a cluster, and later ones, too. After this, only the ' +
-    'newest version of a row and those of the last ten minutes stay. It cannot be undone.';
+    'If an application wrote its own versions before the migration, the cluster keeps every version, including new ones. After ' +
+'this command it keeps only the newest version of each row and those of the last ten minutes. This cannot be undone.';
   static override examples = [
     '<%= config.bin %> regions drop-history --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions drop-history --json',
   ];
   static override flags = {
-    region: integer({ description: 'which region', env: 'NOKV_REGION', default: 1, min: 1 }),
+    region: integer({ description: 'id of the region', env: 'NOKV_REGION', default: 1, min: 1 }),
     ...clusterFlags,
   };
 

@@ -8,16 +8,16 @@ import type { Explanation } from '../../tools/diagnose/explain-region.js';
 const LABEL_WIDTH = 10;
 
 export default class RegionsExplain extends InspectingCommand<typeof RegionsExplain> {
-  static override summary = 'Say why a region is as it is, and what to run.';
+  static override summary = 'Diagnose one region, and suggest commands to fix it.';
   static override description =
-    'Asks every node of the cluster. A trouble is what clients notice, or what one more loss would make of it; a note tells what is ' +
-    'under way.';
+    'The command queries every node. A "trouble" affects clients now, or would after one more failure. A "note" describes work in ' +
+'progress.';
   static override examples = [
     '<%= config.bin %> regions explain 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions explain 3 --json',
   ];
   static override args = {
-    region: integer({ description: 'its id, as "nokv regions" has it', required: true, min: 1 }),
+    region: integer({ description: 'id of the region, as `nokv regions` shows it', required: true, min: 1 }),
   };
   static override flags = clusterFlags;
 

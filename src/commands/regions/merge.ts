@@ -4,20 +4,20 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge> {
-  static override summary = 'Make one region of two neighbours: the other one gets all keys.';
+  static override summary = 'Merge a region into an adjacent one.';
   static override description =
-    'Both must be on the same stores, whose nodes must all run. Clients wait for a moment, and notice nothing else. When it cannot be ' +
-    'done within seconds, the regions stay two.';
+    'Both regions must have their replicas on the same stores, and all these stores must be running. Requests pause briefly. A ' +
+'merge that cannot finish within seconds is rolled back.';
   static override examples = [
     '<%= config.bin %> regions merge 7 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions merge 7 --into 3 --json',
   ];
   static override args = {
-    region: integerArg({ description: 'the region that ends', required: true, min: 1 }),
+    region: integerArg({ description: 'id of the source region, which ceases to exist', required: true, min: 1 }),
   };
   static override flags = {
     into: integer({
-      description: 'the neighbour that gets its keys; default: one on the same stores',
+      description: 'id of the adjacent target region (default: one on the same stores)',
       env: 'NOKV_INTO',
       min: 1,
     }),

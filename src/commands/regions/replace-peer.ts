@@ -3,10 +3,11 @@ import { memberFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsReplacePeer extends InspectingCommand<typeof RegionsReplacePeer> {
-  static override summary = 'Let another store take the place of one in a region.';
+  static override summary = 'Move a replica of a region to another store.';
   static override description =
-    'The new store gets a whole copy while clients go on. When it has caught up, it votes and the other one does not, at one moment; ' +
-    'then that one leaves. For a node that goes, or whose disk is lost. Its node runs as for add-peer.';
+    'Use it when a node is retired or has lost its disk. The new store must be running, as for `nokv regions add-peer`. It ' +
+'receives a Raft snapshot while clients keep working. Once it has caught up, one atomic configuration change promotes it and ' +
+'demotes the old replica, which is then removed.';
   static override examples = [
     '<%= config.bin %> regions replace-peer --cluster 127.0.0.1:20170 --store 3 --new-store 4 --addr 127.0.0.1:20173',
     '<%= config.bin %> regions replace-peer --store 3 --new-store 4 --json',
@@ -15,13 +16,13 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
     ...memberFlags,
     'new-store': integer({
       aliases: ['with'],
-      description: 'id of the store that takes its place',
+      description: 'id of the store that replaces --store',
       env: 'NOKV_WITH',
       required: true,
       min: 1,
     }),
     addr: string({
-      description: 'where all nodes reach the new store (default: as they know it)',
+      description: 'address of the new store (default: the address that the cluster already knows)',
       env: 'NOKV_NEW_STORE_ADDR',
       helpValue: 'HOST:PORT',
     }),

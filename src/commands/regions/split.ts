@@ -4,16 +4,16 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { parseKey } from '../../cli/format/key-format.js';
 
 export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit> {
-  static override summary = 'Make two regions of one: the new one begins with the key.';
+  static override summary = 'Split a region at a key.';
   static override description =
-    'Clients notice nothing of it. All nodes that have the region must run, and the cluster needs a control plane. Regions that grow are ' +
-    'split without being asked, too.';
+    'Clients keep working during the split. The cluster needs PD, and all stores of the region must be running. Regions also split ' +
+'automatically as they grow.';
   static override examples = [
     '<%= config.bin %> regions split user:5 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions split 80 --key-format hex --json',
   ];
   static override args = {
-    key: string({ description: 'the first key of the new region', required: true }),
+    key: string({ description: 'the start key of the new region', required: true }),
   };
   static override flags = { 'key-format': keyFormatFlag(), ...clusterFlags };
 

@@ -4,7 +4,8 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsTransferLeader extends InspectingCommand<typeof RegionsTransferLeader> {
   static override summary =
-    'Let another store lead: before you stop a node, or to choose where writes go.';
+    'Transfer the leadership of a region to another store.';
+  static override description = 'Use it before you stop a node, or to choose which store handles the writes of a region.';
   static override examples = [
     '<%= config.bin %> regions transfer-leader --cluster 127.0.0.1:20170 --store 2',
     '<%= config.bin %> regions transfer-leader --store 3 --json',
@@ -12,12 +13,12 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   static override flags = {
     store: integer({
       aliases: ['to'],
-      description: 'the store that is to lead',
+      description: 'id of the store that becomes the leader',
       env: 'NOKV_LEADER_STORE',
       required: true,
       min: 1,
     }),
-    region: integer({ description: 'which region', env: 'NOKV_REGION', default: 1, min: 1 }),
+    region: integer({ description: 'id of the region', env: 'NOKV_REGION', default: 1, min: 1 }),
     ...clusterFlags,
   };
 

@@ -42,44 +42,44 @@ interface BuildSummary {
 const SCRATCH_PREFIX = '.sort-';
 
 export default class SstBuild extends BaseCommand<typeof SstBuild> {
-  static override summary = 'Make tables of a sorted JSON Lines file, outside of any database.';
-  static override description = `One row a line, as "nokv import" reads them: {"key":"...","value":"..."}. Keys have to ascend by
-their bytes, each once; a line out of order ends it and is named. With --sort lines may come in any order, and of
-equal keys the last one counts: the rows go through a database in DIR/.sort-XXXXXX, which takes as much
-room again and is removed at the end. "nokv sst ingest" takes the tables into a database.`;
+  static override summary = 'Build SST files from JSON Lines, without a database.';
+  static override description = 'The input has the format of `nokv import`. Keys must be unique and in ascending byte order; the first line out of order stops ' +
+'the command. Load the result with `nokv sst ingest`.\n\n' +
+'With --sort, lines may be in any order, and the last line with a key wins. The rows then pass through a temporary database in ' +
+'DIR/.sort-XXXXXX, which needs as much space as the output.';
   static override examples = [
     '<%= config.bin %> sst build sorted.jsonl --out ./tables',
     'zcat rows.jsonl.gz | <%= config.bin %> sst build - --out ./tables --sort --json',
   ];
   static override args = {
-    file: stringArg({ description: 'the file; - for standard input', required: true }),
+    file: stringArg({ description: 'the file to read; - means standard input', required: true }),
   };
   static override flags = {
     out: string({
       char: 'o',
-      description: 'directory of the tables; created when it is not there',
+      description: 'directory for the SST files; created if missing',
       env: 'NOKV_SST_OUT',
       helpValue: 'DIR',
       required: true,
     }),
     name: string({
-      description: 'files are called NAME-000001.sst and so on; none may be there',
+      description: 'file name prefix, as in NAME-000001.sst; such files must not exist yet',
       env: 'NOKV_NAME',
       default: 'table',
     }),
     'table-size': bytesFlag({
-      description: 'size at which a table ends',
+      description: 'target size of each file',
       env: 'NOKV_TABLE_SIZE',
       default: 64 * 1024 * 1024,
     }),
     compression: option({
-      description: 'compression of blocks',
+      description: 'block compression',
       env: 'NOKV_COMPRESSION',
       options: ['none', 'lz4'] as const,
       default: 'none' as const,
     })(),
     sort: boolean({
-      description: 'take lines in any order',
+      description: 'accept lines in any order',
       env: 'NOKV_SORT',
       default: false,
     }),

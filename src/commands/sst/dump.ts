@@ -10,25 +10,25 @@ import { dumpTable } from '../../tools/inspect/workdir.js';
 const JSON_HINT = 'Leave out --json, or give --keys-only';
 
 export default class SstDump extends InspectingCommand<typeof SstDump> {
-  static override summary = 'Print every entry of a table: all versions, deletes included.';
+  static override summary = 'Print every entry of an SST file, including tombstones.';
   static override description =
-    'One entry a line, in order, range deletes first; with --json one object a line, the last {"end":true}. ' +
-    'Damaged blocks are left out and listed, with status 6.';
+    'Each line is one version, in key order, with range deletes first. With --json, each line is an object, and the last line is ' +
+'{"end":true}. Corrupt blocks are skipped and listed, and the command then exits with status 6.';
   static override examples = [
     '<%= config.bin %> sst dump ./data/00012.sst --limit 10',
     '<%= config.bin %> sst dump ./data/00012.sst --from a --to b --keys-only --json',
   ];
-  static override args = { file: stringArg({ description: 'a table file', required: true }) };
+  static override args = { file: stringArg({ description: 'an SST file', required: true }) };
   static override flags = {
-    from: string({ description: 'first key, included', env: 'NOKV_FROM_KEY' }),
-    to: string({ description: 'last key, not included', env: 'NOKV_TO_KEY' }),
+    from: string({ description: 'start of the key range, inclusive', env: 'NOKV_FROM_KEY' }),
+    to: string({ description: 'end of the key range, exclusive', env: 'NOKV_TO_KEY' }),
     limit: integer({
-      description: 'entries at most (default: all)',
+      description: 'maximum number of entries (default: all)',
       env: 'NOKV_DUMP_LIMIT',
       min: 0,
     }),
     'keys-only': boolean({
-      description: 'print no values',
+      description: 'do not print values',
       env: 'NOKV_KEYS_ONLY',
       default: false,
     }),

@@ -24,10 +24,9 @@ interface ExportSummary {
 const { limit: _limit, ...ranges } = rangeFlags;
 
 export default class SstExport extends BaseCommand<typeof SstExport> {
-  static override summary = 'Write the rows of a key range to tables, for "sst ingest".';
-  static override description = `As of one moment, one column family. Values of the value log are written into the tables. With
---all-versions everything that is stored: all versions, deletes and range deletes, not only what a scan shows. Opens
-the workdir read-only, also beside a running process.`;
+  static override summary = 'Export a key range to SST files.';
+  static override description = 'The files hold one snapshot of one column family, with values from the value log inlined. Load them with `nokv sst ingest`. ' +
+'The workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> sst export --workdir ./data --out ./tables',
     '<%= config.bin %> sst export --workdir ./data --out ./tables --prefix user:',
@@ -36,22 +35,22 @@ the workdir read-only, also beside a running process.`;
     workdir: workdirFlag,
     out: string({
       char: 'o',
-      description: 'directory of the tables; created when it is not there',
+      description: 'directory for the SST files; created if missing',
       env: 'NOKV_SST_OUT',
       helpValue: 'DIR',
       required: true,
     }),
     name: string({
-      description: 'files are called NAME-000001.sst and so on (default: the column family)',
+      description: 'file name prefix, as in NAME-000001.sst (default: the column family)',
       env: 'NOKV_NAME',
     }),
     'all-versions': boolean({
-      description: 'all versions, deletes and range deletes',
+      description: 'include all stored versions, deletes and range deletes, not only live rows',
       env: 'NOKV_ALL_VERSIONS',
       default: false,
     }),
     'table-size': bytesFlag({
-      description: 'size at which a table ends',
+      description: 'target size of each file',
       env: 'NOKV_TABLE_SIZE',
       default: 64 * 1024 * 1024,
     }),

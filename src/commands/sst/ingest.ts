@@ -45,29 +45,28 @@ interface IngestSummary {
 }
 
 export default class SstIngest extends BaseCommand<typeof SstIngest> {
-  static override summary = 'Take tables made by "sst build" or "sst export" into a database.';
-  static override description = `All of them or none, at one moment: their rows are newer than all that the database holds. The
-files are checked whole and copied; with --move they are taken as they are, without a copy where the file system can, and
-removed at the end. Their key ranges must not overlap each other. The workdir is created when it is not there.
-Interrupted, it leaves database and files as they were.`;
+  static override summary = 'Ingest SST files into a database.';
+  static override description = 'The files come from `nokv sst build` or `nokv sst export`, and their key ranges must not overlap each other. They are ' +
+'ingested atomically, and their rows are newer than all existing ones. A missing database is created. An interruption leaves ' +
+'the database and the files unchanged.';
   static override examples = [
     '<%= config.bin %> sst ingest -w ./data ./tables/a-000001.sst ./tables/a-000002.sst',
     '<%= config.bin %> sst ingest --workdir ./data --move ./tables/*.sst --json',
   ];
   static override args = {
-    file: stringArg({ description: 'table files', required: true, multiple: true }),
+    file: stringArg({ description: 'SST files', required: true, multiple: true }),
   };
   static override flags = {
     workdir: workdirFlag,
     options: optionsFlag,
     'among-files': amongFilesFlag,
     move: boolean({
-      description: 'take the files themselves, and remove their names at the end',
+      description: 'move the files instead of copying them, where the file system allows; the originals are removed at the end',
       env: 'NOKV_MOVE',
       default: false,
     }),
     verify: boolean({
-      description: 'check every checksum and the order of all entries first',
+      description: 'check all checksums and the order of the entries first',
       env: 'NOKV_VERIFY',
       default: true,
       allowNo: true,

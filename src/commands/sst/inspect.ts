@@ -10,14 +10,15 @@ type Report = ReturnType<typeof readTables>;
 type Table = Report['tables'][number];
 
 export default class SstInspect extends InspectingCommand<typeof SstInspect> {
-  static override summary = 'Print what tables say of themselves.';
+  static override summary = 'Print the properties of SST files.';
   static override description =
-    'Of one FILE all properties; of a --workdir a line per table. Every data block is read and its checksum checked.';
+    'For one FILE, the command prints all properties. For a --workdir, it prints one line per table. It reads every data block and ' +
+'verifies its checksum.';
   static override examples = [
     '<%= config.bin %> sst inspect ./data/00012.sst',
     '<%= config.bin %> sst inspect --workdir ./data --json',
   ];
-  static override args = { file: string({ description: 'a table file' }) };
+  static override args = { file: string({ description: 'an SST file' }) };
   static override flags = { workdir: optionalWorkdirFlag, 'key-format': keyFormatFlag() };
 
   override async run(): Promise<Report> {

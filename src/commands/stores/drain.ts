@@ -6,10 +6,10 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { storeJson } from '../../cli/reports/store-report.js';
 
 export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
-  static override summary = 'Empty a store before it goes, while clients go on.';
+  static override summary = 'Move all leaders and replicas off a store.';
   static override description =
-    'It gives away what it leads, then its replicas, and gets no new ones. That stays so, also when its node or the control plane is ' +
-    'started again, until --undo. docs/operations/balancing.md';
+    'PD moves the leaders first, then the replicas, and places no new ones on the store. Clients keep working. The store stays in ' +
+'this state across restarts of its node and of PD, until --undo. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores drain 3 --wait 10m --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores drain 3 --undo',
@@ -19,11 +19,11 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   };
   static override flags = {
     wait: durationFlag({
-      description: 'how long to wait until it is empty (default: not at all)',
+      description: 'how long to wait for the store to become empty (default: do not wait)',
       env: 'NOKV_WAIT',
     }),
     undo: boolean({
-      description: 'it takes replicas again',
+      description: 'allow replicas on the store again',
       env: 'NOKV_UNDO',
       default: false,
       exclusive: ['wait'],

@@ -3,11 +3,11 @@ import { formatDuration } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class StoresRealignTime extends InspectingCommand<typeof StoresRealignTime> {
-  static override summary = 'Make expiresAt and asOf work again after the cluster time has leaped.';
+  static override summary = 'Repair expiresAt and asOf after the cluster time jumped ahead.';
   static override description =
-    'Timestamps never go back, so the cluster keeps its lead over the clocks as a fixed offset, and converts the wall times of clients. ' +
-    'Rows keep their remaining time to live, and expired rows stay expired. ' +
-    'Correct the clocks first: this cannot be undone. docs/operations/time.md';
+    'Timestamps never go back, so the cluster records its lead over the clocks as a fixed offset, and converts the wall times of ' +
+'clients. Rows keep their remaining time to live, and expired rows stay expired. Correct the clocks first: this cannot be ' +
+'undone. See docs/operations/time.md.';
   static override examples = [
     '<%= config.bin %> stores realign-time --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores realign-time --json',

@@ -3,10 +3,10 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {
-  static override summary = 'Forget a store that is empty, and whose node was stopped.';
+  static override summary = 'Remove an empty, stopped store from the cluster.';
   static override description =
-    'Refused while it has replicas: drain it first. ' +
-    'One that died is emptied by itself, if others can take what it had. docs/operations/balancing.md';
+    'The command fails while the store has replicas, so drain it first. PD empties a dead store automatically if other stores can ' +
+'take its replicas. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores remove 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores remove 3 --json',

@@ -8,11 +8,10 @@ import { collectValueLog, planCollection } from '../../tools/inspect/workdir.js'
 type Collection = Awaited<ReturnType<typeof collectValueLog>>;
 
 export default class VlogGc extends InspectingCommand<typeof VlogGc> {
-  static override summary = 'Collect value-log segments with enough garbage.';
+  static override summary = 'Run garbage collection on the value log.';
   static override description =
-    'Opens the workdir for writing, so that no other process may hold it, and says of each segment what was done or why ' +
-    'not. With --dry-run nothing is written and no lock is taken. A running database collects by itself. Interrupted, it ' +
-    'stops between two steps.';
+    'The command reports for each segment what it did, or why it did nothing. It locks the workdir; a running database collects ' +
+'garbage automatically. It is safe to interrupt.';
   static override examples = [
     '<%= config.bin %> vlog gc --workdir ./data --dry-run',
     '<%= config.bin %> vlog gc --workdir ./data --ratio 0.2',
@@ -22,7 +21,7 @@ export default class VlogGc extends InspectingCommand<typeof VlogGc> {
     ratio: ratioFlag(),
     options: optionsFlag,
     'dry-run': boolean({
-      description: 'only say what would be done',
+      description: 'show the plan without writing or taking the lock',
       env: 'NOKV_DRY_RUN',
       default: false,
     }),

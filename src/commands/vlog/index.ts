@@ -7,10 +7,10 @@ import { readValueLog } from '../../tools/inspect/workdir.js';
 type Report = ReturnType<typeof readValueLog>;
 
 export default class Vlog extends InspectingCommand<typeof Vlog> {
-  static override summary = 'Print the value log, segment by segment, with its garbage.';
+  static override summary = 'List the value-log segments and their garbage.';
   static override description =
-    'Of each segment: what is live, what is garbage, and what a collection would do and why. Read-only, also beside a ' +
-    'running process.';
+    'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. It only ' +
+'reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> vlog --workdir ./data',
     '<%= config.bin %> vlog --workdir ./data --ratio 0.2 --json',

@@ -8,10 +8,10 @@ import { checkLogFile, checkLogs } from '../../tools/inspect/workdir.js';
 type Report = ReturnType<typeof checkLogs>;
 
 export default class WalCheck extends InspectingCommand<typeof WalCheck> {
-  static override summary = 'Check every record of the write-ahead logs.';
+  static override summary = 'Verify every record of the write-ahead logs.';
   static override description =
-    'Of a workdir, or of one segment FILE. A torn end is what a crash leaves, and no damage: the next open cuts it. ' +
-    'Status 6 when damage is found.';
+    'The command checks a workdir or one segment FILE. A torn tail is the normal result of a crash, and the next open truncates ' +
+'it. Exits with status 6 if it finds corruption.';
   static override examples = [
     '<%= config.bin %> wal check --workdir ./data',
     '<%= config.bin %> wal check ./data/00007.wal --json',

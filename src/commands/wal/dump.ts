@@ -20,8 +20,8 @@ const JSON_HINT = 'Leave out --json, or give --keys-only';
 export default class WalDump extends InspectingCommand<typeof WalDump> {
   static override summary = 'Print every record of the write-ahead logs, with its entries.';
   static override description =
-    'Of a workdir, or of one segment FILE; with --json one record a line, the last {"end":true}. ' +
-    'Everything up to the first bad record is printed.';
+    'The command reads a workdir or one segment FILE, up to the first invalid record. With --json, each line is one record, and ' +
+'the last line is {"end":true}.';
   static override examples = [
     '<%= config.bin %> wal dump --workdir ./data --limit 10',
     '<%= config.bin %> wal dump ./data/00007.wal --keys-only --json',
@@ -30,12 +30,12 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
   static override flags = {
     workdir: optionalWorkdirFlag,
     limit: integer({
-      description: 'records at most (default: all)',
+      description: 'maximum number of records (default: all)',
       env: 'NOKV_DUMP_LIMIT',
       min: 0,
     }),
     'keys-only': boolean({
-      description: 'print no values',
+      description: 'do not print values',
       env: 'NOKV_KEYS_ONLY',
       default: false,
     }),
