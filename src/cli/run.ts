@@ -1,45 +1,45 @@
 /**
- * Where the command line starts: bin/run.js and bin/dev.js call `run` and nothing else. The commands
- * are entries of the same bundle; oclif finds them through oclif.manifest.json.
+ * The entry point of the command line: bin/run.js and bin/dev.js only call `run`. Each command is a separate entry of the same
+ * bundle, which oclif finds through oclif.manifest.json.
  */
 import { Config } from '@oclif/core/config';
 import { execute } from '@oclif/core/execute';
 import { settings } from '@oclif/core/settings';
-import { GLOBAL_FLAGS, isJsonAsked, isTruthy, JSON_SCHEMA } from './format/envelope.js';
+import { GLOBAL_FLAGS, isJsonRequested, isTruthy, JSON_SCHEMA } from './format/envelope.js';
 import { redactStandardError } from './command/redaction.js';
 
-/** `additionalVersionFlags` of package.json, and oclif's own. */
+/** The flags that print the version: oclif's own, and `additionalVersionFlags` of package.json. */
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['--version', '-V']);
 
-/** The scripts of `nokv completion` call it. It is no oclif command, because the words after it must not be parsed as flags. */
+/** The hidden command that the completion scripts call. It bypasses oclif, because the words after it must not be parsed as flags. */
 const COMPLETE = '__complete';
 
 /** Runs the command that the arguments name, then ends the process with its exit status. */
 export async function run(binUrl: string): Promise<void> {
-  // Whatever NODE_ENV says, run what was built: never TypeScript that happens to lie beside it.
+  // Always run the bundle. With some values of NODE_ENV, oclif would otherwise load TypeScript sources that it finds nearby.
   settings.enableAutoTranspile = false;
   if (isTruthy(process.env['NOKV_NO_COLOR'])) process.env['NO_COLOR'] = '1';
   redactStandardError();
   const args = process.argv.slice(2);
   if (args[0] === COMPLETE) await printCompletions(binUrl, args.slice(1));
-  else if (isVersionAsked(args) && isJsonAsked(args)) await printVersion(binUrl);
+  else if (isVersionRequest(args) && isJsonRequested(args)) await printVersion(binUrl);
   else await execute({ dir: binUrl, args: withHelp(args) });
   await Promise.all([drain(process.stdout), drain(process.stderr)]);
   process.exit();
 }
 
 /**
- * Flags that every command has, without a command, ask for help; and `help --json` does so by the flag --help, as oclif's
- * own help command knows no --json.
+ * Rewrites two forms into `--help`: global flags without a command, and `help --json`, because oclif's own help command does not
+ * accept --json.
  */
 function withHelp(args: string[]): string[] {
   const isBare = args.length > 0 && args.every((arg) => GLOBAL_FLAGS.has(arg));
   if (isBare) return ['--help', ...args];
-  return args[0] === 'help' && isJsonAsked(args) ? [...args.slice(1), '--help'] : args;
+  return args[0] === 'help' && isJsonRequested(args) ? [...args.slice(1), '--help'] : args;
 }
 
-/** Alone, or with flags that every command has. oclif takes no notice of --json there. */
-function isVersionAsked(args: readonly string[]): boolean {
+/** True if the arguments are a version flag plus, at most, global flags. oclif would ignore --json there. */
+function isVersionRequest(args: readonly string[]): boolean {
   const others = args.filter((arg) => !VERSION_FLAGS.has(arg));
   return others.length < args.length && others.every((arg) => GLOBAL_FLAGS.has(arg));
 }
@@ -55,7 +55,7 @@ async function printCompletions(binUrl: string, words: readonly string[]): Promi
   process.stdout.write(`${completionLines(await Config.load(binUrl), words).join('\n')}\n`);
 }
 
-/** Resolves when everything written so far was handed to the system, or nobody reads any more. */
+/** Resolves when all pending output has reached the operating system, or the reader has closed the pipe. */
 function drain(stream: NodeJS.WriteStream): Promise<void> {
   return new Promise((resolve) => {
     stream.write('', () => {

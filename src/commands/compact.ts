@@ -8,7 +8,7 @@ import type { Db } from '../engine/db.js';
 import type { Stats } from '../engine/stats.js';
 import { openWorkdir } from '../api/open-workdir.js';
 
-/** Between two looks at how far it is. */
+/** The interval between progress updates. */
 const POLL_MS = 200;
 
 const COLUMNS: readonly Column[] = [
@@ -17,8 +17,8 @@ const COLUMNS: readonly Column[] = [
   { name: 'after', align: 'right' },
 ];
 
-/** What a tree takes. */
-interface Figures {
+/** The size of the LSM tree and the value log. */
+interface TreeSize {
   tables: number;
   table_bytes: number;
   entries: number;
@@ -29,8 +29,8 @@ interface Figures {
 
 /** The result, as --json prints it. */
 interface CompactSummary {
-  before: Figures;
-  after: Figures;
+  before: TreeSize;
+  after: TreeSize;
   bytes_read: number;
   bytes_written: number;
   dropped: { shadowed: number; covered: number; expired: number; tombstones: number };
@@ -38,11 +38,11 @@ interface CompactSummary {
 }
 
 export default class Compact extends BaseCommand<typeof Compact> {
-  static override summary =
-    'Compact a database fully, to reclaim space.';
-  static override description = 'The command flushes the memtables and compacts every level into the last one, which drops overwritten, deleted and expired ' +
-'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
-'interrupt, because each compaction is installed atomically.';
+  static override summary = 'Compact a database fully, to reclaim space.';
+  static override description =
+    'The command flushes the memtables and compacts every level into the last one, which drops overwritten, deleted and expired ' +
+    'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
+    'interrupt, because each compaction is installed atomically.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
     '<%= config.bin %> compact --workdir ./data --json --quiet',
@@ -102,7 +102,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
   }
 }
 
-function figuresOf({ lsm, entries, value_log }: Stats): Figures {
+function treeSizeOf({ lsm, entries, value_log }: Stats): TreeSize {
   const sum = (of: (level: Stats['lsm']['levels'][number]) => number): number =>
     lsm.levels.reduce((total, level) => total + of(level), 0);
   return {
@@ -119,8 +119,8 @@ function summaryOf(start: Stats, end: Stats, elapsedMs: number): CompactSummary 
   const done = end.compaction;
   const early = start.compaction;
   return {
-    before: figuresOf(start),
-    after: figuresOf(end),
+    before: treeSizeOf(start),
+    after: treeSizeOf(end),
     bytes_read: done.bytes_read - early.bytes_read,
     bytes_written: done.bytes_written - early.bytes_written,
     dropped: {

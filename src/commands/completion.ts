@@ -8,8 +8,8 @@ export default class Completion extends BaseCommand<typeof Completion> {
   static override summary = 'Print a Tab completion script for bash, zsh or fish.';
   static override description =
     'The script completes commands, flags, flag values and paths. Put the first example in ~/.bashrc, put the second in ~/.zshrc ' +
-'after compinit, or run the third once. For zsh you can also save the script as _nokv in a directory of $fpath. The script ' +
-'queries the nokv in your PATH, so it stays current after an upgrade. It never opens a database.';
+    'after compinit, or run the third once. For zsh you can also save the script as _nokv in a directory of $fpath. The script ' +
+    'queries the nokv in your PATH, so it stays current after an upgrade. It never opens a database.';
   static override examples = [
     'eval "$(<%= config.bin %> completion bash)"',
     'eval "$(<%= config.bin %> completion zsh)"',

@@ -3,7 +3,7 @@ import { targetFlags } from '../cli/flags/common-flags.js';
 import { formatCountOf } from '../cli/format/units.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
-import { pastFlag } from '../cli/flags/time-flag.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
 export default class Count extends BaseCommand<typeof Count> {
@@ -14,7 +14,7 @@ export default class Count extends BaseCommand<typeof Count> {
     '<%= config.bin %> count --workdir ./data',
     '<%= config.bin %> count --prefix user: --workdir ./data',
   ];
-  static override flags = { ...targetFlags, 'as-of': pastFlag(), ...rangeFlags };
+  static override flags = { ...targetFlags, 'as-of': readTimeFlag(), ...rangeFlags };
 
   override async run(): Promise<{ rows: number }> {
     const { flags } = this;
@@ -24,7 +24,7 @@ export default class Count extends BaseCommand<typeof Count> {
     let rows = 0;
     try {
       for await (const page of store.scan({ ...keyRangeOf(flags), keysOnly: true })) {
-        await this.letSignalsIn();
+        await this.checkInterrupt();
         rows += page.length;
         progress.update(rows);
       }

@@ -22,8 +22,9 @@ type DelResult = { keys: { key: Uint8Array }[] } | { prefix: Uint8Array; rows: n
 
 export default class Del extends BaseCommand<typeof Del> {
   static override summary = 'Delete keys atomically, by name or by prefix.';
-  static override description = 'Deleting a missing key is not an error. With --prefix, the command counts the matching rows, asks for confirmation, and ' +
-'deletes them atomically. Without a terminal it needs --yes; otherwise it deletes nothing and exits with status 2.';
+  static override description =
+    'Deleting a missing key is not an error. With --prefix, the command counts the matching rows, asks for confirmation, and ' +
+    'deletes them atomically. Without a terminal it needs --yes; otherwise it deletes nothing and exits with status 2.';
   static override examples = [
     '<%= config.bin %> del user:42 --workdir ./data',
     '<%= config.bin %> del user:42 user:43 --durability disk --workdir ./data',
@@ -87,7 +88,7 @@ export default class Del extends BaseCommand<typeof Del> {
       let rows = 0;
       const range = { prefix, columnFamily: this.flags['column-family'], keysOnly: true };
       for await (const page of store.scan(range)) {
-        await this.letSignalsIn();
+        await this.checkInterrupt();
         rows += page.length;
       }
       return rows;

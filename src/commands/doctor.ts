@@ -15,8 +15,8 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override summary = 'Diagnose a workdir, a running process or a cluster.';
   static override description =
     'Each finding comes with evidence and advice. The command writes nothing and takes no lock, so a workdir may be in use. It ' +
-'exits with status 0 if there are only notes, 4 for warnings and errors, 6 for corruption, and 10 for a newer format. ' +
-'docs/operations/doctor.md lists the findings.';
+    'exits with status 0 if there are only notes, 4 for warnings and errors, 6 for corruption, and 10 for a newer format. ' +
+    'docs/operations/doctor.md lists the findings.';
   static override examples = [
     '<%= config.bin %> doctor --workdir ./data',
     '<%= config.bin %> doctor --expvar 127.0.0.1:6060',
@@ -34,7 +34,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
   };
 
   override async run(): Promise<Diagnosis> {
-    const diagnosis = await this.staying(this.#diagnose());
+    const diagnosis = await this.keepAlive(this.#diagnose());
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
     const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor);
     for (const line of lines) await this.output.exactLine(line);
@@ -61,7 +61,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     const { surveyWorkdir } = await import('../tools/inspect/survey-workdir.js');
     const progress = await startProgress({ label: 'Checking', format: formatBytes, isQuiet });
     try {
-      // With an absolute path the suggested commands work from every directory. An empty one is refused below.
+      // An absolute path makes the suggested commands work from any directory. surveyWorkdir rejects an empty one.
       const survey = await surveyWorkdir(workdir === '' ? '' : resolve(workdir), {
         isQuick,
         signal: this.signal,

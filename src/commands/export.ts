@@ -6,7 +6,7 @@ import { OutputFile } from '../cli/io/output-file.js';
 import { startProgress } from '../cli/io/progress.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { salvageError, salvageLines } from '../cli/reports/salvage-text.js';
-import { pastFlag } from '../cli/flags/time-flag.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead, workdirOf } from '../tools/open-rows.js';
 import { salvageRows, type SalvageReport } from '../api/salvage.js';
 import { exportedPages } from '../api/redis-empty-key.js';
@@ -21,23 +21,25 @@ interface ExportSummary extends Partial<SalvageReport> {
 
 export default class Export extends BaseCommand<typeof Export> {
   static override summary = 'Export rows as JSON Lines, in key order.';
-  static override description = 'The command writes one snapshot of one column family, without versions, in the format of `nokv import`. Equal rows give equal ' +
-'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
-'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
-'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. A later export to FILE ' +
-'removes the partial file of a killed process once that file is an hour old.\n\n' +
-'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
-'of the rest, and exits with status 6. `nokv repair` writes the same rows to a new database.';
+  static override description =
+    'The command writes one snapshot of one column family, without versions, in the format of `nokv import`. Equal rows give equal ' +
+    'files, so `cmp` can compare two exports. With --json and without --out, the last line is {"end":true,...}. A workdir is ' +
+    'opened read-only, so it may be in use. See docs/internals/formats/json-lines.md.\n\n' +
+    'With --out, the rows go to FILE.PID-RANDOM.partial, which is renamed once it is complete and synced. A later export to FILE ' +
+    'removes the partial file of a killed process once that file is an hour old.\n\n' +
+    'A corrupt workdir is refused. With --skip-damaged, the command exports every readable row, reports the file, offset and keys ' +
+    'of the rest, and exits with status 6. `nokv repair` writes the same rows to a new database.';
   static override examples = [
     '<%= config.bin %> export --workdir ./data --out rows.jsonl',
     '<%= config.bin %> export --workdir ./data --prefix user: | gzip > users.jsonl.gz',
   ];
   static override flags = {
     ...targetFlags,
-    'as-of': pastFlag(),
+    'as-of': readTimeFlag(),
     out: string({
       char: 'o',
-      description: 'write to this file, which appears only when complete; - means standard output (default: standard output)',
+      description:
+        'write to this file, which appears only when complete; - means standard output (default: standard output)',
       env: 'NOKV_EXPORT_OUT',
       helpValue: 'FILE',
     }),
@@ -77,7 +79,7 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  /** The summary of a file; undefined for standard output. */
+  /** Returns the summary if the rows went to a file, and undefined for standard output. */
   async #export(pages: RowPages, out: string | undefined): Promise<ExportSummary | undefined> {
     if (out !== undefined) return this.#toFile(pages, out);
     const rows = await this.#write(pages, (line) => this.jsonText(line));
@@ -85,7 +87,7 @@ export default class Export extends BaseCommand<typeof Export> {
     return undefined;
   }
 
-  /** undefined: standard output, also by the name that "nokv import" has for standard input. */
+  /** Returns undefined for standard output, which `--out -` also selects. */
   #outFile(): string | undefined {
     const { out } = this.flags;
     return out === '-' ? undefined : out;
@@ -103,7 +105,7 @@ export default class Export extends BaseCommand<typeof Export> {
     }
   }
 
-  /** The number of rows; undefined when nobody reads any more. */
+  /** Returns the number of rows written, or undefined if the reader closed the pipe. */
   async #write(
     pages: RowPages,
     print: (line: string) => Promise<boolean>,

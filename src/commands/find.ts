@@ -13,14 +13,13 @@ import {
 import type { FoundKey } from '../tools/inspect/find-key.js';
 
 export default class Find extends InspectingCommand<typeof Find> {
-  static override summary =
-    'Show every stored version of a key.';
+  static override summary = 'Show every stored version of a key.';
   static override description =
     'The command searches the logs, tables and value log. For each version, newest first, it shows where the version is stored, ' +
-'how it got there, and what shadows it. On a cluster node it also shows the region, any lock, and the Raft log entries of the ' +
-'key.\n\n' +
-'It only reads, so the workdir may be in use, crashed or corrupt. It exits with status 3 if it finds nothing, and 6 if ' +
-'something is unreadable. See docs/operations/find.md.';
+    'how it got there, and what shadows it. On a cluster node it also shows the region, any lock, and the Raft log entries of the ' +
+    'key.\n\n' +
+    'It only reads, so the workdir may be in use, crashed or corrupt. It exits with status 3 if it finds nothing, and 6 if ' +
+    'something is unreadable. See docs/operations/find.md.';
   static override examples = [
     '<%= config.bin %> find user:42 --workdir ./data',
     '<%= config.bin %> find 00ff --key-format hex --workdir ./data --json',
@@ -68,17 +67,19 @@ export default class Find extends InspectingCommand<typeof Find> {
     }
     for (const what of notSearched) await this.text(`not searched: ${what}`);
     await this.showFindings(findings, format);
-    if (!isThere(found) && findings.every(({ kind }) => HARMLESS.includes(kind))) {
+    if (!hasAnyTrace(found) && findings.every(({ kind }) => HARMLESS.includes(kind))) {
       const details = { key: shown };
-      this.failWith(new NokvError('NOKV_NOT_FOUND', 'Nothing is stored of the key', { details }));
+      this.failWith(
+        new NokvError('NOKV_NOT_FOUND', 'No version of the key is stored', { details }),
+      );
     }
     return found;
   }
 }
 
-/** Findings that are no reason to doubt that nothing is there. */
+/** Kinds of findings that cannot hide a version of the key. */
 const HARMLESS = ['tail', 'orphan', 'foreign'];
 
-function isThere({ families, cluster }: FoundKey): boolean {
+function hasAnyTrace({ families, cluster }: FoundKey): boolean {
   return families.length + (cluster?.locks.length ?? 0) + (cluster?.raft_log.length ?? 0) > 0;
 }

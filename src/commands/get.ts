@@ -7,26 +7,27 @@ import { formatExpiry } from '../cli/format/expiry.js';
 import { columnFamilyFlag, keyFormatFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces, KEY_FORMATS, parseKey } from '../cli/format/key-format.js';
-import { pastFlag } from '../cli/flags/time-flag.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 
-/** Bytes of a raw value that are given to standard output at a time. */
+/** The size of each write of a raw value to standard output. */
 const PIECE_BYTES = MIB;
-const JSON_HINT = 'Leave out --json: into a file or a pipe the value goes as it is';
+const JSON_HINT = 'Omit --json to write the raw value to a file or a pipe';
 
 /** The result, as --json prints it. */
 interface GetResult {
   key: Uint8Array;
   value: Uint8Array;
-  /** Wall milliseconds; null: never. */
+  /** Milliseconds since 1970, or null if the key never expires. */
   expires_at: number | null;
 }
 
 export default class Get extends BaseCommand<typeof Get> {
   static override summary = 'Print the value of a key.';
-  static override description = 'Into a file or a pipe, the command writes exactly the bytes of the value, without a newline. On a terminal it prints text and ' +
-'escapes other bytes. An expiry time is reported on standard error. Exits with status 3 if the key does not exist. A workdir ' +
-'is opened read-only, so it may be in use.';
+  static override description =
+    'Into a file or a pipe, the command writes exactly the bytes of the value, without a newline. On a terminal it prints text and ' +
+    'escapes other bytes. An expiry time is reported on standard error. Exits with status 3 if the key does not exist. A workdir ' +
+    'is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> get user:42 --workdir ./data',
     '<%= config.bin %> get 00ff --key-format hex --value-format base64 --workdir ./data',
@@ -35,7 +36,7 @@ export default class Get extends BaseCommand<typeof Get> {
   static override args = { key: string({ description: 'the key', required: true }) };
   static override flags = {
     ...targetFlags,
-    'as-of': pastFlag(),
+    'as-of': readTimeFlag(),
     'key-format': keyFormatFlag(),
     'value-format': option({
       description:
@@ -54,7 +55,7 @@ export default class Get extends BaseCommand<typeof Get> {
     try {
       const row = await rows.get(key, { columnFamily: flags['column-family'] });
       if (row === undefined) {
-        throw new NokvError('NOKV_NOT_FOUND', 'Cannot get key: it is not there', {
+        throw new NokvError('NOKV_NOT_FOUND', 'Cannot get key: it does not exist', {
           details: { key: formatKey(key, 'auto', true) },
         });
       }
@@ -70,22 +71,22 @@ export default class Get extends BaseCommand<typeof Get> {
     }
   }
 
-  /** @throws NokvError NOKV_INVALID where bytes as they are have no place */
+  /** @throws NokvError NOKV_INVALID if the output is JSON or a terminal, which cannot take raw bytes */
   #checkRaw(): void {
     if (this.jsonEnabled()) {
       throw new NokvError('NOKV_INVALID', 'Cannot print raw bytes with --json: JSON is text', {
-        hint: 'Leave out one of them; --json has the value as base64',
+        hint: 'Omit one of the flags; --json prints the value as base64',
       });
     }
     if (!process.stdout.isTTY) return;
     throw new NokvError(
       'NOKV_INVALID',
-      'Cannot print raw bytes to a terminal: it would obey codes among them',
-      { hint: 'Send them into a file or a pipe, or choose another --value-format' },
+      'Cannot print raw bytes to a terminal: they may contain control codes',
+      { hint: 'Redirect the output to a file or a pipe, or choose another --value-format' },
     );
   }
 
-  /** In pieces, at the speed of the reader. */
+  /** Prints the value in pieces, with backpressure. */
   async #print(value: Uint8Array): Promise<void> {
     const { output } = this;
     const format = this.flags['value-format'] ?? (process.stdout.isTTY ? 'auto' : 'raw');

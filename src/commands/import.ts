@@ -18,7 +18,7 @@ import { START, type ImportPosition } from '../tools/transfer/import-position.js
 import { importLines, type ImportResult } from '../tools/transfer/import.js';
 import type { RowStore } from '../api/row-store.js';
 
-/** Bad lines that are named; the rest are counted. */
+/** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;
 
 /** The result, as --json prints it. */
@@ -26,23 +26,24 @@ interface ImportSummary {
   rows: number;
   bytes: number;
   bad_lines: number;
-  /** Left out because their time was over. */
+  /** Rows that were skipped because they had already expired. */
   expired_rows: number;
   batches: number;
   elapsed_ms: number;
-  /** Where an import that was cut was continued; null when this one began at the first byte. */
+  /** The position from which an interrupted import resumed, or null if this run started at the first byte. */
   continued_from: { offset: number; line: number } | null;
-  /** Over all runs of this import. */
+  /** Totals over all runs of this import. */
   total: { rows: number; bytes: number; lines: number; bad_lines: number; expired_rows: number };
 }
 
 export default class Import extends BaseCommand<typeof Import> {
   static override summary = 'Import rows from a JSON Lines file.';
-  static override description = 'Each line is a row: {"key":"...","value":"..."}, with key_base64 or value_base64 for bytes that are not UTF-8, and optionally ' +
-'expires_at in milliseconds since 1970. Expired rows are skipped and counted. A missing database is created.\n\n' +
-'Each atomic batch records its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
-'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
-'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
+  static override description =
+    'Each line is a row: {"key":"...","value":"..."}, with key_base64 or value_base64 for bytes that are not UTF-8, and optionally ' +
+    'expires_at in milliseconds since 1970. Expired rows are skipped and counted. A missing database is created.\n\n' +
+    'Each atomic batch records its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
+    'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written.\n\n' +
+    'For millions of rows, `nokv sst build` and `nokv sst ingest` are faster and need no compaction afterwards.';
   static override examples = [
     '<%= config.bin %> import rows.jsonl --workdir ./data',
     'zcat rows.jsonl.gz | <%= config.bin %> import - --workdir ./data --durability disk',
@@ -107,7 +108,7 @@ export default class Import extends BaseCommand<typeof Import> {
         onStart: async (from) => {
           if (from.offset > 0) {
             this.note(
-              `continues behind line ${formatCount(from.line)}, byte ${formatCount(from.offset)}`,
+              `resuming after line ${formatCount(from.line)}, byte ${formatCount(from.offset)}`,
             );
           }
           await meter.start(from);
@@ -144,7 +145,7 @@ export default class Import extends BaseCommand<typeof Import> {
   }
 }
 
-/** Progress in bytes of the source, which are known beforehand, with rows and rates beside them. */
+/** Shows progress in bytes of the source, whose total is known in advance, along with the row count and the rate. */
 class ImportMeter {
   readonly #source: Source;
   readonly #isQuiet: boolean;

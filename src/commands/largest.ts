@@ -10,7 +10,7 @@ import { type Db, openDb } from '../engine/db.js';
 import { createNodeEnv } from '../index.js';
 import { findLargest, type Largest as Found } from '../tools/transfer/largest.js';
 
-/** Columns that are left for keys. */
+/** The maximum widths of prefixes and keys in the tables. */
 const PREFIX_WIDTH = 32;
 const KEY_WIDTH = 64;
 
@@ -18,9 +18,10 @@ const { limit: _, ...boundFlags } = rangeFlags;
 
 export default class Largest extends InspectingCommand<typeof Largest> {
   static override summary = 'List the largest key prefixes and values.';
-  static override description = 'A prefix ends at the first character that is neither a letter nor a digit: the prefix of "user:42" is "user:". Sizes are the ' +
-'key and value bytes of live rows, before compression; `nokv space` shows disk usage. The command reads no values. It opens ' +
-'the workdir read-only, so the workdir may be in use.';
+  static override description =
+    'A prefix ends at the first character that is neither a letter nor a digit: the prefix of "user:42" is "user:". Sizes are the ' +
+    'key and value bytes of live rows, before compression; `nokv space` shows disk usage. The command reads no values. It opens ' +
+    'the workdir read-only, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> largest --workdir ./data',
     '<%= config.bin %> largest --prefix user: --depth 2 --limit 20 --workdir ./data',
@@ -67,7 +68,7 @@ export default class Largest extends InspectingCommand<typeof Largest> {
         depth: flags.depth,
         onProgress: (rows) => {
           progress.update(rows);
-          return this.letSignalsIn();
+          return this.checkInterrupt();
         },
       });
     } finally {

@@ -8,15 +8,15 @@ import type { PdPlace } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
-const BY_HAND = 'WITHOUT A FILE';
-const REGIONS = 'WHERE REGIONS ARE';
+const WITHOUT_FILE = 'WITHOUT A FILE';
+const SCHEDULING = 'SCHEDULING';
 
 export default class Pd extends BaseCommand<typeof Pd> {
   static override summary = 'Run a member of PD, the control plane of a cluster.';
   static override description =
     'PD (the placement driver) tracks stores and regions, schedules replicas, and issues the timestamps of transactions. It has ' +
-'one member or three. Initialize an empty workdir once, with --init or --join. Without these flags an empty workdir is ' +
-'refused, because it may be a lost disk. The member runs until SIGINT or SIGTERM. See docs/operations/control-plane.md.';
+    'one member or three. Initialize an empty workdir once, with --init or --join. Without these flags an empty workdir is ' +
+    'refused, because it may be a lost disk. The member runs until SIGINT or SIGTERM. See docs/operations/control-plane.md.';
   static override examples = [
     '<%= config.bin %> pd --config raft_config.json --id 1 --init',
     '<%= config.bin %> pd --workdir ./pd --addr 127.0.0.1:20270 --init',
@@ -57,23 +57,25 @@ export default class Pd extends BaseCommand<typeof Pd> {
     }),
     workdir: optionalWorkdirFlag,
     addr: string({
-      description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
+      description:
+        'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
     }),
     peer: string({
       description: 'id and address of another member; give it twice or not at all (default none)',
       env: 'NOKV_PD_PEERS',
       helpValue: 'ID=HOST:PORT',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
       multiple: true,
       delimiter: ',',
     }),
     'cluster-id': string({
-      description: 'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
+      description:
+        'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
     }),
     'metrics-addr': string({
       aliases: ['http-addr'],
@@ -89,20 +91,20 @@ export default class Pd extends BaseCommand<typeof Pd> {
       default: 3,
       min: 1,
       max: 9,
-      helpGroup: REGIONS,
+      helpGroup: SCHEDULING,
     }),
     'dead-after': durationFlag({
       description: 'replace the replicas of a store that has not reported for this long',
       env: 'NOKV_DEAD_AFTER',
       default: 1_800_000,
-      helpGroup: REGIONS,
+      helpGroup: SCHEDULING,
     }),
     balance: boolean({
       description: 'balance data and leaders across the stores',
       env: 'NOKV_BALANCE',
       default: true,
       allowNo: true,
-      helpGroup: REGIONS,
+      helpGroup: SCHEDULING,
     }),
     'tick-ms': tickFlag,
     ...accessFlags,
@@ -111,7 +113,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
   override async run(): Promise<void> {
     const { flags } = this;
     const { servePd } = await import('../node/pd/serve-pd.js');
-    const place = flags.config === undefined ? this.#byHand() : await this.#inFile(flags.config);
+    const place =
+      flags.config === undefined ? this.#fromFlags() : await this.#fromTopology(flags.config);
     const { id } = flags;
     const member = await servePd({
       ...place,
@@ -134,18 +137,18 @@ export default class Pd extends BaseCommand<typeof Pd> {
     });
     const { address, httpUrl } = member;
     const ready = { id, workdir: place.workdir, address, http: httpUrl ?? null };
-    await this.serveOn(member, ready, [
+    await this.serveUntilSignal(member, ready, [
       `control plane, member ${id} serves at ${address}`,
       ...(httpUrl === undefined ? [] : [`http     ${httpUrl}`]),
     ]);
   }
 
-  async #inFile(config: string): Promise<PdPlace> {
+  async #fromTopology(config: string): Promise<PdPlace> {
     const { pdInTopology } = await import('../node/pd/pd-config.js');
     return pdInTopology(config, this.flags.id, this.flags.scope, this.flags.workdir);
   }
 
-  #byHand(): PdPlace {
+  #fromFlags(): PdPlace {
     const { workdir, id, addr = '127.0.0.1:20270', peer = [], init } = this.flags;
     if (workdir === undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot serve: there is no workdir', {
@@ -154,8 +157,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
     }
     const addresses = withPeers({ id, address: addr }, peer, 'members');
     if (addresses.size !== 1 && addresses.size !== 3) {
-      throw new NokvError('NOKV_INVALID', 'A control plane has one member, or three', {
-        hint: 'Give --peer for each of the two others, or not at all',
+      throw new NokvError('NOKV_INVALID', 'PD must have one member or three', {
+        hint: 'Give --peer for both other members, or not at all',
       });
     }
     const clusterId = this.flags['cluster-id'] ?? (init ? 'nokv' : '');

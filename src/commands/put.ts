@@ -19,7 +19,7 @@ import { readWhole } from '../cli/io/source.js';
 import { openRowsToWrite } from '../tools/open-rows.js';
 
 const DAY_MS = 24 * 60 * 60 * 1000;
-/** 270,000 years: the time of the expiry stays an exact integer. */
+/** About 270,000 years. Up to this TTL, the expiry time is a safe integer. */
 const TTL_MS_MAX = 100_000_000 * DAY_MS;
 
 export default class Put extends BaseCommand<typeof Put> {
@@ -78,30 +78,34 @@ export default class Put extends BaseCommand<typeof Put> {
     return { key, bytes: value.length };
   }
 
-  /** @throws NokvError NOKV_INVALID, what the system says of the file */
+  /** Returns the value from the argument or from --value-file. @throws NokvError NOKV_INVALID; a system error for the file */
   async #value(): Promise<Uint8Array> {
     const { args, flags } = this;
     const file = flags['value-file'];
     if (file === undefined) {
       if (args.value !== undefined) return parseText(args.value, flags['value-format']);
       throw new NokvError('NOKV_INVALID', 'Cannot put: there is no value', {
-        hint: 'Give it behind the key, or --value-file FILE',
+        hint: 'Give the value after the key, or use --value-file FILE',
       });
     }
     if (args.value !== undefined || flags['value-format'] !== 'auto') {
-      throw new NokvError('NOKV_INVALID', 'Cannot put: --value-file is the whole value, as it is', {
-        hint: 'Leave out the value behind the key, and --value-format',
-      });
+      throw new NokvError(
+        'NOKV_INVALID',
+        'Cannot put: --value-file cannot be combined with a value or --value-format',
+        {
+          hint: 'Omit the value argument and --value-format',
+        },
+      );
     }
     return readWhole('put', file, this.signal, VALUE_BYTES_MAX);
   }
 }
 
-/** Whole milliseconds. @throws NokvError NOKV_INVALID when it is nothing, or no clock comes that far */
+/** Rounds a TTL up to whole milliseconds. @throws NokvError NOKV_INVALID if it is 0 or too large */
 function checkedTtl(ms: number): number {
   const ttlMs = Math.ceil(ms);
   if (ttlMs > 0 && ttlMs <= TTL_MS_MAX) return ttlMs;
   throw new NokvError('NOKV_INVALID', 'Cannot put: --ttl is out of range', {
-    hint: `Give a duration above 0 and up to ${TTL_MS_MAX / DAY_MS}d, or leave it out`,
+    hint: `Give a duration above 0 and up to ${TTL_MS_MAX / DAY_MS}d, or omit --ttl`,
   });
 }

@@ -16,15 +16,15 @@ import { REGION_PROBLEMS } from '../client/admin/replica-health.js';
 import type { ReportedRegion } from '../tools/diagnose/region-report.js';
 import type { StoredRegion } from '../tools/inspect/stored-regions.js';
 
-/** As numbers in JSON: 0 waits for its first start or to be added, 1 runs, 3 was removed. */
+/** The state numbers in JSON: 0 is a replica that waits for its first start or to be added, 1 is running, and 3 is removed. */
 const STATES = { empty: 0, waiting: 0, live: 1, gone: 3 } as const;
 
 export default class Regions extends InspectingCommand<typeof Regions> {
   static override summary = 'List the regions of a cluster or of one node.';
   static override description =
     'With --cluster, the command queries every node and shows the leader, size, traffic and lag of each region. Add --region to ' +
-'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
-'which may be running, stopped or crashed.';
+    'see the replicas of one region, or use `nokv regions explain` for advice. With --workdir, it reads the files of one node, ' +
+    'which may be running, stopped or crashed.';
   static override examples = [
     '<%= config.bin %> regions --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> regions --cluster 127.0.0.1:20170',
@@ -133,9 +133,9 @@ export default class Regions extends InspectingCommand<typeof Regions> {
 
   #notFound(): NokvError {
     const { region: id } = this.flags;
-    const what = id === undefined ? 'region that is known has this key' : `region ${id}`;
+    const what = id === undefined ? 'known region with this key' : `region ${id}`;
     return new NokvError('NOKV_NOT_FOUND', `There is no ${what}`, {
-      hint: 'Without --region and --key all are listed',
+      hint: 'Omit --region and --key to list all regions',
     });
   }
 
@@ -145,7 +145,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     if (first === undefined && this.flags.problem !== undefined) {
       await this.text('No region that is known has such a problem');
     }
-    // The only region has all keys; of others people want to know which.
+    // A sole region that covers all keys needs no table of ranges. For any other region, show its range.
     const isWhole = first?.start === undefined && first?.end === undefined;
     if (regions.length > 1 || !isWhole) {
       await this.table(
@@ -193,7 +193,7 @@ const REGION_COLUMNS = [
 
 function rowOf(region: ReportedRegion, format: KeyFormat): Row {
   const { id, start, end, leader, members, replicas, bytes, traffic } = region;
-  // Others that wait to be added are no concern of the region.
+  // Ignore replicas on stores that are still waiting to be added to the region.
   const isMember = (store: number): boolean => members.some((one) => one.storeId === store);
   const own = replicas.filter((one) => members.length === 0 || isMember(one.store_id));
   const bad = own.find(({ problem }) => problem !== '');
@@ -217,7 +217,7 @@ function rowOf(region: ReportedRegion, format: KeyFormat): Row {
 
 const listed = (ids: Iterable<number>): string => [...ids].sort((a, b) => a - b).join(', ') || '-';
 
-/** It waits under a new peer id. */
+/** True for a removed replica. It may be in the state `waiting` again, under a new peer id. */
 function isRemoved({ state, memberVersion }: StoredRegion['row']): boolean {
   return state === 'gone' || (state === 'waiting' && memberVersion > 0);
 }

@@ -11,14 +11,15 @@ import { type RepairReport, repairWorkdir } from '../api/salvage.js';
 
 export default class Repair extends BaseCommand<typeof Repair> {
   static override summary = 'Copy the readable rows of a corrupt database to a new one.';
-  static override description = 'The old workdir is only read. The command copies the newest version of each row, with its expiry time, in all three column ' +
-'families. It does not copy older versions or the position of an import. It reports the file, offset and keys of everything ' +
-'that is lost, and then exits with status 6. To check without copying, use `nokv check`.\n\n' +
-'A corrupt table block loses its rows, about 4 KiB. A corrupt table index or footer loses the table. A corrupt value-log ' +
-'record loses its value. A corrupt write-ahead log loses all later writes, so their rows keep their earlier values. A corrupt ' +
-'filter, manifest or CURRENT file loses no rows.\n\n' +
-'A lost block may have overwritten or deleted a row that an older table still has. Such rows are skipped and counted, unless ' +
-'you give --keep-doubtful.';
+  static override description =
+    'The old workdir is only read. The command copies the newest version of each row, with its expiry time, in all three column ' +
+    'families. It does not copy older versions or the position of an import. It reports the file, offset and keys of everything ' +
+    'that is lost, and then exits with status 6. To check without copying, use `nokv check`.\n\n' +
+    'A corrupt table block loses its rows, about 4 KiB. A corrupt table index or footer loses the table. A corrupt value-log ' +
+    'record loses its value. A corrupt write-ahead log loses all later writes, so their rows keep their earlier values. A corrupt ' +
+    'filter, manifest or CURRENT file loses no rows.\n\n' +
+    'A lost block may have overwritten or deleted a row that an older table still has. Such rows are skipped and counted, unless ' +
+    'you give --keep-doubtful.';
   static override examples = [
     '<%= config.bin %> repair --workdir ./data --out ./repaired',
     '<%= config.bin %> repair --workdir ./data --out ./repaired --keep-doubtful --json',
@@ -48,7 +49,7 @@ export default class Repair extends BaseCommand<typeof Repair> {
         keepDoubtful,
         signal: this.signal,
         onProgress: (rows) => progress.update(rows),
-        // A part of a database must not pass for one.
+        // Remove the partial output, so that it cannot be mistaken for a complete database.
         onFailure: () => rm(out, { recursive: true, force: true }),
       });
     } finally {
@@ -62,7 +63,7 @@ export default class Repair extends BaseCommand<typeof Repair> {
   }
 }
 
-/** @throws NokvError NOKV_INVALID when one lies within the other */
+/** @throws NokvError NOKV_INVALID if one directory is inside the other */
 function mustBeApart(workdir: string, out: string): void {
   const between = [
     relative(resolve(workdir), resolve(out)),
@@ -70,7 +71,7 @@ function mustBeApart(workdir: string, out: string): void {
   ];
   if (between.every((path) => path.startsWith('..'))) return;
   throw new NokvError('NOKV_INVALID', 'Cannot repair into the workdir itself', {
-    hint: 'Name a directory beside it',
+    hint: 'Choose a directory outside the workdir',
     details: { workdir, out },
   });
 }

@@ -6,25 +6,30 @@ import { checkJsonBytes } from '../cli/format/json-limit.js';
 import { formatKey, formatPieces } from '../cli/format/key-format.js';
 import { keyRangeOf, rangeFlags } from '../cli/flags/range-flags.js';
 import { jsonRowPieces } from '../cli/format/row-json.js';
-import { pastFlag } from '../cli/flags/time-flag.js';
+import { readTimeFlag } from '../cli/flags/time-flag.js';
 import { openRowsToRead } from '../tools/open-rows.js';
 import type { RowRange, StoredRow } from '../api/row-store.js';
 
-const JSON_HINT = 'Leave out --json, or give --keys-only';
+const JSON_HINT = 'Omit --json, or give --keys-only';
 
 export default class Scan extends BaseCommand<typeof Scan> {
   static override summary = 'Print keys and values in key order.';
-  static override description = 'Each line has a key, a tab and a value. A row that expires has its expiry time in a third column. With --json, each line is ' +
-'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.';
+  static override description =
+    'Each line has a key, a tab and a value. A row that expires has its expiry time in a third column. With --json, each line is ' +
+    'an object that `nokv import` can read, and the last line is {"end":true}. A workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> scan --prefix user: --limit 10 --workdir ./data',
     '<%= config.bin %> scan --from a --to b --reverse --keys-only --workdir ./data',
   ];
   static override flags = {
     ...targetFlags,
-    'as-of': pastFlag(),
+    'as-of': readTimeFlag(),
     ...rangeFlags,
-    reverse: boolean({ description: 'scan in descending order', env: 'NOKV_REVERSE', default: false }),
+    reverse: boolean({
+      description: 'scan in descending order',
+      env: 'NOKV_REVERSE',
+      default: false,
+    }),
     'keys-only': boolean({
       description: 'do not read or print values',
       env: 'NOKV_KEYS_ONLY',
@@ -56,7 +61,7 @@ export default class Scan extends BaseCommand<typeof Scan> {
     return { ...keyRangeOf(flags), reverse: flags.reverse, keysOnly: flags['keys-only'] };
   }
 
-  /** False when nobody reads any more. */
+  /** Resolves to false once the reader has closed the pipe. */
   #print(row: StoredRow): Promise<boolean> {
     const isKeyOnly = this.flags['keys-only'];
     if (!this.jsonEnabled()) return this.output.linePieces(this.#textPieces(row, isKeyOnly));

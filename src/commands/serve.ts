@@ -8,14 +8,14 @@ import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
-const BY_HAND = 'WITHOUT A FILE';
+const WITHOUT_FILE = 'WITHOUT A FILE';
 
 export default class Serve extends BaseCommand<typeof Serve> {
   static override summary = 'Run a store node of a cluster.';
   static override description =
     'A store keeps its replicas in its workdir and replicates them with Raft. Initialize an empty workdir once, with --init or ' +
-'--join. Without these flags an empty workdir is refused, because it may be a lost disk. The node runs until SIGINT or ' +
-'SIGTERM. See docs/operations/cluster.md.';
+    '--join. Without these flags an empty workdir is refused, because it may be a lost disk. The node runs until SIGINT or ' +
+    'SIGTERM. See docs/operations/cluster.md.';
   static override examples = [
     '<%= config.bin %> serve --config raft_config.json --store 1 --init',
     '<%= config.bin %> serve --workdir ./d --store 4 --addr 127.0.0.1:20173 --join',
@@ -56,16 +56,17 @@ export default class Serve extends BaseCommand<typeof Serve> {
     }),
     workdir: optionalWorkdirFlag,
     addr: string({
-      description: 'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
+      description:
+        'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
     }),
     peer: string({
       description: 'id and address of another store; repeatable (default none)',
       env: 'NOKV_STORE_PEERS',
       helpValue: 'ID=HOST:PORT',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
       multiple: true,
       delimiter: ',',
     }),
@@ -73,7 +74,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       description:
         'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
     }),
     host: string({
       description:
@@ -87,7 +88,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
       helpValue: 'HOST:PORT',
     }),
     'redis-addr': string({
-      description: 'also serve Redis clients on this address, like `nokv redis --cluster` (default none)',
+      description:
+        'also serve Redis clients on this address, like `nokv redis --cluster` (default none)',
       env: 'NOKV_SERVE_REDIS_ADDR',
       helpValue: 'HOST:PORT',
     }),
@@ -103,7 +105,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       description: 'addresses of PD, required with more than one region (default none)',
       env: 'NOKV_PD',
       helpValue: 'HOST:PORT[,...]',
-      helpGroup: BY_HAND,
+      helpGroup: WITHOUT_FILE,
       multiple: true,
       delimiter: ',',
     }),
@@ -128,7 +130,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
     const { storeId, workdir } = options;
     const { address, metricsUrl, redisAddress } = node;
     const beside = { metrics: metricsUrl ?? null, redis: redisAddress ?? null };
-    await this.serveOn(node, { store_id: storeId, workdir, address, ...beside }, [
+    await this.serveUntilSignal(node, { store_id: storeId, workdir, address, ...beside }, [
       `store ${storeId} serves at ${address}`,
       ...(metricsUrl === undefined ? [] : [`metrics  ${metricsUrl}`]),
       ...(redisAddress === undefined ? [] : [`redis    ${redisAddress}`]),

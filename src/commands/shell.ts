@@ -20,15 +20,16 @@ import { Shell as Interpreter, type ShellMode } from '../cli/shell/shell.js';
 import type { ShellStore } from '../cli/shell/shell-store.js';
 import { openShellStore } from '../tools/shell-store.js';
 
-/** Rows of a scan without --limit that a person gets. */
+/** The row limit of an interactive scan without --limit. */
 const SCAN_ROWS = 100;
 
 export default class Shell extends BaseCommand<typeof Shell> {
   static override summary = 'Open an interactive shell, or run a script.';
-  static override description = 'The shell has get, put, del, scan, count, begin, commit and rollback; .help lists all commands. Tab completes commands and ' +
-'keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
-'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. See ' +
-'docs/reference/cli.md.';
+  static override description =
+    'The shell has get, put, del, scan, count, begin, commit and rollback; .help lists all commands. Tab completes commands and ' +
+    'keys. Piped input runs as a script, which stops at the first error and reports its line.\n\n' +
+    'The shell locks the workdir unless you give --read-only. If another process holds the lock, the shell only reads. See ' +
+    'docs/reference/cli.md.';
   static override examples = [
     '<%= config.bin %> shell --workdir ./data',
     "<%= config.bin %> shell --cluster 127.0.0.1:20170 --exec 'get user:42'",
@@ -54,8 +55,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       default: false,
     }),
     history: string({
-      description:
-        'history file; an empty value disables the history (default ~/.nokv_history)',
+      description: 'history file; an empty value disables the history (default ~/.nokv_history)',
       env: 'NOKV_HISTORY',
       helpValue: 'FILE',
     }),
@@ -116,10 +116,10 @@ export default class Shell extends BaseCommand<typeof Shell> {
     if (shell.end()) this.note('the transaction was rolled back');
   }
 
-  /** False: that was the last one. */
+  /** Runs one interactive line and prints its error, if any. Resolves to false if the shell should exit. */
   async #execute(shell: Interpreter, line: string, signal: AbortSignal): Promise<boolean> {
     try {
-      // What waits for others is left to itself.
+      // On Ctrl-C, return to the prompt without waiting for a command that is blocked. It keeps running in the background.
       return await unlessAborted(shell.execute(line, signal), signal);
     } catch (error) {
       if (error instanceof CommandStopped) this.note('stopped; a write may still have happened');
@@ -133,9 +133,9 @@ export default class Shell extends BaseCommand<typeof Shell> {
     }
   }
 
-  #interpreter(store: ShellStore, isTyped: boolean): Interpreter {
+  #interpreter(store: ShellStore, isInteractive: boolean): Interpreter {
     const isTerminal = process.stdout.isTTY;
-    const mode: ShellMode = isTyped && isTerminal ? 'table' : 'lines';
+    const mode: ShellMode = isInteractive && isTerminal ? 'table' : 'lines';
     const sink = {
       line: (pieces: Iterable<string>) => {
         return this.jsonEnabled() ? this.jsonPieces(pieces) : this.output.linePieces(pieces);
@@ -150,7 +150,7 @@ export default class Shell extends BaseCommand<typeof Shell> {
       keyFormat: this.flags['key-format'],
       valueFormat: this.flags['value-format'],
       isTerminal,
-      scanLimit: isTyped ? SCAN_ROWS : Infinity,
+      scanLimit: isInteractive ? SCAN_ROWS : Infinity,
       isTimed: false,
     });
   }

@@ -18,8 +18,8 @@ function parseFaults(text: string): readonly FaultKind[] {
   return names.map((name) => {
     const kind = FAULT_KINDS.find((one) => one === name.trim());
     if (kind !== undefined) return kind;
-    throw new NokvError('NOKV_INVALID', `Cannot read faults: there is no kind "${name}"`, {
-      hint: `Write all, none, or some of ${KINDS}, with commas`,
+    throw new NokvError('NOKV_INVALID', `Cannot read faults: unknown kind "${name}"`, {
+      hint: `Write all, none, or a comma-separated list of ${KINDS}`,
     });
   });
 }
@@ -28,10 +28,10 @@ export default class Sim extends BaseCommand<typeof Sim> {
   static override summary = 'Run deterministic cluster simulations, one per seed.';
   static override description =
     'Each seed defines a cluster with simulated machines, disks, clocks, network and clients, and the faults to inject. The ' +
-'simulator checks that single keys are linearizable, transactions are isolated across regions, no acknowledged write is lost, ' +
-'replicas are equal, and the cluster recovers after the faults.\n\n' +
-'The same seed gives the same run on every machine. The command exits with status 4 if a check fails, and prints the command ' +
-'that reproduces it. It also exits with status 4 if the runs did too little work to prove anything.';
+    'simulator checks that single keys are linearizable, transactions are isolated across regions, no acknowledged write is lost, ' +
+    'replicas are equal, and the cluster recovers after the faults.\n\n' +
+    'The same seed gives the same run on every machine. The command exits with status 4 if a check fails, and prints the command ' +
+    'that reproduces it. It also exits with status 4 if the runs did too little work to prove anything.';
   static override examples = [
     '<%= config.bin %> sim --seeds 100',
     '<%= config.bin %> sim --seed 17 --steps',
@@ -100,8 +100,8 @@ export default class Sim extends BaseCommand<typeof Sim> {
         onSeed: (done: number) => progress.update(done),
         signal,
       };
-      const isAlone = jobs === 1 || seeds === 1 || steps;
-      report = isAlone ? await runSeeds(settings) : await runSeedsBeside(settings, jobs);
+      const isSingleProcess = jobs === 1 || seeds === 1 || steps;
+      report = isSingleProcess ? await runSeeds(settings) : await runSeedsBeside(settings, jobs);
     } finally {
       progress.stop();
     }

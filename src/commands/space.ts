@@ -6,11 +6,10 @@ import { readSpace } from '../tools/inspect/workdir.js';
 type Report = ReturnType<typeof readSpace>;
 
 export default class Space extends InspectingCommand<typeof Space> {
-  static override summary =
-    'Show disk usage by category, and how to reclaim space.';
+  static override summary = 'Show disk usage by category, and how to reclaim space.';
   static override description =
     'The categories add up to the exact size of the directory. The command reads every table once. It opens the workdir read-only, ' +
-'so the workdir may be in use.';
+    'so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> space --workdir ./data',
     '<%= config.bin %> space --workdir ./data --json',

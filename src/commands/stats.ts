@@ -10,7 +10,7 @@ export default class Stats extends InspectingCommand<typeof Stats> {
   static override summary = 'Print the levels, logs, caches and activity of a database.';
   static override description =
     'With --workdir, the command reads only the files and takes no lock, so the workdir may be in use or left by a crash. Metrics ' +
-'that only a running process has are "-", or null in JSON. With --expvar, it queries a running process.';
+    'that only a running process has are "-", or null in JSON. With --expvar, it queries a running process.';
   static override examples = [
     '<%= config.bin %> stats --workdir ./data',
     '<%= config.bin %> stats --expvar 127.0.0.1:6060 --json',

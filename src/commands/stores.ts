@@ -6,7 +6,7 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override summary = 'List the stores of a cluster with their state and load.';
   static override description =
     'The states are those that PD reports: up, silent (no report for some seconds), dead (its replicas are being replaced), ' +
-'draining or drained. --cluster takes the address of any store or PD member. See docs/operations/balancing.md.';
+    'draining or drained. --cluster takes the address of any store or PD member. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores --json',

@@ -9,15 +9,15 @@ import { clusterView } from '../cli/top/cluster-view.js';
 import { processView } from '../cli/top/process-view.js';
 import { type Reading, readings } from '../cli/top/readings.js';
 import { hasScreen, Screen } from '../cli/top/screen.js';
-import { figureLine, graphLines, headLine, type View } from '../cli/top/view.js';
+import { metricLine, graphLines, headLine, type View } from '../cli/top/view.js';
 
 const INTERVAL_MS_MIN = 100;
 const INTERVAL_MS_MAX = 86_400_000;
-/** Samples that are kept for the graphs: one for each column of a wide terminal. */
+/** The number of samples kept for the graphs: one per column of a wide terminal. */
 const HISTORY_LENGTH = 400;
 
 interface Sample {
-  /** "ok", or what is wrong. */
+  /** Either "ok" or a description of the problem. */
   readonly state: string;
 }
 
@@ -25,14 +25,14 @@ export default class Top extends BaseCommand<typeof Top> {
   static override summary = 'Show live metrics of a process or a cluster.';
   static override description =
     'On a terminal the view fills the screen and graphs each metric; q or Ctrl-C exits with status 0. Into a pipe, or with ' +
-'--limit, the command prints one line per interval. With --json, each line is an object with all metrics, and the last line is ' +
-'{"end":true}. A cluster view lists the stores and the 20 busiest or unhealthy regions.\n\n' +
-'For a process, READS/s counts point reads ("-" with hotKeySampling: 0) and WRITES/s counts rows. For a cluster, both count ' +
-'rows, averaged by the leaders over the last seconds. WRITTEN/s and COMPACT/s are the bytes written to the log and by ' +
-'compactions. SYNC-P99 is rounded up, to at most twice the true value. STALLED sums the time that all writers were stopped or ' +
-'slowed. LEADS is the regions that a store leads, out of those that it holds.\n\n' +
-'The command fails if the first request gets no answer. Later it shows DOWN (in JSON, a line with "error") and keeps trying. A ' +
-'node that hangs delays each sample of its cluster by 3 seconds or more.';
+    '--limit, the command prints one line per interval. With --json, each line is an object with all metrics, and the last line is ' +
+    '{"end":true}. A cluster view lists the stores and the 20 busiest or unhealthy regions.\n\n' +
+    'For a process, READS/s counts point reads ("-" with hotKeySampling: 0) and WRITES/s counts rows. For a cluster, both count ' +
+    'rows, averaged by the leaders over the last seconds. WRITTEN/s and COMPACT/s are the bytes written to the log and by ' +
+    'compactions. SYNC-P99 is rounded up, to at most twice the true value. STALLED sums the time that all writers were stopped or ' +
+    'slowed. LEADS is the regions that a store leads, out of those that it holds.\n\n' +
+    'The command fails if the first request gets no answer. Later it shows DOWN (in JSON, a line with "error") and keeps trying. A ' +
+    'node that hangs delays each sample of its cluster by 3 seconds or more.';
   static override examples = [
     '<%= config.bin %> top --expvar 127.0.0.1:6060',
     '<%= config.bin %> top --cluster 127.0.0.1:20170',
@@ -76,7 +76,7 @@ export default class Top extends BaseCommand<typeof Top> {
 
   #watch<S extends Sample>(view: View<S>): Promise<void> {
     const isScreen = hasScreen() && !this.jsonEnabled() && this.flags.limit === undefined;
-    return this.staying(isScreen ? this.#fillScreen(view) : this.#printLines(view));
+    return this.keepAlive(isScreen ? this.#fillScreen(view) : this.#printLines(view));
   }
 
   async #printLines<S extends Sample>(view: View<S>): Promise<void> {
@@ -93,7 +93,7 @@ export default class Top extends BaseCommand<typeof Top> {
         });
       } else {
         if (samples === 0) await this.output.line(headLine(view));
-        await this.output.line(`${clockOf(time)} ${figureLine(view, sample)}  ${stateOf(reading)}`);
+        await this.output.line(`${clockOf(time)} ${metricLine(view, sample)}  ${stateOf(reading)}`);
       }
       if (!(await this.output.flush())) return;
       if (++samples === limit) break;

@@ -14,9 +14,10 @@ import { connectTo, nodesOf } from '../client/connect-to.js';
 
 export default class Watch extends BaseCommand<typeof Watch> {
   static override summary = 'Stream the changes of a cluster.';
-  static override description = 'Each line is "put", key and value, or "del" and key, separated by tabs. With --json, each line is an object with a token that ' +
-'--after can resume from, and the last line is {"end":true}. On Ctrl-C the command prints the current token and exits with ' +
-'status 0.';
+  static override description =
+    'Each line is "put", key and value, or "del" and key, separated by tabs. With --json, each line is an object with a token that ' +
+    '--after can resume from, and the last line is {"end":true}. On Ctrl-C the command prints the current token and exits with ' +
+    'status 0.';
   static override examples = [
     '<%= config.bin %> watch user: --cluster 127.0.0.1:20170',
     '<%= config.bin %> watch --after c3xz2k9bq8w --json --cluster 127.0.0.1:20170',
@@ -70,13 +71,13 @@ export default class Watch extends BaseCommand<typeof Watch> {
     }
   }
 
-  /** False when nobody reads any more. */
+  /** Resolves to false once the reader has closed the pipe. */
   async #print(change: Change): Promise<boolean> {
-    const goesOn = this.jsonEnabled()
+    const isOpen = this.jsonEnabled()
       ? await this.jsonLine(shownChange(change))
       : await this.output.linePieces(this.#textPieces(change));
-    // Somebody waits for each of them.
-    return goesOn && this.output.flush();
+    // Flush every change, because the reader is waiting for it.
+    return isOpen && this.output.flush();
   }
 
   *#textPieces(change: Change): Generator<string, void, void> {
@@ -91,7 +92,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
   }
 }
 
-/** As JSON names it. */
+/** Converts a change to the field names of the JSON output. */
 function shownChange({ isWhole, ...change }: Change): object {
   const { expiresAt, ...rest } = { expiresAt: undefined, ...change };
   return { ...rest, ...(expiresAt === undefined ? {} : { expires_at: expiresAt }), whole: isWhole };

@@ -58,7 +58,7 @@ describe('bench ycsb --readers', () => {
     const args = [...sizes, '--engines=nokv,null', '--readers=2', '--json'];
     const run = nokv(['bench', 'ycsb', '--workdir', path('shared'), ...args]);
     const { status, stdout, stderr } = run;
-    expect(stderr).toContain('null reads on one thread: without --readers');
+    expect(stderr).toContain('null reads on one thread, and ignores --readers');
     expect(status).toBe(0);
     const { data } = JSON.parse(stdout) as {
       data: { rows: Record<string, number | string>[]; settings: object };

@@ -114,7 +114,10 @@ describe('nokv serve', () => {
     const own = ['serve', '--workdir', join(base, 'own'), '--store-id', '1', '--init'];
     const addresses = ['--addr', '127.0.0.1:20160', '--peer', '2=127.0.0.1:20160'];
     const { status, stderr } = statusOf(...own, ...addresses);
-    expect([status, stderr]).toEqual([2, expect.stringContaining('two stores have one address')]);
+    expect([status, stderr]).toEqual([
+      2,
+      expect.stringContaining('two stores have the same address'),
+    ]);
   });
 });
 

@@ -139,7 +139,7 @@ describe('nokv', () => {
         status: 127,
         stdout: '',
         stderr:
-          'Error: Unknown command "foo" [NOKV_INVALID]\n  hint: Run "nokv help" for the commands there are\n',
+          'Error: Unknown command "foo" [NOKV_INVALID]\n  hint: Run "nokv help" to list the commands\n',
       });
       const json = nokv(args, { NOKV_JSON: '1' });
       expect(json).toMatchObject({ status: 127, stderr: '' });
@@ -162,7 +162,7 @@ describe('nokv', () => {
     expect(text).toMatchObject({ status: 2, stderr: '' });
     expect(JSON.parse(text.stdout)).toMatchObject({
       ok: false,
-      error: { hint: 'Flags stand behind the command: nokv get ... --json' },
+      error: { hint: 'Put flags after the command: nokv get ... --json' },
     });
     expect(nokv(['--nonsense']).stderr).toContain('it is a flag, not a command [NOKV_INVALID]');
     expect(nokv(['sst', 'nonsense']).stderr).toContain('Run "nokv help sst"');

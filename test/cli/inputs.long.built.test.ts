@@ -63,7 +63,7 @@ describe('a variable that several flags share', () => {
 
 it('the variable of a repeatable flag is a list', async () => {
   const { stderr } = await run('NOKV_PEER=2=127.0.0.1:1,2=127.0.0.1:2 nokv pd -w pd');
-  expect(stderr).toContain('two members have one id');
+  expect(stderr).toContain('two members have the same id');
 });
 
 describe('a pipe in the place of a file', () => {

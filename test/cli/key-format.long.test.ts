@@ -144,7 +144,7 @@ describe('parseText', () => {
     'refuses what is left of no UTF-8 in %s',
     (format) => {
       const refused = (): unknown => parseText('a\uFFFDb', format);
-      expect(refused).toThrow('it has bytes that are no UTF-8');
+      expect(refused).toThrow('it contains invalid UTF-8');
       expect(refused).toThrow(
         expect.objectContaining({
           code: 'NOKV_INVALID',

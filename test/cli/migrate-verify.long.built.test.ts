@@ -82,7 +82,7 @@ describe('migrate verify', () => {
     const run = (asOf: string) => nokv(['migrate', 'verify', '-w', WORKDIR, '--as-of', asOf]);
     expect(run('2020-01-01')).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining('The time is past') as string,
+      stderr: expect.stringContaining('--as-of is in the past') as string,
     });
     expect(run('-1h').stdout).toMatch(/^digest +[0-9a-f]{16}\nas of /);
     expect(run('yesterday')).toMatchObject({ status: 2, stdout: '' });

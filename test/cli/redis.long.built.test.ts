@@ -213,7 +213,7 @@ describe('nokv redis', () => {
       /no \/no/,
     ],
     ['a bad file', ['--tls-port', '0', '--tls-cert', TLS_KEY, '--tls-key', TLS_KEY], 2, /is bad/],
-    ['an authority without TLS', ['--tls-ca', TLS_CERT], 2, /for --tls-ca too/],
+    ['an authority without TLS', ['--tls-ca', TLS_CERT], 2, /--tls-ca needs them too/],
     ['a bad address', ['--metrics-addr', 'nowhere'], 2, /write it like 127\.0\.0\.1:6380/],
   ])('refuses %s', (_name, args, status, message) => {
     const run = nokv([

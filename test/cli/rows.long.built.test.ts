@@ -112,7 +112,7 @@ describe('put, get and del', () => {
         env: cleanEnv({ NODE: process.execPath, RUN_JS, WORKDIR: workdir }),
       });
       expect([args, status]).toEqual([args, 2]);
-      expect(stderr).toContain('it has bytes that are no UTF-8');
+      expect(stderr).toContain('it contains invalid UTF-8');
       expect(stderr).toContain('--key-format hex');
     }
     expect(nokv(['scan', '-w', workdir]).stdout).toBe('k\tv\n');
@@ -272,7 +272,7 @@ describe('standard streams', () => {
       const { status, stderr } = runNode([RUN_JS, ...args], env, { stdout: full });
       expect(stderr).toBe(
         'Error: Cannot write standard output: no space left [NOKV_NO_SPACE]\n' +
-          '  hint: Check the file, or the device, that it goes to, and run the command again\n',
+          '  hint: Check the file or device that the output goes to, and run the command again\n',
       );
       expect(status).toBe(8);
     },

@@ -97,7 +97,7 @@ describe('the commands of the shell', () => {
     const keys = await run('scan --keys-only --limit 9');
     expect(keys).toEqual(['\\x1b[2J\\0', 'back\\\\slash', 'title']);
     expect(await run(`get ${keys[0]}`, `get ${keys[1]}`)).toEqual(['v', 'w']);
-    await expect(run('get a\\b')).rejects.toThrow('a backslash begins no escape');
+    await expect(run('get a\\b')).rejects.toThrow('invalid escape sequence');
   });
 
   it('commit transactions as a whole, and refuse those that were overtaken', async () => {
@@ -122,9 +122,9 @@ describe('the commands of the shell', () => {
     [`put a 'x`, "a ' is not closed"],
     [`put -- a 'x`, "a ' is not closed"],
     [`scan --from 'x`, "a ' is not closed"],
-    [`del 'user 1':cart`, 'goes on behind its closing'],
-    [`del 'it''s'x`, 'goes on behind its closing'],
-    ['scan --limit -1', '"-1" is no number of rows'],
+    [`del 'user 1':cart`, 'continues after its closing'],
+    [`del 'it''s'x`, 'continues after its closing'],
+    ['scan --limit -1', '"-1" is not a number of rows'],
     ['.mode xml', '.mode takes one of table, lines, json'],
     ['constructor', 'There is no command "constructor"'],
   ])('say what is wrong with: %s', async (line, message) => {

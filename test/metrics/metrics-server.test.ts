@@ -76,7 +76,7 @@ describe('startMetricsServer', () => {
     const { port } = cutter.address() as AddressInfo;
     await expect(fetchExpvar(`127.0.0.1:${port}`)).rejects.toMatchObject({
       code: 'NOKV_BUSY',
-      message: `Cannot read http://127.0.0.1:${port}/debug/vars: the answer was cut`,
+      message: `Cannot read http://127.0.0.1:${port}/debug/vars: the response was truncated`,
     });
   });
 

@@ -1,17 +1,17 @@
 /**
- * The base of every command. A command parses flags, calls one library function and returns its
- * result; text and --json come from that one value. Six faults of oclif are mended here:
+ * The base class of all commands. A command parses its flags, calls the library and returns the result; both the text output and
+ * the --json output derive from that result. Standard output carries only data, and everything else goes to standard error.
  *
- *   1. exit statuses are the same with and without --json, by the code of the error (failure.ts)
- *   2. JSON is one envelope: {"ok":true,"schema":1,"data":...} or {"ok":false,"schema":1,"error":...};
- *      bytes, bigints and maps survive it (plain.ts); a command without result has data null
- *   3. errors say code, message and hint, on stderr; a stack only for a defect under DEBUG
- *   4. when nobody reads stdout any more the command stops within a batch, with status 0; when its reader stands still,
- *      a signal stops it (output.ts)
- *   5. when stdout cannot be written, that is an error with its status, not an uncaught one; stderr is let be
- *   6. what is piped in is never taken for an argument that was left out
+ * The class changes oclif's behavior in six ways:
  *
- * stdout is data only; everything else goes to stderr.
+ *   1. The error code determines the exit status, with and without --json (failure.ts).
+ *   2. JSON output is one envelope, {"ok":true,"schema":1,"data":...} or {"ok":false,"schema":1,"error":...}.
+ *      Bytes, bigints and maps are converted without loss (format/plain.ts). Without a result, data is null.
+ *   3. An error prints its code, message and hint. Only an internal error under DEBUG prints a stack.
+ *   4. When the reader closes standard output, the command stops within one batch, with status 0.
+ *      When the reader stalls, a signal still stops the command (io/output.ts).
+ *   5. A failed write to standard output is a normal error with an exit status. Errors on standard error are ignored.
+ *   6. Piped input never fills in a missing argument.
  */
 import { Command } from '@oclif/core/command';
 import { boolean } from '@oclif/core/flags';
@@ -68,7 +68,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   #output: Output | undefined;
   #interrupts: InterruptSource | undefined;
   #failure: Failure | undefined;
-  #isAnswered = false;
+  #hasPrintedJson = false;
 
   protected override async init(): Promise<void> {
     await super.init();
@@ -77,7 +77,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       TargetRules;
     const { baseFlags } = BaseCommand;
     const args = withoutStdin(this.ctor.args);
-    // A command without flags of its own has no `flags` at all.
+    // `flags` is undefined for a command that declares none.
     const known = { ...baseFlags, ...flags };
     try {
       const parsed = await this.parse({
@@ -96,20 +96,20 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     }
   }
 
-  /** Standard output for anything longer than a page; `this.log` serves the rest. */
+  /** Buffered standard output with backpressure, for listings. Short results can use `this.log`. */
   protected get output(): Output {
     this.#output ??= new Output(process.stdout, () => this.#interrupts?.signal);
     return this.#output;
   }
 
-  /** Aborted by SIGINT or SIGTERM, with the reason to throw. Long loops check it: throwIfAborted(). */
+  /** Aborts on SIGINT or SIGTERM. Long loops must call `throwIfAborted()` on it. */
   protected get signal(): AbortSignal {
     this.#interrupts ??= new InterruptSource();
     return this.#interrupts.signal;
   }
 
-  /** For long loops that wait for nothing: lets a signal arrive. @throws its reason when one has come */
-  protected async letSignalsIn(): Promise<void> {
+  /** Yields to the event loop, so that a CPU-bound loop can receive a signal. @throws Interrupted if one has arrived */
+  protected async checkInterrupt(): Promise<void> {
     const { signal } = this;
     await new Promise(setImmediate);
     signal.throwIfAborted();
@@ -124,8 +124,8 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     });
   }
 
-  /** Says what serves, as fields or in lines, and stops it at SIGINT or SIGTERM. */
-  protected async serveOn(
+  /** Announces that a server is ready (`ready` as JSON, or `lines` as text), waits for SIGINT or SIGTERM, and stops the server. */
+  protected async serveUntilSignal(
     served: { stop(): Promise<void> },
     ready: object,
     lines: readonly string[],
@@ -145,8 +145,8 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     else await this.output.line('stopped');
   }
 
-  /** Keeps this process alive until the work is done, though nothing of it does. */
-  protected async staying<T>(work: Promise<T>): Promise<T> {
+  /** Keeps the event loop alive until `work` settles, for work that holds no timer or socket of its own. */
+  protected async keepAlive<T>(work: Promise<T>): Promise<T> {
     const timer = setInterval(() => undefined, 60_000);
     try {
       return await work;
@@ -160,14 +160,14 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     super.log(harmless(message));
   }
 
-  /** A remark on stderr, not with --quiet. */
+  /** Prints a note on standard error, unless --quiet is set. */
   protected note(text: string): void {
     if (!this.flags.quiet) process.stderr.write(`${harmless(text)}\n`);
   }
 
   /**
-   * Ends with the status of `error` although there is a result to show: the findings of a check. Call
-   * it before returning the result; the envelope then holds both.
+   * Makes the command fail with `error` although it has a result to show, such as the findings of a check. Call it before
+   * returning the result. The JSON envelope then holds both.
    */
   protected failWith(error: NokvError): void {
     this.#failure = failureOf(error);
@@ -176,22 +176,22 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   }
 
   /**
-   * For a command whose --json output is JSON Lines: writes one value without envelope. The last line
-   * is `{"end":true,...}`. False when nobody reads any more.
+   * Writes one line of JSON Lines output, without the envelope. The caller must end the output with `{"end":true,...}`. Resolves
+   * to false once the reader has closed the pipe.
    */
   protected jsonLine(value: unknown): Promise<boolean> {
     return this.jsonText(JSON.stringify(toPlain(value)));
   }
 
-  /** The same for a value that is JSON already. */
+  /** Like `jsonLine`, for a value that is already serialized. */
   protected jsonText(line: string): Promise<boolean> {
-    this.#isAnswered = true;
+    this.#hasPrintedJson = true;
     return this.output.exactLine(process.stdout.isTTY ? harmlessJson(line) : line);
   }
 
-  /** The same for one that comes in pieces: it may be longer than a string can be. */
+  /** Like `jsonText`, for a line in pieces, which may exceed the maximum length of a string. */
   protected jsonPieces(pieces: Iterable<string>): Promise<boolean> {
-    this.#isAnswered = true;
+    this.#hasPrintedJson = true;
     return this.output.linePieces(process.stdout.isTTY ? harmlessPieces(pieces) : pieces);
   }
 
@@ -202,25 +202,26 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async _run<R>(): Promise<R> {
     const result = await super._run<R>();
     await this.#output?.flush();
-    if (this.jsonEnabled() && !this.#isAnswered) this.logJson(this.toSuccessJson(result ?? null));
+    if (this.jsonEnabled() && !this.#hasPrintedJson)
+      this.logJson(this.toSuccessJson(result ?? null));
     return result;
   }
 
   protected override async catch(error: unknown): Promise<void> {
     if (isExit(error)) throw error;
-    // What was listed before the error is as good as it was, as far as somebody takes it.
+    // The rows listed before the error are still valid, so deliver them if the reader is still there.
     await this.#output?.flush().catch(() => undefined);
     if (this.#output?.isClosed === true) {
       process.exitCode = 0;
-      this.#isAnswered = true;
+      this.#hasPrintedJson = true;
       return;
     }
     const failure = failureOf(error);
     process.exitCode = failure.exit;
-    // A listing that began has no envelope any more: its error goes to stderr.
-    if (this.jsonEnabled() && !this.#isAnswered) this.logJson(this.toErrorJson(error));
+    // Once a JSON Lines listing has started, there is no envelope to carry the error, so it goes to standard error.
+    if (this.jsonEnabled() && !this.#hasPrintedJson) this.logJson(this.toErrorJson(error));
     else printFailure(failure);
-    if (failure.isDefect && process.env['DEBUG'] && error instanceof Error) {
+    if (failure.isBug && process.env['DEBUG'] && error instanceof Error) {
       process.stderr.write(`${harmless(error.stack ?? '')}\n`);
     }
   }
@@ -228,7 +229,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   protected override async finally(error: Error | undefined): Promise<void> {
     this.#interrupts?.dispose();
     await super.finally(error);
-    // Node would wait for the reader for ever.
+    // Node would otherwise wait forever for the stalled reader.
     if (this.#output?.isStalled === true) process.exit();
   }
 
@@ -242,30 +243,33 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
   }
 
   protected override logJson(json: unknown): void {
-    if (this.#isAnswered) return;
-    this.#isAnswered = true;
+    if (this.#hasPrintedJson) return;
+    this.#hasPrintedJson = true;
     process.stdout.write(`${harmlessJson(JSON.stringify(toPlain(json), null, 2))}\n`);
   }
 }
 
-/** An argument that is missing is missing: oclif would take what is piped in for it. */
+/** Stops oclif from filling a missing argument with piped input. */
 function withoutStdin(args: Command['ctor']['args']): Command['ctor']['args'] {
   const entries = Object.entries(args).map(([name, arg]) => [name, { ...arg, ignoreStdin: true }]);
   return Object.fromEntries(entries) as Command['ctor']['args'];
 }
 
-/** Before oclif, whose own listener throws out of the event loop. Notes that nobody can read stop no command. */
+/**
+ * Installs an error listener on standard output ahead of oclif's, which would throw an uncaught exception. Errors on standard
+ * error are ignored, because a lost note must not stop a command.
+ */
 function guardStreams(): void {
-  if (process.stdout.listeners('error').includes(endWithoutStdout)) return;
-  process.stdout.prependListener('error', endWithoutStdout);
+  if (process.stdout.listeners('error').includes(exitOnStdoutError)) return;
+  process.stdout.prependListener('error', exitOnStdoutError);
   process.stderr.on('error', () => undefined);
 }
 
-/** Ends the process with the status of what keeps stdout from being written. EPIPE is no error: output.ts. */
-function endWithoutStdout(cause: NodeJS.ErrnoException): void {
+/** Exits with the status of a failed write to standard output. EPIPE is not an error; io/output.ts handles it. */
+function exitOnStdoutError(cause: NodeJS.ErrnoException): void {
   if (cause.code === 'EPIPE') return;
   const info = { op: 'write', path: 'standard output', errno: cause.code ?? 'EIO' };
-  const hint = 'Check the file, or the device, that it goes to, and run the command again';
+  const hint = 'Check the file or device that the output goes to, and run the command again';
   const failure = failureOf(new IoError(info, { cause, hint }));
   printFailure(failure);
   process.exit(failure.exit);
@@ -284,7 +288,7 @@ function errorOf({ code, message, hint, details }: Failure): object {
   return { code, message, hint, details };
 }
 
-/** What `this.exit(n)` throws: not an error. */
+/** True for the exception that `this.exit(n)` throws, which is not a failure. */
 function isExit(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'EEXIT';
 }

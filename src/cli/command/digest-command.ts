@@ -43,13 +43,13 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     const nowMs = Date.now();
     const asOf = flags['as-of'] ?? nowMs;
     if (asOf < nowMs) {
-      this.note('The time is past: of the rows that have expired since, some may be gone for good');
+      this.note('--as-of is in the past: rows that have expired since then may be gone already');
     }
     const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
     try {
       const families = await digestDatabase(db, asOf, (bytes) => {
         progress.update(bytes);
-        return this.letSignalsIn();
+        return this.checkInterrupt();
       });
       progress.stop();
       return await this.#show(families, asOf);
@@ -67,7 +67,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     progress.stop();
     if (!found.isOneMoment) {
       this.note(
-        'It took longer than old versions are kept: replicas are compared, each part as of one moment, but there is no digest of all',
+        'The check took longer than old versions are kept. Each range was compared at one snapshot, but there is no overall digest',
       );
     }
     const shown = await this.#show(found.isOneMoment ? found.families : undefined, found.asOf);
@@ -132,7 +132,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
   }
 }
 
-/** undefined when it is not whole, or not that of one state. */
+/** Returns undefined if the replica's digest is incomplete, or was computed from more than one snapshot. */
 function digestOf({ families, problem }: NodeDigest, isOneMoment: boolean): string | undefined {
   return problem === '' && isOneMoment ? digestText(sumOfFamilies(families)) : undefined;
 }
@@ -149,7 +149,7 @@ function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
   };
 }
 
-/** Keys: the first one, and the first one behind; null: no bound. */
+/** Converts a key range to JSON. `from` is inclusive, `to` is exclusive, and null means unbounded. */
 function spanOf({ family, start, end }: KeySpan): object {
   return { family, from: start ?? null, to: end ?? null };
 }

@@ -1,6 +1,6 @@
 /**
- * Exit statuses: one table for text and --json output, documented in docs/reference/cli.md. 127 (unknown
- * command), 130 and 143 (SIGINT, SIGTERM) come on top.
+ * The exit statuses, which are the same for text and --json output. docs/reference/cli.md documents them, and a test compares the
+ * two.
  */
 import type { NokvErrorCode } from '../../base/errors.js';
 

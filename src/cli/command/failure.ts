@@ -1,7 +1,7 @@
 /**
- * Any error as a command reports it: code, message, hint, details and exit status, the same for text
- * and JSON. Errors of the engine keep what they say of themselves; mistakes in the arguments are
- * NOKV_INVALID (status 2); errors of the system get the code of their errno; anything else is a defect.
+ * Converts any error into what a command reports: code, message, hint, details and exit status, the same for text and JSON. A
+ * NokvError keeps its fields, a usage error becomes NOKV_INVALID (status 2), a system error is mapped by its errno, and anything
+ * else is a bug (NOKV_INTERNAL).
  */
 import { stripVTControlCharacters } from 'node:util';
 import { closestName } from '../../base/closest-name.js';
@@ -18,11 +18,11 @@ export interface Failure {
   readonly hint: string;
   readonly details: Details;
   readonly exit: number;
-  /** The error is a defect: its stack is worth reading. */
-  readonly isDefect: boolean;
+  /** True if the error is a bug in NoKV, so its stack is worth printing. */
+  readonly isBug: boolean;
 }
 
-/** Why an abort signal of a command was raised; `exit` is 128 + the number of the signal. */
+/** The abort reason after SIGINT or SIGTERM. `exit` is 128 plus the signal number. */
 export class Interrupted extends Error {
   override readonly name = 'Interrupted';
   readonly exit: number;
@@ -50,7 +50,7 @@ function classify(error: unknown): Failure {
       hint: 'Run the command again',
       details: {},
       exit: error.exit,
-      isDefect: false,
+      isBug: false,
     };
   }
   if (error instanceof Error) {
@@ -59,7 +59,7 @@ function classify(error: unknown): Failure {
   return defect(String(error));
 }
 
-/** What oclif's parser throws, as an error of ours. `flags`: the names a command knows. */
+/** Converts an error of oclif's parser into a NokvError. `flags` lists the command's flag names, for spelling suggestions. */
 export function usageErrorOf(error: unknown, flags: readonly string[]): unknown {
   if (!(error instanceof Error) || !('oclif' in error)) return error;
   const unknown = 'flags' in error && Array.isArray(error.flags) ? error.flags.map(String) : [];
@@ -77,7 +77,7 @@ export function usageErrorOf(error: unknown, flags: readonly string[]): unknown 
   });
 }
 
-/** The parser lays its message out over lines, dims some, and ends with one that the hint repeats. */
+/** Reduces the parser's multi-line, colored message to one plain line, without the closing "See more help" that the hint repeats. */
 function usageMessage(error: Error): string {
   if ('args' in error && Array.isArray(error.args) && error.name !== 'UnexpectedArgsError') {
     const names = error.args.map((arg: { name?: string }) => (arg.name ?? '').toUpperCase());
@@ -94,7 +94,7 @@ function usageMessage(error: Error): string {
     .replace(/\s+/g, ' ');
 }
 
-/** The outermost error of ours, looked for through `cause`. */
+/** Returns the outermost NokvError in the chain of causes. */
 function nokvErrorOf(error: unknown): NokvError | undefined {
   let current: unknown = error;
   for (let depth = 0; depth < 8 && current instanceof Error; depth++) {
@@ -105,19 +105,19 @@ function nokvErrorOf(error: unknown): NokvError | undefined {
 }
 
 function failureOfNokvError(error: NokvError, outermost: unknown): Failure {
-  // Damage decides, however it is wrapped: a script must not take it for a passing fault.
-  const isDamage = hasCode(outermost, 'NOKV_CORRUPTION');
+  // Corruption anywhere in the chain determines the status, so that a script never mistakes it for a transient failure.
+  const isCorruption = hasCode(outermost, 'NOKV_CORRUPTION');
   return {
     code: error.code,
     message: error.message,
     hint: error.hint,
     details: error.details,
-    exit: isDamage ? EXIT_CORRUPTION : exitStatusOf(error.code),
-    isDefect: false,
+    exit: isCorruption ? EXIT_CORRUPTION : exitStatusOf(error.code),
+    isBug: false,
   };
 }
 
-/** What `this.error()` throws: it carries the exit status. */
+/** Handles the error that oclif's `this.error()` throws, which carries its own exit status. */
 function commandFailure(error: Error): Failure | undefined {
   if (!('oclif' in error)) return undefined;
   const { exit } = error.oclif as { exit?: number };
@@ -127,7 +127,7 @@ function commandFailure(error: Error): Failure | undefined {
     hint: 'See --help',
     details: {},
     exit: exit ?? EXIT_FAILED,
-    isDefect: false,
+    isBug: false,
   };
 }
 
@@ -159,9 +159,9 @@ function defect(message: string): Failure {
   return {
     code: 'NOKV_INTERNAL',
     message,
-    hint: 'This is a defect of nokv: run the command again with DEBUG=nokv and report what it prints',
+    hint: 'This is a bug in nokv. Run the command again with DEBUG=nokv, and report the output',
     details: {},
     exit: EXIT_FAILED,
-    isDefect: true,
+    isBug: true,
   };
 }

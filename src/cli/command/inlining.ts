@@ -1,4 +1,4 @@
-/** Tunes V8 for a process that is ours alone. The library never does this. */
+/** Tunes V8 in a process that only NoKV runs in. The library never changes V8 flags. */
 import { setFlagsFromString } from 'node:v8';
 
 const FLAG = '--max-inlined-bytecode-size-cumulative';

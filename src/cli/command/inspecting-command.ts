@@ -1,7 +1,7 @@
 /**
- * The base of commands that look into a workdir. Their result lists findings; when one of them is damage
- * or a missing file, the command shows what it has, and ends with the status of corruption; when files of a newer
- * format are the worst of them, with that of a refused format.
+ * The base class of commands that print reports: lines and tables that --json suppresses, and the findings of an inspection. A
+ * command with findings still prints its result, and then exits with status 6 for a corrupt or missing file, or with status 10 if
+ * the only problem is a newer format.
  */
 import type { Command } from '@oclif/core/command';
 import { NokvError } from '../../base/errors.js';
@@ -11,7 +11,7 @@ import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
-  /** Lists the findings on stdout, after the result. Call it last. */
+  /** Prints the findings and sets the exit status. Call it after the rest of the report. */
   protected async showFindings(
     findings: readonly ShownFinding[],
     keyFormat: KeyFormat = 'auto',
@@ -23,16 +23,16 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
         await this.output.line(line);
     }
     await this.output.flush();
-    const error = damageOf(findings) ?? newerFormatOf(findings);
+    const error = corruptionError(findings) ?? newerFormatError(findings);
     if (error !== undefined) this.failWith(error);
   }
 
-  /** A line of text; nothing with --json. */
+  /** Prints a line of text, unless the output is JSON. */
   protected async text(line: string): Promise<void> {
     if (!this.jsonEnabled()) await this.output.line(line);
   }
 
-  /** A table; nothing with --json. */
+  /** Prints a table, unless the output is JSON. */
   protected async table(columns: readonly Column[], rows: Iterable<Row>): Promise<void> {
     if (this.jsonEnabled()) return;
     for await (const line of tableLines(columns, rows)) {
@@ -41,8 +41,8 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
   }
 }
 
-/** Files of a newer format, where nothing worse was found. */
-function newerFormatOf(findings: readonly ShownFinding[]): NokvError | undefined {
+/** Returns the error for files of a newer format, if there are any. */
+function newerFormatError(findings: readonly ShownFinding[]): NokvError | undefined {
   const newer = findings.filter(({ kind }) => kind === 'format');
   const [first] = newer;
   if (first === undefined) return undefined;
@@ -52,8 +52,8 @@ function newerFormatOf(findings: readonly ShownFinding[]): NokvError | undefined
   });
 }
 
-/** The error that the first damage, or missing file, stands for. */
-function damageOf(findings: readonly ShownFinding[]): NokvError | undefined {
+/** Returns the error for the first corrupt or missing file, if there is one. */
+function corruptionError(findings: readonly ShownFinding[]): NokvError | undefined {
   const bad = findings.filter(({ kind }) => kind === 'damage' || kind === 'missing');
   const [first] = bad;
   if (first === undefined) return undefined;

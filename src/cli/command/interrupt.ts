@@ -1,13 +1,13 @@
 /**
- * SIGINT and SIGTERM as an abort signal, so that a long command closes what it holds. The second
- * signal ends the process at once, also when it waits for the system in a way that Node cannot end: to open a named
- * pipe that nobody opens at its other end.
+ * Turns SIGINT and SIGTERM into an AbortSignal, so that a long command can release its resources. A second signal kills the
+ * process immediately. That also works during a system call that Node cannot cancel, such as opening a named pipe that has no
+ * writer.
  */
 import { isatty } from 'node:tty';
 import { EXIT_SIGINT, EXIT_SIGTERM } from './exit-status.js';
 import { Interrupted } from './failure.js';
 
-/** Aborted by the first signal, with Interrupted as reason. `dispose` gives the signals back. */
+/** Aborts its signal with an Interrupted on the first SIGINT or SIGTERM. `dispose` removes the handlers. */
 export class InterruptSource {
   readonly #controller = new AbortController();
   readonly #onSigint = (): void => this.#interrupt('SIGINT', EXIT_SIGINT);
@@ -29,7 +29,7 @@ export class InterruptSource {
 
   #interrupt(name: 'SIGINT' | 'SIGTERM', exit: number): void {
     if (this.#controller.signal.aborted) {
-      // Behind the listeners of others, which give the terminal back.
+      // This listener runs after the other exit listeners, which restore the terminal.
       process.on('exit', () => killThisProcess(name));
       process.exit(exit);
     }
@@ -37,7 +37,7 @@ export class InterruptSource {
   }
 }
 
-/** As if nobody had listened: process.exit() alone would wait for threads that wait for the system. */
+/** Raises the signal again with its default action. process.exit() alone would wait for threads that are blocked in a system call. */
 function killThisProcess(name: 'SIGINT' | 'SIGTERM'): void {
   if (isatty(0)) process.stdin.setRawMode(false);
   process.removeAllListeners(name);

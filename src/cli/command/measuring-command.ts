@@ -1,6 +1,6 @@
 /**
- * The base of benchmarks: flags of the reports that they write, progress of phases, and what there is to say of the machine. Where the
- * results go is checked before anything is measured.
+ * The base class of benchmarks: shared flags, progress per phase, and a description of the machine. Report paths are checked
+ * before the measurement starts.
  */
 import { readFileSync } from 'node:fs';
 import { availableParallelism, cpus, totalmem } from 'node:os';
@@ -19,11 +19,12 @@ const REPORT = 'REPORT';
 
 const DEFAULT_WORKDIR = 'benchmark_data';
 
-/** Where it works, and how often. */
+/** The flags that choose the workdir and the number of rounds. */
 export const benchRunFlags = {
   workdir: string({
     char: 'w',
-    description: 'directory for the NoKV database; an existing one is replaced only if a benchmark created it',
+    description:
+      'directory for the NoKV database; an existing one is replaced only if a benchmark created it',
     env: 'NOKV_BENCH_WORKDIR',
     helpValue: 'DIR',
     helpGroup: RUN,
@@ -59,8 +60,7 @@ export const benchReportFlags = {
     helpGroup: REPORT,
   }),
   'fail-over': string({
-    description:
-      'with --compare, exit with status 4 if a result is slower by more than this',
+    description: 'with --compare, exit with status 4 if a result is slower by more than this',
     env: 'NOKV_BENCH_FAIL_OVER',
     helpValue: 'SHARE',
     helpGroup: REPORT,
@@ -69,7 +69,7 @@ export const benchReportFlags = {
 };
 
 export abstract class MeasuringCommand<T extends typeof Command> extends BaseCommand<T> {
-  /** Progress of one phase after the other. */
+  /** Returns a progress display for consecutive phases. */
   protected async phases(): Promise<{
     start(label: string, total: number): void;
     advance(done: number): void;
@@ -89,7 +89,7 @@ export abstract class MeasuringCommand<T extends typeof Command> extends BaseCom
     };
   }
 
-  /** Where the results go. */
+  /** The output functions that a benchmark report needs. */
   protected get reported(): {
     log(text: string): void;
     note(text: string): void;
@@ -105,19 +105,23 @@ export abstract class MeasuringCommand<T extends typeof Command> extends BaseCom
   }
 }
 
-/** Absolute. A variable that names one beside --cluster leaves the flag undefined: nothing is done there then. */
+/** Returns the absolute workdir. `given` is undefined when --cluster overrode the variable, and the path is then unused. */
 export function benchWorkdir(given: string | undefined): string {
   return resolve(given ?? DEFAULT_WORKDIR);
 }
 
-/** @throws the error of the system when a report cannot be written; one in the workdir is made or emptied with it */
+/**
+ * Checks that the reports can be written. Paths inside the workdir are skipped, because the benchmark creates or empties it
+ * later.
+ * @throws the system error for a path that is not writable
+ */
 export function checkReports(workdir: string, paths: readonly (string | undefined)[]): void {
   for (const path of paths) {
     if (path !== undefined && !resolve(path).startsWith(workdir + sep)) mustBeWritable(path);
   }
 }
 
-/** Properties, as Java has them, are ISO 8859-1. @throws the error of the system; NokvError NOKV_INVALID */
+/** Reads a text file, which may also be ISO 8859-1, as Java property files are. @throws a system error; NokvError NOKV_INVALID */
 export function readText(path: string): string {
   return decodeText(readFileSync(path), path, true);
 }

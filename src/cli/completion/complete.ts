@@ -1,9 +1,9 @@
 /**
- * What may come next on a command line, from oclif's manifest. The scripts of all shells ask for it, and users keep those scripts
- * across versions, so the answer keeps its form:
+ * Computes Tab completions from oclif's manifest. The scripts of all shells call it, and users keep those scripts across
+ * upgrades, so the output format must not change:
  *
  *   words | files | directories    the first line; the shell completes paths itself
- *   WORD <tab> DESCRIPTION         one line for each candidate; after `--flag=` only the value
+ *   WORD <tab> DESCRIPTION         one line per candidate; after `--flag=`, only the value
  */
 import type { Config } from '@oclif/core/interfaces';
 
@@ -13,7 +13,7 @@ type Flag = Command['flags'][string];
 type Candidate = readonly [word: string, description: string];
 type Answer = 'files' | 'directories' | readonly Candidate[];
 
-/** By the name that the help gives to the value of a flag. */
+/** The kind of path to complete, by the `helpValue` of a flag. */
 const PATH_KINDS: Readonly<Record<string, Answer>> = {
   DIR: 'directories',
   NEWDIR: 'directories',
@@ -23,7 +23,7 @@ const PATH_KINDS: Readonly<Record<string, Answer>> = {
 const HELP: Candidate = ['--help', 'show help'];
 const VERSION: Candidate = ['--version', 'show the version'];
 
-/** `words`: those after "nokv", up to the cursor. The last one is being typed, and may be empty. */
+/** `words` are the words after "nokv", up to the cursor. The last one is still being typed and may be empty. */
 export function completionLines(catalog: Catalog, words: readonly string[]): string[] {
   const before = words.slice(0, -1);
   let typed = words.at(-1) ?? '';
@@ -107,7 +107,7 @@ function choices(options: readonly string[] = []): Candidate[] {
   return options.map((option) => [option, '']);
 }
 
-/** A menu has one short line for each candidate. */
+/** Shortens a description to fit one line of a completion menu. */
 function firstClause(text: string): string {
   return text.replaceAll('<%= config.bin %>', 'nokv').replace(/(; | \(default|\n|\.$).*/s, '');
 }

@@ -1,4 +1,4 @@
-/** The completion scripts. They know no command: they pass the words to `nokv __complete` (complete.ts), and so never get old. */
+/** The completion scripts. They pass the words to `nokv __complete` (complete.ts) and list no commands, so they never go stale. */
 
 const BASH = `# Completion of nokv for bash. In ~/.bashrc: eval "$(nokv completion bash)"
 _nokv() {
@@ -71,5 +71,5 @@ complete -c nokv -e
 complete -c nokv -f -a '(__nokv_complete)'
 `;
 
-/** By the name of the shell. */
+/** The scripts by shell name. */
 export const COMPLETION_SCRIPTS = { bash: BASH, zsh: ZSH, fish: FISH } as const;

@@ -1,4 +1,7 @@
-/** The findings of a cluster. All regions with the same trouble are one finding, which explains the first of them. Pure. */
+/**
+ * Derives the doctor's findings from a cluster survey, without I/O. Regions with the same problem share one finding, which
+ * explains the first of them.
+ */
 import { shellWord } from '../../base/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../../base/survey.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
@@ -10,7 +13,7 @@ const FILE_FLAGS = ['secret-file', 'tls-ca', 'tls-cert', 'tls-key'] as const;
 type ClusterFlags = Partial<Record<'cluster' | (typeof FILE_FLAGS)[number], string | undefined>>;
 
 const REGION_IDS_MAX = 12;
-const LOCAL_START = 'For a cluster made by "nokv cluster up", "nokv cluster start" does that.';
+const LOCAL_START = 'For a local cluster, run "nokv cluster start".';
 
 interface RegionRule extends Omit<Finding, 'evidence' | 'commands'> {
   readonly trouble: RegionTrouble;
@@ -30,32 +33,32 @@ const REGION_RULES: readonly RegionRule[] = [
     id: 'replica-down',
     severity: 'warning',
     summary: 'Replicas are down. One more failure may stop their regions.',
-    advice: 'Bring the store back. Replace or remove a replica only if it is lost for good.',
+    advice: 'Restart the store. Replace or remove a replica only if its data is permanently lost.',
   },
   {
     trouble: 'few-replicas',
     id: 'few-replicas',
     severity: 'note',
     summary: 'Regions have fewer than three replicas, and a store is free.',
-    advice: 'Add replicas, unless you want so few.',
+    advice: 'Add replicas, unless this number is intended.',
   },
   {
     trouble: 'lagging',
     id: 'replica-behind',
     severity: 'note',
     summary: 'Replicas are catching up.',
-    advice: 'Wait. If the distance grows, check the disk and the network of that store.',
+    advice: 'Wait. If the lag grows, check the disk and the network of that store.',
   },
   {
     trouble: 'old-lock',
     id: 'old-lock',
     severity: 'warning',
     summary: 'A transaction has held locks for more than a minute.',
-    advice: 'Find the client that hangs in its commit, and end it.',
+    advice: 'Find the client that is stuck in its commit, and stop it.',
   },
 ];
 
-/** `flags`: how the cluster was reached. */
+/** `flags` are the connection flags, which the suggested commands repeat. */
 export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Diagnosis {
   const { stores, regions, controlPlane } = survey;
   const target = flags.cluster ?? '';
@@ -73,7 +76,7 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   ]);
 }
 
-/** Those without evidence do not apply. */
+/** Returns candidate findings. The caller drops those without evidence. */
 function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
   const storesIn = (...states: string[]): string[] =>
     survey.stores
@@ -83,27 +86,27 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
     {
       id: 'control-plane-down',
       severity: 'error',
-      summary: 'The control plane does not answer. Transactions over several regions wait.',
+      summary: 'PD does not answer. Transactions cannot get timestamps.',
       evidence: survey.controlPlane === 'down' ? [survey.controlPlaneError] : [],
-      advice: `Start a majority of the "nokv pd" processes again. ${LOCAL_START}`,
+      advice: `Restart a majority of the "nokv pd" processes. ${LOCAL_START}`,
       commands: [],
     },
     {
       id: 'control-plane-member-down',
       severity: 'warning',
-      summary: 'Members of the control plane are down. One more failure may stop it.',
+      summary: 'PD members are down. One more failure may stop PD.',
       evidence: survey.controlPlaneMembers
         .filter(({ isUp }) => !isUp)
         .map(({ id, address }) => `member ${id} at ${address}`),
-      advice: `Check the network, or start their "nokv pd" processes again. ${LOCAL_START}`,
+      advice: `Check the network, or restart their "nokv pd" processes. ${LOCAL_START}`,
       commands: [],
     },
     {
       id: 'keys-unserved',
       severity: 'error',
-      summary: 'No store that answers has these keys.',
+      summary: 'No reachable store serves these keys.',
       evidence: survey.gaps,
-      advice: 'Start the stores that are down, on the disks that they had.',
+      advice: 'Restart the stores that are down, with their existing disks.',
       commands: [],
     },
     {
@@ -111,13 +114,13 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       severity: 'warning',
       summary: 'Stores do not answer.',
       evidence: storesIn('down'),
-      advice: `Check the network, or start them again on the disks that they had. ${LOCAL_START}`,
+      advice: `Check the network, or restart them with their existing disks. ${LOCAL_START}`,
       commands: [`nokv regions --cluster ${cluster}`],
     },
     {
       id: 'store-silent',
       severity: 'warning',
-      summary: 'Stores run, but do not report to the control plane.',
+      summary: 'Stores are running, but do not report to PD.',
       evidence: storesIn('silent', 'dead'),
       advice:
         'This is normal for a few seconds after a start. If it lasts, check their --pd flag and the network.',
@@ -127,9 +130,9 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
     {
       id: 'move-blocked',
       severity: 'note',
-      summary: 'The control plane should move replicas, and cannot.',
+      summary: 'PD needs to move replicas, but cannot.',
       evidence: survey.blockedMoves,
-      advice: 'Most often it needs one more store, or one with more room.',
+      advice: 'It usually needs another store, or one with more free space.',
       commands: [`nokv pd operators --cluster ${cluster}`],
     },
   ];

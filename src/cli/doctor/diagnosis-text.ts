@@ -1,4 +1,4 @@
-/** A diagnosis as lines for people. Commands are never folded: they are there to be copied. */
+/** Formats a diagnosis as text. Suggested commands are never wrapped, so that they can be copied. */
 import chalk from 'chalk';
 import { harmless } from '../../base/harmless-text.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
@@ -8,7 +8,7 @@ import { type Diagnosis, type Finding, SEVERITIES } from './diagnosis.js';
 const LABEL_WIDTH = 9;
 const COLORS = { error: 'red', warning: 'yellow', note: 'cyan' } as const;
 
-/** With `mayColor`, a terminal that has colors gets them. */
+/** Colors are used only if `mayColor` is true and the terminal supports them. */
 export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[] {
   const { kind, target, overview, findings } = diagnosis;
   const counts = SEVERITIES.flatMap((severity) => {

@@ -2,17 +2,17 @@
 import { NokvError } from '../../base/errors.js';
 import { formatCount } from '../format/units.js';
 
-/** The worst first. A note does not change the exit status. */
+/** Ordered from most to least severe. A note does not change the exit status. */
 export const SEVERITIES = ['error', 'warning', 'note'] as const;
 
 export interface Finding {
-  /** For scripts: it stays the same from version to version. */
+  /** A stable identifier that scripts can rely on. */
   readonly id: string;
   readonly severity: (typeof SEVERITIES)[number];
   readonly summary: string;
   readonly evidence: readonly string[];
   readonly advice: string;
-  /** Whole lines for a POSIX shell, without placeholders. */
+  /** Complete POSIX shell commands, without placeholders. */
   readonly commands: readonly string[];
 }
 
@@ -20,7 +20,7 @@ export interface Diagnosis {
   readonly kind: 'workdir' | 'process' | 'cluster';
   /** The path or the address. */
   readonly target: string;
-  /** What was looked at, in a few words. */
+  /** A one-line description of the target. */
   readonly overview: string;
   readonly is_healthy: boolean;
   readonly findings: readonly Finding[];
@@ -28,7 +28,7 @@ export interface Diagnosis {
 
 const EVIDENCE_LINES_MAX = 10;
 
-/** `results`: of all checks; undefined for one that found nothing. */
+/** `results` has one entry per check, which is undefined if the check found nothing. */
 export function diagnosisOf(
   subject: Pick<Diagnosis, 'kind' | 'target' | 'overview'>,
   results: readonly (Finding | undefined)[],
@@ -51,13 +51,13 @@ function firstLines(lines: readonly string[]): readonly string[] {
     : lines;
 }
 
-/** Findings with the exit status that `nokv check` gives them. */
+/** The error codes of findings that get the same exit status as in `nokv check`. */
 const CODES: Readonly<Record<string, NokvError['code']>> = {
   damage: 'NOKV_CORRUPTION',
   'newer-format': 'NOKV_FORMAT',
 };
 
-/** The error that the command ends with; undefined when there are only notes. */
+/** Returns the error that the command fails with, or undefined if there are only notes. */
 export function errorOf({ findings }: Diagnosis): NokvError | undefined {
   const ids = findings.filter(({ severity }) => severity !== 'note').map(({ id }) => id);
   if (ids[0] === undefined) return undefined;

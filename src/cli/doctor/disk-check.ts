@@ -1,11 +1,11 @@
-/** The check for free space, with the limits of the alert rules. Workdirs, processes and stores share it. */
+/** Checks the free disk space of a workdir, process or store, with the thresholds of the alert rules. */
 import type { DiskSurvey } from '../../base/survey.js';
 import { formatBytes } from '../format/units.js';
 import type { Finding } from './diagnosis.js';
 
 const LOW_RESERVES = 8;
 
-/** `name` begins a sentence: "The disk of store 2". */
+/** `name` is the subject of the summary, such as "The disk of store 2". */
 export function checkDisk(
   { freeBytes, reserveBytes }: DiskSurvey,
   name: string,
@@ -20,7 +20,7 @@ export function checkDisk(
     evidence: [
       `${formatBytes(freeBytes)} free; writes are refused below ${formatBytes(reserveBytes)}`,
     ],
-    advice: 'Make room on the disk, or delete rows. Never delete files of the database by hand.',
+    advice: 'Free some disk space, or delete rows. Never delete files of the database by hand.',
     commands: [command],
   };
 }

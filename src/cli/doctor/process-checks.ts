@@ -1,4 +1,4 @@
-/** The findings of a running process, from its stats object. The limits are those of monitoring/nokv-rules.yml. Pure. */
+/** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/shell-word.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
 import { p99Ms, syncHistograms } from '../reports/latency.js';
@@ -8,25 +8,25 @@ import { checkDisk } from './disk-check.js';
 
 export interface ProcessFacts {
   readonly address: string;
-  /** It may come from another version: every field may be missing. */
+  /** The stats may come from another release, so any field may be missing. */
   readonly stats: ShownStats;
-  /** What the page /health of a node complains of; '' for nothing. */
+  /** The problem that the node's /health page reports, or ''. */
   readonly healthProblem: string;
-  /** Wall time. */
+  /** Milliseconds since 1970. */
   readonly nowMs: number;
 }
 
 interface Rule extends Omit<Finding, 'evidence' | 'commands'> {
-  /** false or '': nothing is wrong. `at` gives a figure of the stats, 0 when it is missing. */
+  /** Returns the evidence, or false or '' if the rule does not apply. `at` reads a metric, and returns 0 if it is missing. */
   readonly evidence: (at: (path: string) => number, facts: ProcessFacts) => string | false;
-  /** The command that shows more. */
+  /** The command that shows details. */
   readonly command?: 'stats' | 'top';
 }
 
 const SCORE_MAX = 2;
-/** A bound of a bucket. */
+/** The threshold must be a bucket boundary of the latency histogram. */
 const SYNC_MS_MAX = 524.288;
-/** Fewer syncs have no 99th percentile. */
+/** With fewer syncs, the 99th percentile is meaningless. */
 const SYNC_COUNT_MIN = 100;
 const READER_AGE_MS_MAX = 3_600_000;
 
@@ -34,7 +34,7 @@ const BEHIND = 'If it lasts, write less, or give the process a faster disk or mo
 const ASK_CLUSTER =
   'Run "nokv doctor --cluster" with the address of a store: it names the stores and regions.';
 
-const heldBack =
+const throttled =
   (mode: string): Rule['evidence'] =>
   (_, { stats }) =>
     textAt(stats, 'write.throttle_mode') === mode &&
@@ -64,14 +64,15 @@ const RULES: readonly Rule[] = [
     severity: 'error',
     summary: 'The last flush or compaction failed.',
     evidence: (_, { stats }) => textAt(stats, 'compaction.last_error'),
-    advice: 'Remove the cause. To look for damage, run "nokv doctor --workdir" on its directory.',
+    advice:
+      'Remove the cause. To check for corruption, run "nokv doctor --workdir" on its directory.',
     command: 'stats',
   },
   {
     id: 'writers-stopped',
     severity: 'error',
     summary: 'Writers wait for flushes or compactions.',
-    evidence: heldBack('stop'),
+    evidence: throttled('stop'),
     advice: BEHIND,
     command: 'top',
   },
@@ -79,7 +80,7 @@ const RULES: readonly Rule[] = [
     id: 'writers-slowed',
     severity: 'warning',
     summary: 'Writers are slowed down.',
-    evidence: heldBack('slowdown'),
+    evidence: throttled('slowdown'),
     advice: BEHIND,
     command: 'top',
   },
@@ -106,7 +107,7 @@ const RULES: readonly Rule[] = [
         `p99 of ${formatCountOf(count, 'sync')} since the start is over ${formatDuration(ms / 2)}`
       );
     },
-    advice: 'Look whether it is still so. Then the disk is overloaded or failing.',
+    advice: 'Check whether syncs are still slow. If so, the disk is overloaded or failing.',
     command: 'top',
   },
   {
@@ -150,27 +151,27 @@ const RULES: readonly Rule[] = [
   {
     id: 'no-leader',
     severity: 'error',
-    summary: 'No store reports as the leader of some regions.',
+    summary: 'Some regions have no known leader.',
     evidence: counted('region', 'pd.regions_without_leader'),
     advice: ASK_CLUSTER,
   },
   {
     id: 'replica-down',
     severity: 'warning',
-    summary: 'Leaders do not hear from all replicas.',
+    summary: 'Some replicas do not respond to their leaders.',
     evidence: counted('region', 'raft.regions_missing_member', 'pd.regions_missing_member'),
     advice: ASK_CLUSTER,
   },
   {
     id: 'store-down',
     severity: 'warning',
-    summary: 'Stores do not report to the control plane.',
+    summary: 'Stores do not report to PD.',
     evidence: counted('store', 'pd.stores_by_state.silent', 'pd.stores_by_state.dead'),
     advice: ASK_CLUSTER,
   },
 ];
 
-/** Judges one moment of the process. */
+/** Diagnoses a process from one reading of its stats. */
 export function diagnoseProcess(facts: ProcessFacts): Diagnosis {
   const { address, stats } = facts;
   const at = (path: string): number => numberAt(stats, path) ?? 0;

@@ -1,4 +1,7 @@
-/** The findings of a workdir. A command that writes to it is offered only where it will not be refused. Pure. */
+/**
+ * Derives the doctor's findings from a workdir survey, without I/O. A command that writes is suggested only if it would be
+ * accepted.
+ */
 import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/shell-word.js';
 import type { WorkdirSurvey } from '../../base/survey.js';
@@ -9,17 +12,17 @@ import { checkDisk } from './disk-check.js';
 const RECLAIM_BYTES_MIN = 4 * MIB;
 const RECLAIM_SHARE_MIN = 0.3;
 
-/** `isQuick`: the survey has not read the rows. */
+/** `isQuick` is true if the survey did not read the rows. */
 export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnosis {
   const { path, state, role, holder, totalBytes } = survey;
   const depth = isQuick || state === 'restoring' ? 'rows not checked' : 'all files checked';
   const who = state === 'running' ? `; open in ${holder}` : '';
   const overview = `${state}, ${role}, ${formatBytes(totalBytes)}, ${depth}${who}`;
-  const grave = [damage(survey), newerFormat(survey), unfinishedRestore(survey)];
-  // With a damaged manifest every table looks like an orphan, and an open would not recover.
-  const isReadable = grave.every((finding) => finding === undefined);
+  const fatal = [corruption(survey), newerFormat(survey), unfinishedRestore(survey)];
+  // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would mislead.
+  const isReadable = fatal.every((finding) => finding === undefined);
   return diagnosisOf({ kind: 'workdir', target: path, overview }, [
-    ...grave,
+    ...fatal,
     checkDisk(survey, 'The disk', command('space', survey)),
     unfinishedMigration(survey),
     liveCopy(survey),
@@ -42,19 +45,19 @@ function problemLines({ problems }: WorkdirSurvey, ...kinds: string[]): string[]
 
 const mayBeOpen = ({ state }: WorkdirSurvey): boolean => state === 'running' || state === 'locked';
 
-function damage(survey: WorkdirSurvey): Finding | undefined {
+function corruption(survey: WorkdirSurvey): Finding | undefined {
   const evidence = problemLines(survey, 'damage', 'missing');
   if (evidence.length === 0) return undefined;
   const found = {
     id: 'damage',
     severity: 'error',
-    summary: 'Files are damaged or missing.',
+    summary: 'Files are corrupt or missing.',
     evidence,
   } as const;
   const check = command('check', survey);
   if (evidence.every((line) => line.startsWith('MODE.json'))) {
     const advice =
-      'Put MODE.json back as it was. Remove it only if the directory was never migrated or served as a node.';
+      'Restore the original MODE.json. Remove it only if the directory was never migrated or served as a node.';
     return { ...found, advice, commands: [check] };
   }
   if (survey.role === 'node') {
@@ -67,7 +70,7 @@ function damage(survey: WorkdirSurvey): Finding | undefined {
   const stop = mayBeOpen(survey) ? 'Stop the process first. ' : '';
   return {
     ...found,
-    advice: `${stop}Restore a backup, or copy what can be read into a new database. The repair only reads here, and names what is lost.`,
+    advice: `${stop}Restore a backup, or copy the readable rows to a new database. The repair leaves this workdir unchanged and lists the losses.`,
     commands: [`${command('repair', survey)} --out ${shellWord(survey.sparePath)}`],
   };
 }
@@ -91,7 +94,7 @@ function unfinishedRestore({ state }: WorkdirSurvey): Finding | undefined {
     id: 'restore-unfinished',
     severity: 'error',
     summary: 'The restore of a backup has not finished.',
-    evidence: ['RESTORING is there, and CURRENT is not'],
+    evidence: ['RESTORING exists, but CURRENT does not'],
     advice: 'If "nokv backup restore" no longer runs, run it again with the same flags.',
     commands: [],
   };
@@ -148,7 +151,7 @@ function crash(survey: WorkdirSurvey): Finding | undefined {
       ...problemLines(survey, 'tail'),
     ],
     advice:
-      'Start your program again. It recovers by itself: there is nothing to repair or delete.',
+      'Start your program again. It recovers automatically: there is nothing to repair or delete.',
     commands: [],
   };
 }
@@ -157,7 +160,7 @@ function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {
   const { compactBytes, collectBytes, totalBytes, role } = survey;
   // The two estimates may count the same segments.
   const bytes = Math.max(compactBytes, collectBytes);
-  // A node keeps old versions on purpose, and drops them by itself.
+  // A cluster node keeps old versions for MVCC reads, and collects them itself.
   if (role !== 'standalone' || bytes < Math.max(RECLAIM_BYTES_MIN, RECLAIM_SHARE_MIN * totalBytes))
     return undefined;
   const isOpen = mayBeOpen(survey);
@@ -175,12 +178,12 @@ function reclaimableSpace(survey: WorkdirSurvey): Finding | undefined {
 
 function orphans(survey: WorkdirSurvey): Finding | undefined {
   const evidence = problemLines(survey, 'orphan');
-  // A writer has such files all the time.
+  // A running writer always has files that are not in the manifest yet.
   if (evidence.length === 0 || mayBeOpen(survey)) return undefined;
   return {
     id: 'orphan-files',
     severity: 'note',
-    summary: `Left-over files take ${formatBytes(survey.orphanBytes)}.`,
+    summary: `Orphaned files take ${formatBytes(survey.orphanBytes)}.`,
     evidence,
     advice: 'Nothing. The next open for writing removes them.',
     commands: [],
@@ -195,7 +198,7 @@ function foreignFiles(survey: WorkdirSurvey): Finding | undefined {
     severity: 'note',
     summary: 'The directory also holds other files.',
     evidence,
-    advice: 'Keep them elsewhere. nokv never touches them, and its backups leave them out.',
+    advice: 'Keep them elsewhere. nokv never touches them, and backups do not include them.',
     commands: [],
   };
 }

@@ -1,4 +1,4 @@
-/** Flags that the commands of clusters share. */
+/** Flags shared by the commands that create or configure a cluster. */
 import { custom, integer, option, string } from '@oclif/core/flags';
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
@@ -7,7 +7,7 @@ import { REGION_BYTES_MIN } from '../../base/limits.js';
 import { keyFormatFlag } from './common-flags.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
 
-/** What commands mean that are given no folder. */
+/** The directory of a local cluster when --home is not given. */
 export const DEFAULT_HOME = './nokv-cluster';
 
 export const homeFlag = string({
@@ -17,7 +17,7 @@ export const homeFlag = string({
   default: DEFAULT_HOME,
 });
 
-/** `--config` of commands that read a topology. */
+/** `--config` for commands that read a topology file. */
 export const configFlag = string({
   description: 'topology file',
   env: 'NOKV_CONFIG',
@@ -32,7 +32,7 @@ export const scopeFlag = option({
   default: 'host' as const,
 });
 
-/** Its value is bytes. */
+/** `--region-size`, in bytes. */
 export const regionSizeFlag = custom<number>({
   description: 'size above which a region is split; requires PD (default 96MiB)',
   env: 'NOKV_REGION_SIZE',
@@ -40,12 +40,15 @@ export const regionSizeFlag = custom<number>({
   parse: (text) => {
     const bytes = parseBytes(text);
     if (bytes >= REGION_BYTES_MIN) return Promise.resolve(bytes);
-    throw new NokvError('NOKV_INVALID', `Regions of ${text} are too small: 1MiB is the least`);
+    throw new NokvError(
+      'NOKV_INVALID',
+      `A region size of ${text} is too small: the minimum is 1MiB`,
+    );
   },
 })();
 
-/** Regions of a new cluster. */
-export const beginningFlags = {
+/** The flags that define the initial regions of a new cluster. */
+export const initialRegionFlags = {
   regions: integer({
     description:
       'initial number of regions; they evenly divide the keys that start with 0-9 or a-z (default 1)',
@@ -55,8 +58,7 @@ export const beginningFlags = {
     exclusive: ['split'],
   }),
   split: string({
-    description:
-      'start key of an additional initial region; repeatable (default none)',
+    description: 'start key of an additional initial region; repeatable (default none)',
     env: 'NOKV_SPLIT',
     helpValue: 'KEY',
     multiple: true,
@@ -67,27 +69,27 @@ export const beginningFlags = {
 
 export const PD_COUNTS = ['1', '3'] as const;
 
-/** Where regions of a new cluster begin, as newTopology takes it. */
-interface Cuts {
+/** The initial regions of a new cluster, in the form that `newTopology` takes. */
+interface InitialRegions {
   readonly regions: number | undefined;
   readonly splitKeys: readonly Uint8Array[] | undefined;
   readonly regionBytes: number | undefined;
 }
 
-/** @throws NokvError NOKV_INVALID for what is no key, or is there twice */
-export function cutsOf(flags: {
+/** Parses the flags for the initial regions. @throws NokvError NOKV_INVALID for a malformed or duplicate split key */
+export function initialRegionsOf(flags: {
   readonly regions: number | undefined;
   readonly split: readonly string[] | undefined;
   readonly 'region-size': number | undefined;
   readonly 'key-format': KeyFormat;
-}): Cuts {
+}): InitialRegions {
   const splitKeys = flags.split?.map((text) => parseBound(text, flags['key-format']));
   const names = splitKeys?.map(readableKey) ?? [];
   const twice = names.find((name, i) => names.indexOf(name) < i);
   if (twice === undefined) {
     return { regions: flags.regions, splitKeys, regionBytes: flags['region-size'] };
   }
-  throw new NokvError('NOKV_INVALID', `Cannot begin two regions with "${twice}"`, {
+  throw new NokvError('NOKV_INVALID', `Duplicate split key "${twice}"`, {
     hint: 'Give each key of --split once',
   });
 }

@@ -1,7 +1,4 @@
-/**
- * Flags that commands share. Every flag of every command has a NOKV_* environment name, and says its
- * unit and default in its description (a test reads the manifest).
- */
+/** Flags that many commands share. Every flag has a description and a NOKV_* variable; a test checks this in the manifest. */
 import { boolean, custom, integer, option, string } from '@oclif/core/flags';
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
@@ -17,7 +14,7 @@ export const workdirFlag = string({
   required: true,
 });
 
-/** `--workdir DIR` of commands that also take a file, or an address. */
+/** `--workdir DIR` for commands that also accept a file or an address. */
 export const optionalWorkdirFlag = string({
   char: 'w',
   description: 'database directory',
@@ -25,7 +22,7 @@ export const optionalWorkdirFlag = string({
   helpValue: 'DIR',
 });
 
-/** `--expvar` of commands that also take a cluster. */
+/** `--expvar` for commands that also accept a cluster. */
 export const expvarFlag = string({
   description: 'metrics address of a running process (default none)',
   env: 'NOKV_EXPVAR',
@@ -34,7 +31,7 @@ export const expvarFlag = string({
 
 const CLUSTER = 'CLUSTER';
 
-/** `--cluster`, in the place of `--workdir`, and what its nodes may ask for. */
+/** `--cluster` and the credentials that its nodes may require. */
 export const clusterFlags = {
   cluster: string({
     description: 'addresses of one or more nodes of a running cluster',
@@ -77,7 +74,7 @@ export const clusterFlags = {
   }),
 };
 
-/** Where the commands of rows find them: what they give to server/open-rows.ts. */
+/** The flags of commands that work on either a workdir or a cluster. target.ts ensures that exactly one is set. */
 export const targetFlags = { workdir: optionalWorkdirFlag, ...clusterFlags };
 
 /** `--ratio`: the share of garbage at which a value-log segment is collected. */
@@ -97,7 +94,7 @@ export const keyFormatFlag = option({
   default: 'auto' as const,
 });
 
-/** `--value-format`: the same for values. */
+/** `--value-format`: how values are read from the arguments and printed. */
 export const valueFormatFlag = option({
   description: 'encoding of values in arguments and output',
   env: 'NOKV_VALUE_FORMAT',
@@ -105,7 +102,6 @@ export const valueFormatFlag = option({
   default: 'auto' as const,
 });
 
-/** `--column-family`. */
 export const columnFamilyFlag = option({
   description: 'column family',
   env: 'NOKV_COLUMN_FAMILY',
@@ -113,57 +109,58 @@ export const columnFamilyFlag = option({
   default: 'default' as const,
 });
 
-/** `--options FILE` of commands that open a workdir for writing. */
+/** `--options FILE` for commands that open a workdir for writing. */
 export const optionsFlag = string({
   description: 'TOML file with database options (default none)',
   env: 'NOKV_OPTIONS',
   helpValue: 'FILE',
 });
 
-/** `--among-files` of commands that may begin a database. */
+/** `--among-files` for commands that may create a database. */
 export const amongFilesFlag = boolean({
   description: 'allow creating a database in a directory that holds other files',
   env: 'NOKV_AMONG_FILES',
   default: false,
 });
 
-/** `--keep-doubtful` of commands that read damaged workdirs. */
+/** `--keep-doubtful` for commands that read corrupt workdirs. */
 export const keepDoubtfulFlag = boolean({
   description: 'keep rows that a lost block may have overwritten or deleted',
   env: 'NOKV_KEEP_DOUBTFUL',
   default: false,
 });
 
-/** `--durability`: when a write counts as done. Wins over the file of options. */
+/** `--durability`: when a write is acknowledged. It overrides the options file. */
 export const durabilityFlag = option({
-  description: 'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
+  description:
+    'what an acknowledged write survives: os, a process crash; disk, a power loss (default os)',
   env: 'NOKV_DURABILITY',
   options: ['os', 'disk'] as const,
 });
 
-/** What the flag adds to the options of an opening: nothing when it was not given. */
+/** Converts `--durability` to open options. Without the flag the result is empty, so the options file applies. */
 export function durabilityOption(durability: 'os' | 'disk' | undefined): {
   durability?: 'os' | 'disk';
 } {
   return durability === undefined ? {} : { durability };
 }
 
-/** A size flag: "64MiB"; its value is bytes. */
+/** A flag that parses a size such as "64MiB" into bytes. */
 export const bytesFlag = custom<number>({
   helpValue: 'SIZE',
   parse: (text) => Promise.resolve(parseBytes(text)),
   defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, formatBytes)),
 });
 
-/** A duration flag: "250ms"; its value is milliseconds. */
+/** A flag that parses a duration such as "250ms" into milliseconds. */
 export const durationFlag = custom<number>({
   helpValue: 'DURATION',
   parse: (text) => Promise.resolve(parseDuration(text)),
   defaultHelp: ({ options }) => Promise.resolve(defaultText(options.default, formatDuration)),
 });
 
-/** Of the commands that change the members of a region. */
-export const memberFlags = {
+/** The flags of the `regions` commands that add or remove a replica. */
+export const confChangeFlags = {
   store: integer({ description: 'id of the store', env: 'NOKV_STORE', required: true, min: 1 }),
   region: integer({ description: 'id of the region', env: 'NOKV_REGION', default: 1, min: 1 }),
   wait: durationFlag({
@@ -188,7 +185,7 @@ function parseShare(text: string): number {
   const share = Number(text);
   if (text.trim() !== '' && share > 0 && share < 1) return share;
   throw new NokvError('NOKV_INVALID', `Cannot read share "${text}": write it like 0.5`, {
-    hint: 'It is between 0 and 1, both excluded',
+    hint: 'The value must be greater than 0 and less than 1',
   });
 }
 

@@ -1,4 +1,7 @@
-/** Flags that the commands of a migration share. */
+/**
+ * Flags shared by the `migrate` commands. Their `--cluster` goes together with `--workdir`, and has its own variable, so that an
+ * exported NOKV_CLUSTER does not change what they do.
+ */
 import { integer, string } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from './common-flags.js';
 
@@ -10,7 +13,7 @@ const {
   'tls-key': key,
 } = clusterFlags;
 
-/** What a node may ask for. */
+/** The credentials that a node may require. */
 export const credentialFlags = {
   secret,
   'secret-file': secretFile,
@@ -19,7 +22,7 @@ export const credentialFlags = {
   'tls-key': key,
 };
 
-/** Of the commands that look at a workdir and at a node of it. */
+/** The flags of `migrate status` and `migrate report`. */
 export const statusFlags = {
   cluster: string({
     aliases: ['addr'],
@@ -42,8 +45,8 @@ export const statusFlags = {
   ...credentialFlags,
 };
 
-/** Of the commands that change who has a replica. */
-export const membersFlags = {
+/** The flags of the commands that add or remove a replica, or transfer leadership. */
+export const replicaChangeFlags = {
   cluster: string({
     aliases: ['addr'],
     description: 'address of a node of the cluster',
@@ -71,15 +74,19 @@ export const membersFlags = {
   ...credentialFlags,
 };
 
-/** Which replica: by store, or by its own id. */
-export const memberFlags = {
+/** The flags that select a replica, either by store id or by peer id. */
+export const replicaFlags = {
   store: integer({
     description: 'id of the store that holds the replica',
     env: 'NOKV_STORE',
     min: 1,
     exactlyOne: ['store', 'peer'],
   }),
-  peer: integer({ description: 'peer id of the replica, instead of --store', env: 'NOKV_PEER_ID', min: 1 }),
+  peer: integer({
+    description: 'peer id of the replica, instead of --store',
+    env: 'NOKV_PEER_ID',
+    min: 1,
+  }),
   'target-addr': string({
     description: "ignored, and accepted for compatibility; the nodes know each other's addresses",
     env: 'NOKV_TARGET_ADDR',

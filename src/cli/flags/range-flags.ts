@@ -1,4 +1,4 @@
-/** The flags that choose a range of keys, for `scan` and `export`, and what they mean to the library. */
+/** The flags that select a key range, and their conversion to scan options. */
 import { integer, string } from '@oclif/core/flags';
 import { columnFamilyFlag, keyFormatFlag } from './common-flags.js';
 import { parseBound, parseKey, parseText, type KeyFormat } from '../format/key-format.js';
@@ -8,9 +8,19 @@ export const rangeFlags = {
     description: 'only keys with this prefix (default: all)',
     env: 'NOKV_KEY_PREFIX',
   }),
-  from: string({ description: 'start of the key range, inclusive (default: the first key)', env: 'NOKV_FROM_KEY' }),
-  to: string({ description: 'end of the key range, exclusive (default: no end)', env: 'NOKV_TO_KEY' }),
-  limit: integer({ description: 'maximum number of rows (default: all)', env: 'NOKV_ROW_LIMIT', min: 0 }),
+  from: string({
+    description: 'start of the key range, inclusive (default: the first key)',
+    env: 'NOKV_FROM_KEY',
+  }),
+  to: string({
+    description: 'end of the key range, exclusive (default: no end)',
+    env: 'NOKV_TO_KEY',
+  }),
+  limit: integer({
+    description: 'maximum number of rows (default: all)',
+    env: 'NOKV_ROW_LIMIT',
+    min: 0,
+  }),
   'key-format': keyFormatFlag(),
   'column-family': columnFamilyFlag(),
 };
@@ -24,7 +34,7 @@ interface RangeFlagValues {
   readonly 'column-family': 'default' | 'lock' | 'write';
 }
 
-/** A part of ScanOptions. */
+/** The subset of ScanOptions that the flags can express. */
 export interface KeyRange {
   readonly prefix?: Uint8Array;
   readonly gte?: Uint8Array;
@@ -33,7 +43,7 @@ export interface KeyRange {
   readonly columnFamily: 'default' | 'lock' | 'write';
 }
 
-/** @throws NokvError NOKV_INVALID for a key that is not of the format. */
+/** @throws NokvError NOKV_INVALID for a key that does not match --key-format */
 export function keyRangeOf(flags: RangeFlagValues): KeyRange {
   const { prefix, from, to, limit } = flags;
   const format = flags['key-format'];

@@ -1,8 +1,8 @@
-/** Flags of the commands that run a node of a cluster: who may connect, and who the others are. */
+/** Flags shared by `serve` and `pd`: access control, the Raft tick, and the addresses of the other nodes. */
 import { boolean, integer, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 
-const SAFETY = 'WHO MAY CONNECT';
+const ACCESS = 'ACCESS CONTROL';
 
 export const accessFlags = {
   secret: string({
@@ -10,38 +10,39 @@ export const accessFlags = {
       'shared secret that clients and nodes must know (default none); other users can see arguments, so prefer --secret-file',
     env: 'NOKV_SECRET',
     helpValue: 'TEXT',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
     noCacheDefault: true,
   }),
   'secret-file': string({
     description: 'file that holds the shared secret, instead of --secret (default none)',
     env: 'NOKV_SECRET_FILE',
     helpValue: 'FILE',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
   }),
   'tls-cert': string({
     description: 'TLS certificate of this node, PEM (default none)',
     env: 'NOKV_TLS_CERT',
     helpValue: 'FILE',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
   }),
   'tls-key': string({
     description: 'private key of the certificate, PEM (default none)',
     env: 'NOKV_TLS_KEY',
     helpValue: 'FILE',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
   }),
   'tls-ca': string({
-    description: 'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
+    description:
+      'require clients and nodes to present a certificate signed by this CA, PEM (default none)',
     env: 'NOKV_TLS_CA',
     helpValue: 'FILE',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
   }),
   'let-everybody-in': boolean({
     description:
       'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
     env: 'NOKV_LET_EVERYBODY_IN',
-    helpGroup: SAFETY,
+    helpGroup: ACCESS,
     default: false,
   }),
 };
@@ -49,7 +50,7 @@ export const accessFlags = {
 export const tickFlag = integer({
   description:
     'Raft tick in milliseconds, the same on all nodes; a leader sends heartbeats every 2 ticks, and elections start after 6 to ' +
-'12',
+    '12',
   env: 'NOKV_TICK_MS',
   default: 100,
   min: 5,
@@ -57,8 +58,8 @@ export const tickFlag = integer({
 });
 
 /**
- * Addresses by id: the own one first, then those of `--peer ID=HOST:PORT`. `noun`: what they are.
- * @throws NokvError NOKV_INVALID for what is no such text, or is there twice
+ * Returns the addresses by id: this node's first, then those of `--peer ID=HOST:PORT`. `noun` names the nodes in error messages.
+ * @throws NokvError NOKV_INVALID for a malformed peer, or a duplicate id or address
  */
 export function withPeers(
   own: { readonly id: number; readonly address: string },
@@ -68,10 +69,10 @@ export function withPeers(
   const all = [[own.id, own.address] as const, ...peers.map(peerOf)];
   const addresses = new Map(all);
   if (addresses.size < all.length) {
-    throw new NokvError('NOKV_INVALID', `Cannot serve: two ${noun} have one id`);
+    throw new NokvError('NOKV_INVALID', `Cannot serve: two ${noun} have the same id`);
   }
   if (new Set(addresses.values()).size < all.length) {
-    throw new NokvError('NOKV_INVALID', `Cannot serve: two ${noun} have one address`);
+    throw new NokvError('NOKV_INVALID', `Cannot serve: two ${noun} have the same address`);
   }
   return addresses;
 }

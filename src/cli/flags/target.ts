@@ -1,10 +1,10 @@
 /**
- * Commands that work on a workdir or on a cluster take one of the two. A flag wins over the environment variable of the
- * other one; two flags, or two variables, are refused.
+ * Decides whether a command works on a workdir, a cluster or a third kind of target. A flag overrides the variable of another
+ * target. Giving both --workdir and --cluster, or both of their variables, is an error.
  */
 import { NokvError } from '../../base/errors.js';
 
-/** What oclif's parser gives. */
+/** The part of oclif's parse result that this module uses. */
 interface Parsed {
   readonly flags: Record<string, unknown>;
   readonly raw: readonly { readonly type: string; readonly flag?: string }[];
@@ -14,15 +14,16 @@ interface Parsed {
 }
 
 /**
- * Leaves one of the places. `known`: the flags of the command. `other`: a flag that names another place; '': there is none.
- * @throws NokvError NOKV_INVALID
+ * Clears all target flags in `parsed` except the selected one. `known` holds the command's flag definitions. `other` names the
+ * flag of a third kind of target, or is empty.
+ * @throws NokvError NOKV_INVALID if there is no target or more than one
  */
 export function selectTarget(parsed: Parsed, known: object, other = ''): void {
   const { flags, raw, metadata } = parsed;
-  if (other === 'expvar') refuseSecondPlace(parsed);
-  if (!('cluster' in known) || isElsewhere(parsed, other)) return;
+  if (other === 'expvar') rejectSecondTarget(parsed);
+  if (!('cluster' in known) || selectOtherTarget(parsed, other)) return;
   const [hasWorkdir, hasCluster] = [flags['workdir'] !== undefined, flags['cluster'] !== undefined];
-  if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingProcess(known);
+  if (!hasWorkdir && !hasCluster && other === 'expvar') throw missingTargetError(known);
   if (!hasCluster && !('workdir' in known)) {
     throw new NokvError('NOKV_INVALID', 'Missing required flag cluster', {
       hint: 'Give --cluster HOST:PORT, or set NOKV_CLUSTER',
@@ -43,8 +44,8 @@ export function selectTarget(parsed: Parsed, known: object, other = ''): void {
   flags[given[0] === 'workdir' ? 'cluster' : 'workdir'] = undefined;
 }
 
-/** A report on the process alone must not pass for one on the workdir or the cluster, too. */
-function refuseSecondPlace({ raw }: Parsed): void {
+/** Rejects two target flags. Otherwise a report on the process alone could be mistaken for one that also covers the other target. */
+function rejectSecondTarget({ raw }: Parsed): void {
   const given = ['workdir', 'cluster', 'expvar'].filter((name) =>
     raw.some(({ flag }) => flag === name),
   );
@@ -54,16 +55,19 @@ function refuseSecondPlace({ raw }: Parsed): void {
   });
 }
 
-/** Of commands that also look at a running process. */
-function missingProcess(known: object): NokvError {
+/** The error for a missing target, for commands that also accept --expvar. */
+function missingTargetError(known: object): NokvError {
   const workdir = 'workdir' in known ? '--workdir DIR, ' : '';
-  return new NokvError('NOKV_INVALID', 'Missing what to look at', {
+  return new NokvError('NOKV_INVALID', 'Missing a target', {
     hint: `Give ${workdir}--cluster HOST:PORT, or --expvar with the metrics address of a process`,
   });
 }
 
-/** The other place is taken unless only a variable names it, and a flag one of these two. */
-function isElsewhere({ flags, raw }: Parsed, other: string): boolean {
+/**
+ * Selects the `other` target if it is set, and returns true if it did. An explicit --workdir or --cluster overrides an `other`
+ * target that comes only from a variable.
+ */
+function selectOtherTarget({ flags, raw }: Parsed, other: string): boolean {
   if (flags[other] === undefined) return false;
   const isGiven = (name: string): boolean => raw.some(({ flag }) => flag === name);
   const isOther = isGiven(other) || !(isGiven('workdir') || isGiven('cluster'));

@@ -1,13 +1,13 @@
-/** A moment as people write it: a date, milliseconds since 1970, or how long from now. */
+/** Flags that take a time: an ISO date, milliseconds since 1970, or an offset from now. */
 import { custom } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
 import { parseDuration } from '../format/units.js';
 
-/** Without a zone a time would be another one on every machine. */
+/** A time of day must have a zone. Otherwise its meaning would depend on the machine. */
 const ISO = /^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d))?$/;
 
 /**
- * Wall milliseconds of "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago).
+ * Parses "2026-12-24T18:00Z", "1798135200000", "1h" (in an hour) or "-10m" (ten minutes ago) into milliseconds since 1970.
  * @throws NokvError NOKV_INVALID
  */
 export function parseTime(text: string, nowMs: number): number {
@@ -31,21 +31,21 @@ function durationIn(text: string): number {
 function invalid(text: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot read time "${text}"`, {
     details: { text },
-    hint: 'Write it like 2026-12-24T18:00Z, as milliseconds since 1970, or from now on: 1h, -10m',
+    hint: 'Write it like 2026-12-24T18:00Z, as milliseconds since 1970, or as an offset from now: 1h, -10m',
   });
 }
 
-/** Its value is wall milliseconds. */
+/** A flag that parses a time into milliseconds since 1970. */
 export const timeFlag = custom<number>({
   helpValue: 'TIME',
   parse: (text) => Promise.resolve(parseTime(text, Date.now())),
 });
 
-/** `--as-of` of the commands that read rows of a cluster. */
-export const pastFlag = custom<number>({
+/** `--as-of` for the commands that read rows from a cluster. */
+export const readTimeFlag = custom<number>({
   description:
     'with --cluster, read the snapshot at this time, up to ten minutes ago: -5m, a date, or milliseconds since 1970 (default: ' +
-'now)',
+    'now)',
   env: 'NOKV_READ_AS_OF',
   helpValue: 'TIME',
   parse: (text) => Promise.resolve(parseTime(text, Date.now())),

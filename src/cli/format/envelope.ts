@@ -1,14 +1,14 @@
-/** What every JSON document says of itself, and what flags ask for where no command has parsed them. */
+/** The schema version of the JSON envelope, and the detection of --json in code that runs before flags are parsed. */
 import { parseBoolean } from '../../base/boolean-text.js';
 
-/** Grows when the shape of any `data` or of the envelope changes. */
+/** Increase it when the shape of the envelope or of any `data` changes. */
 export const JSON_SCHEMA = 1;
 
 /** Flags that every command has. They take no value. */
 export const GLOBAL_FLAGS: ReadonlySet<string> = new Set(['--json', '--quiet', '--no-color']);
 
-/** By --json, as by its variable. */
-export function isJsonAsked(argv: readonly string[]): boolean {
+/** True if --json or its variable requests JSON output. */
+export function isJsonRequested(argv: readonly string[]): boolean {
   return argv.includes('--json') || isTruthy(process.env['NOKV_JSON']);
 }
 

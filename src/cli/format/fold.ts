@@ -1,11 +1,11 @@
-/** Lines that fit a terminal of the usual width. */
+/** Word wrapping for terminal output. */
 
-/** Characters in a line. */
+/** The default line width, in characters. */
 export const LINE_WIDTH = 80;
 
 /**
- * The text in lines of at most `width` characters, cut at spaces; those behind the first begin with `indent` spaces. A word that is
- * longer stays whole: a key is copied and searched for.
+ * Wraps `text` at spaces into lines of at most `width` characters. Continuation lines start with `indent` spaces. A longer word
+ * is not broken, because it may be a key that the user copies or searches for.
  */
 export function fold(text: string, width = LINE_WIDTH, indent = 0): string[] {
   const lines: string[] = [];

@@ -1,11 +1,14 @@
-/** How much one JSON document can hold: it is one string, and a string has an end. */
+/** Limits the data in one JSON document, which must fit into one JavaScript string. */
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 
-/** More may be longer than a string can be: base64, and text with two characters for one. */
+/**
+ * Above this size the document may exceed V8's string limit: it holds the bytes as base64, and as text whose escapes can double
+ * it.
+ */
 const JSON_BYTES_MAX = 128 * MIB;
 
-/** `bytes`: of the keys and values that the document is to hold. @throws NokvError NOKV_INVALID when they are too many */
+/** `bytes` is the total size of the keys and values in the document. @throws NokvError NOKV_INVALID if it exceeds the limit */
 export function checkJsonBytes(bytes: number, hint: string): void {
   if (bytes <= JSON_BYTES_MAX) return;
   throw new NokvError('NOKV_INVALID', 'Cannot print value as JSON: it is too large', {

@@ -1,15 +1,15 @@
 /**
- * Keys and values as text, both ways. Control bytes never reach a terminal raw: a key could move the
- * cursor, or change the title of the window.
+ * Converts keys and values to and from text. Control bytes never reach a terminal unescaped, because a key could otherwise move
+ * the cursor or change the window title.
  *
- * As input, no text has U+FFFD: what stood there is not known any more.
- *
- *   auto     printable UTF-8 as it is, anything else escaped; as input, the text itself. In keys a backslash is doubled:
- *            what is printed of a key is one key only, and is read back as `escaped`
- *   utf8     the text; on a terminal its control characters are escaped
- *   hex      two digits a byte
+ *   auto     printable UTF-8 unchanged, anything else escaped; input is taken literally. In keys a backslash is doubled,
+ *            so that the output is unambiguous and can be read back as `escaped`
+ *   utf8     text; control characters are escaped on a terminal
+ *   hex      two digits per byte
  *   base64   with padding
  *   escaped  printable ASCII, \n \r \t \0 \\ and \xNN
+ *
+ * Input that contains U+FFFD is rejected, because the original bytes are lost.
  */
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from '../../base/errors.js';
@@ -25,19 +25,19 @@ import { KEY_BYTES_MAX } from '../../base/limits.js';
 export const KEY_FORMATS = ['auto', 'utf8', 'hex', 'base64', 'escaped'] as const;
 export type KeyFormat = (typeof KEY_FORMATS)[number];
 
-/** What a decoder of UTF-8 puts in the place of bytes that are none. */
+/** The character that a UTF-8 decoder substitutes for invalid bytes. */
 const REPLACEMENT = '\uFFFD';
-/** Bytes that become one piece of text: a multiple of three, for base64. */
+/** The number of bytes per piece of text. It is a multiple of three, so that base64 pieces can be concatenated. */
 const PIECE_BYTES = 48 * 1024;
 
-/** Text of a value; formatKey is for keys. `isTerminal`: whether it goes to one, and not into a file or a pipe. */
+/** Formats a value; use formatKey for keys. `isTerminal` is true if the text goes to a terminal rather than a file or a pipe. */
 export function formatText(bytes: Uint8Array, format: KeyFormat, isTerminal: boolean): string {
   let text = '';
   for (const piece of formatPieces(bytes, format, isTerminal)) text += piece;
   return text;
 }
 
-/** The same in pieces: the text of a large value may be longer than a string can be. */
+/** Like formatText, but yields pieces, because the text of a large value may exceed the maximum length of a string. */
 export function* formatPieces(
   bytes: Uint8Array,
   format: KeyFormat,
@@ -59,7 +59,7 @@ export function* formatPieces(
   }
 }
 
-/** Text of a key: formatText, and no two keys look alike in `auto`. */
+/** Formats a key. Unlike formatText, `auto` never prints two different keys alike. */
 export function formatKey(bytes: Uint8Array, format: KeyFormat, isTerminal: boolean): string {
   return format === 'auto' ? readableKey(bytes) : formatText(bytes, format, isTerminal);
 }
@@ -73,10 +73,10 @@ export interface ShownRange {
   readonly is_open_ended?: true;
 }
 
-/** Stands for the end of a column family. */
+/** The text for an upper bound at the end of a column family. */
 export const OPEN_END = '(end)';
 
-/** "a .. k"; "default:k .. system:a" when it reaches from one column family into another. */
+/** Formats a range as "a .. k", or as "default:k .. system:a" if it spans column families. */
 export function formatRange(range: ShownRange, format: KeyFormat, isTerminal: boolean): string {
   const family = (name: string | undefined): string => (name === undefined ? '' : `${name}:`);
   const lower = family(range.lower_family) + formatKey(range.lower, format, isTerminal);
@@ -84,7 +84,7 @@ export function formatRange(range: ShownRange, format: KeyFormat, isTerminal: bo
   return `${lower} .. ${family(range.upper_family)}${upper}`;
 }
 
-/** A key a user means: parseText within the bounds of a key. @throws NokvError NOKV_INVALID. */
+/** Parses a key that the user typed. @throws NokvError NOKV_INVALID if it is malformed or too long */
 export function parseKey(text: string, format: KeyFormat): Uint8Array {
   const key = parseText(text, format);
   if (key.length <= KEY_BYTES_MAX) return key;
@@ -93,16 +93,16 @@ export function parseKey(text: string, format: KeyFormat): Uint8Array {
   });
 }
 
-/** As `parseKey`, of a bound or beginning that leaves something out: an empty one is a variable that was forgotten. */
+/** Parses a range bound or a prefix. An empty one is rejected, because it usually comes from an unset shell variable. */
 export function parseBound(text: string, format: KeyFormat): Uint8Array {
   const key = parseKey(text, format);
   if (key.length > 0) return key;
   throw new NokvError('NOKV_INVALID', 'Cannot use key: it is empty', {
-    hint: 'Here it needs at least one byte; leave the flag out when all keys are meant',
+    hint: 'Give at least one byte, or omit the flag to select all keys',
   });
 }
 
-/** The bytes a user means. @throws NokvError NOKV_INVALID when the text is not of that format. */
+/** Parses text that the user typed into bytes. @throws NokvError NOKV_INVALID if the text does not match the format */
 export function parseText(text: string, format: KeyFormat): Uint8Array {
   switch (format) {
     case 'auto':
@@ -114,7 +114,7 @@ export function parseText(text: string, format: KeyFormat): Uint8Array {
       return new Uint8Array(Buffer.from(text, 'hex'));
     case 'base64': {
       const bytes = Buffer.from(text, 'base64');
-      // Node's decoder skips what it does not know; the way back shows it.
+      // Node's decoder skips invalid characters, so encode the bytes again to detect them.
       if (bytes.toString('base64') !== text) throw malformed(text, format);
       return new Uint8Array(bytes);
     }
@@ -128,19 +128,15 @@ export function parseText(text: string, format: KeyFormat): Uint8Array {
 }
 
 /**
- * Arguments reach a process of Node as text: of bytes that are no UTF-8, only U+FFFD is left, the same for all of them.
- * @throws NokvError NOKV_INVALID when there is one
+ * Node decodes arguments as UTF-8 and replaces invalid bytes with U+FFFD, so different inputs would become the same key.
+ * @throws NokvError NOKV_INVALID if the text contains U+FFFD
  */
 function checkDecoded(text: string): void {
   if (!text.includes(REPLACEMENT)) return;
-  throw new NokvError(
-    'NOKV_INVALID',
-    `Cannot use "${text}": it has bytes that are no UTF-8, or U+FFFD`,
-    {
-      hint: 'Give its bytes by --key-format hex, or --value-format hex',
-      details: { text },
-    },
-  );
+  throw new NokvError('NOKV_INVALID', `Cannot use "${text}": it contains invalid UTF-8 or U+FFFD`, {
+    hint: 'Give the bytes with --key-format hex or --value-format hex',
+    details: { text },
+  });
 }
 
 function* slices(bytes: Uint8Array): Generator<Uint8Array, void, void> {
@@ -151,7 +147,7 @@ function* escapedPieces(bytes: Uint8Array): Generator<string, void, void> {
   for (const piece of slices(bytes)) yield escapeBytes(piece);
 }
 
-/** No piece ends within a character. What is no UTF-8 becomes U+FFFD. */
+/** Decodes UTF-8 in pieces that never split a character. Invalid bytes become U+FFFD. */
 function* decodedPieces(bytes: Uint8Array): Generator<string, void, void> {
   const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
   for (const piece of slices(bytes)) yield decoder.decode(piece, { stream: true });

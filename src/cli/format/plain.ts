@@ -1,11 +1,11 @@
 /**
- * Plain data for JSON: what JSON.stringify alone would refuse, lose or misprint. Bytes become base64,
- * with a sibling `NAME_utf8` when they are printable text; bigints become strings; a Map with
- * string keys becomes an object, any other a list of pairs; a Set becomes a list.
+ * Converts values that JSON.stringify would reject or mangle. Bytes become base64, with a sibling field `NAME_utf8` if they are
+ * printable text. A bigint becomes a string and a Set a list. A Map becomes an object if its keys are strings, and a list of
+ * pairs otherwise.
  */
 import { printableText } from '../../base/escaped-text.js';
 
-/** A copy of `value` that JSON.stringify prints without loss. Requires no cycles. */
+/** Returns a copy of `value` that JSON.stringify prints without loss. `value` must have no cycles. */
 export function toPlain(value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString();
   if (typeof value !== 'object' || value === null) return value;
@@ -34,7 +34,7 @@ function plainObject(entries: Iterable<[string, unknown]>): Record<string, unkno
   return plain;
 }
 
-/** With padding. */
+/** Encodes bytes as base64 with padding. */
 export function base64Of(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('base64');
 }

@@ -1,10 +1,10 @@
-/** Where a region begins or ends, in a table. */
+/** Formats the start or end key of a region for a table cell. */
 import { formatKey, type KeyFormat } from './key-format.js';
 import { shortened } from './table.js';
 
 const WIDTH_MAX = 32;
 
-/** undefined: no bound. */
+/** An undefined key means that the region is unbounded on that side. */
 export function regionBound(key: Uint8Array | undefined, format: KeyFormat = 'auto'): string {
   return key === undefined ? '-' : shortened(formatKey(key, format, true), WIDTH_MAX);
 }

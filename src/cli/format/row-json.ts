@@ -1,17 +1,17 @@
 /**
- * A row as `scan --json` prints it: bytes as everywhere (plain.ts), and once more under the names that `nokv import` reads them
- * by. When it expires is there only of a row that does.
+ * Formats a row for `scan --json`. Key and value appear twice: in the usual form (plain.ts), and under the field names that `nokv
+ * import` reads. Only a row that expires has `expires_at`.
  */
 import { base64Of, toPlain } from './plain.js';
 
 interface ShownRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Wall milliseconds; 0: never. */
+  /** Milliseconds since 1970, or 0 if the row never expires. */
   readonly expiresAt: number;
 }
 
-/** Pieces of one line: a large value makes it longer than a string can be. */
+/** Yields one line in pieces, because a large value may exceed the maximum length of a string. */
 export function* jsonRowPieces(
   { key, value, expiresAt }: ShownRow,
   isKeyOnly: boolean,

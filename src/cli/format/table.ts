@@ -1,23 +1,23 @@
 /**
- * Tables without borders, numbers to the right, text in the last column folded to the width of a line. The table library grows
- * faster than linearly, so that a long table is streamed with the widths of its first rows instead, and not folded.
+ * Borderless tables. Text in the last column is wrapped to the line width. The table library takes more than linear time, so a
+ * long table is streamed instead, with the column widths of its first rows and without wrapping.
  */
 import { harmlessCell } from '../../base/harmless-text.js';
 import { fold, LINE_WIDTH } from './fold.js';
 
 export interface Column {
   readonly name: string;
-  /** Numbers stand right. Default left. */
+  /** Use 'right' for numbers. The default is 'left'. */
   readonly align?: 'left' | 'right';
 }
 
 export type Row = readonly (string | number)[];
 
-/** Rows laid out as one table; more than that are streamed. */
+/** A table with more rows than this is streamed. */
 export const TABLE_ROWS_MAX = 500;
 
 const GAP = '  ';
-/** A column of text is not folded to less. */
+/** The last column is not wrapped to fewer characters than this. */
 const TEXT_WIDTH_MIN = 16;
 const NO_BORDER = {
   top: '',
@@ -37,12 +37,12 @@ const NO_BORDER = {
   middle: GAP,
 };
 
-/** The text in at most `width` characters: the end of a longer one is left out. */
+/** Truncates `text` to `width` characters, ending in "..." if it was longer. */
 export function shortened(text: string, width: number): string {
   return text.length <= width ? text : `${text.slice(0, width - 3)}...`;
 }
 
-/** The lines of a table, head first, without line ends. Rows are taken from `rows` as lines are taken. */
+/** Yields the lines of a table, header first and without newlines. `rows` is consumed lazily. */
 export async function* tableLines(
   columns: readonly Column[],
   rows: Iterable<Row> | AsyncIterable<Row>,
@@ -74,14 +74,14 @@ async function* laidOutLines(
     colAligns: columns.map((column) => column.align ?? 'left'),
     style: { head: [], border: [], 'padding-left': 0, 'padding-right': 0 },
   });
-  const left = widthLeft(columns, rows);
+  const left = lastColumnWidth(columns, rows);
   for (const row of rows)
     table.push(row.map((cell, i) => cellText(cell, i === columns.length - 1, left)));
   for (const line of table.toString().split('\n')) yield line.trimEnd();
 }
 
-/** For the last column; undefined when it holds numbers, or the others leave too little. */
-function widthLeft(columns: readonly Column[], rows: readonly Row[]): number | undefined {
+/** Returns the width available to the last column, or undefined if that column is numeric or too narrow to wrap. */
+function lastColumnWidth(columns: readonly Column[], rows: readonly Row[]): number | undefined {
   if (columns.at(-1)?.align === 'right') return undefined;
   const others = widthsOf(columns, rows).slice(0, -1);
   const left = others.reduce((sum, width) => sum - width - GAP.length, LINE_WIDTH);

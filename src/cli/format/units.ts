@@ -1,6 +1,6 @@
 /**
- * Numbers as people read and write them: sizes with IEC units, durations, times, counts. Parsers (parseBytes is in
- * base/byte-size.ts) accept what the formatters print, and throw NOKV_INVALID with an example.
+ * Formats sizes (in IEC units), durations, times and counts for people, and parses durations. The size parser is in
+ * base/byte-size.ts.
  */
 import { splitNumber } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
@@ -16,10 +16,10 @@ const MS_OF_UNIT: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** The last time that a Date can be: in the year 275760. */
+/** The largest time that a Date can hold, in the year 275760. */
 const TIME_MS_MAX = 8.64e15;
 
-/** "512 B", "72.0 MiB", "240 MiB": one decimal below 100. */
+/** Formats a size as "512 B", "72.0 MiB" or "240 MiB", with one decimal below 100. */
 export function formatBytes(bytes: number): string {
   let value = bytes;
   let unit = 0;
@@ -32,14 +32,14 @@ export function formatBytes(bytes: number): string {
   return `${value.toFixed(digits)} ${BYTE_UNITS[unit] ?? ''}`;
 }
 
-/** "88,213". */
+/** Formats a number with thousands separators: "88,213". */
 export function formatCount(count: number): string {
   const [whole = '', fraction] = String(count).split('.');
   const grouped = whole.replace(/\B(?=(\d{3})+$)/g, ',');
   return fraction === undefined ? grouped : `${grouped}.${fraction}`;
 }
 
-/** "1 table", "1,204 entries". `many` defaults to `one` with an s. */
+/** Formats a count with its noun: "1 table", "1,204 entries". */
 export function formatCountOf(count: number, one: string, many = `${one}s`): string {
   return `${formatCount(count)} ${count === 1 ? one : many}`;
 }
@@ -58,17 +58,17 @@ export function formatDuration(ms: number): string {
   return `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** Milliseconds of the epoch as "2026-11-29T07:34:28.000Z"; the number itself where no date goes that far. */
+/** Formats milliseconds since 1970 as "2026-11-29T07:34:28.000Z", or as a plain number if a Date cannot hold them. */
 export function formatTime(ms: number): string {
   return Math.abs(ms) <= TIME_MS_MAX ? new Date(ms).toISOString() : String(ms);
 }
 
-/** `part` of `whole` as "31%"; "-" when there is no whole. */
+/** Formats `part` of `whole` as "31%", or as "-" if `whole` is 0. */
 export function formatPercent(part: number, whole: number): string {
   return whole === 0 ? '-' : `${((100 * part) / whole).toFixed(0)}%`;
 }
 
-/** Milliseconds from "250ms", "1.5s", "10m". @throws NokvError NOKV_INVALID. */
+/** Parses "250ms", "1.5s" or "10m" into milliseconds. @throws NokvError NOKV_INVALID */
 export function parseDuration(text: string): number {
   const { value, unit } = splitNumber(text) ?? {};
   const factor = value === 0 && unit === '' ? 1 : MS_OF_UNIT[unit ?? '?'];

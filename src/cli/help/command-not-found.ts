@@ -1,13 +1,13 @@
 /**
- * What happens at an unknown command: on a terminal oclif's plugin asks whether the nearest one was
- * meant; elsewhere the nearest one is named, and nothing waits for an answer. Status 127 either way. A flag in the
- * place of a command, and arguments of one that takes none, are wrong usage.
+ * Handles an unknown command, with status 127. On a terminal, oclif's plugin offers to run the closest command. Elsewhere the
+ * hint names that command, and nothing waits for input. A flag in place of a command, or an argument to a command that takes
+ * none, is a usage error instead (status 2).
  */
 import type { Hook } from '@oclif/core/hooks';
 import type { Config } from '@oclif/core/interfaces';
 import { closestName } from '../../base/closest-name.js';
 import { harmless, harmlessJson } from '../../base/harmless-text.js';
-import { isJsonAsked, JSON_SCHEMA } from '../format/envelope.js';
+import { isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND, EXIT_USAGE } from '../command/exit-status.js';
 import { redactText } from '../command/redaction.js';
 
@@ -15,19 +15,19 @@ const hook: Hook.CommandNotFound = async function (options) {
   const { argv = [], config } = options;
   // oclif joins all leading words into the id, so the id may contain a URL with a password.
   const id = redactText(options.id).replace(/^(-[^=]*)=.*/s, '$1');
-  const isJson = isJsonAsked([id, ...argv]);
+  const isJson = isJsonRequested([id, ...argv]);
   if (id.startsWith('-')) {
     const known = argv.find((word) => config.findCommand(word) ?? config.findTopic(word));
     const hint =
       known === undefined
-        ? `Run "${config.bin} help" for the commands there are`
-        : `Flags stand behind the command: ${config.bin} ${known} ... ${id}`;
-    tell(`Cannot run "${id}": it is a flag, not a command`, hint, { flag: id }, isJson);
+        ? `Run "${config.bin} help" to list the commands`
+        : `Put flags after the command: ${config.bin} ${known} ... ${id}`;
+    printError(`Cannot run "${id}": it is a flag, not a command`, hint, { flag: id }, isJson);
     this.exit(EXIT_USAGE);
   }
   const extra = unexpectedArgument(config, id);
   if (extra !== undefined) {
-    tell(`Unexpected argument: ${extra}`, 'See --help', { argument: extra }, isJson);
+    printError(`Unexpected argument: ${extra}`, 'See --help', { argument: extra }, isJson);
     this.exit(EXIT_USAGE);
   }
   if (process.stdin.isTTY && process.stdout.isTTY && !isJson && harmless(id) === options.id) {
@@ -35,11 +35,11 @@ const hook: Hook.CommandNotFound = async function (options) {
     await ask.call(this, options);
     return;
   }
-  tellUnknownCommand(config, id, isJson);
+  reportUnknownCommand(config, id, isJson);
   this.exit(EXIT_UNKNOWN_COMMAND);
 };
 
-/** What is too much, where a command that takes no arguments, and is no topic either, was given some. */
+/** Returns the first extra word if `id` starts with a command that has no subcommands. */
 function unexpectedArgument(config: Config, id: string): string | undefined {
   const words = id.split(':');
   for (let length = words.length - 1; length > 0; length--) {
@@ -51,8 +51,8 @@ function unexpectedArgument(config: Config, id: string): string | undefined {
   return undefined;
 }
 
-/** Says that there is no command `id`, and which one is near. */
-export function tellUnknownCommand(config: Config, typed: string, isJson: boolean): void {
+/** Reports that the command does not exist, and suggests the closest one. */
+export function reportUnknownCommand(config: Config, typed: string, isJson: boolean): void {
   const id = redactText(typed);
   const visible = config.commands.filter((command) => !command.hidden);
   const known = closestName(
@@ -63,18 +63,18 @@ export function tellUnknownCommand(config: Config, typed: string, isJson: boolea
   const help = topic === undefined ? 'help' : `help ${topic.name}`;
   const hint =
     known === undefined
-      ? `Run "${config.bin} ${help}" for the commands there are`
+      ? `Run "${config.bin} ${help}" to list the commands`
       : `Did you mean "${config.bin} ${spaced(known)}"?`;
-  tell(`Unknown command "${spaced(id)}"`, hint, { command: spaced(id) }, isJson);
+  printError(`Unknown command "${spaced(id)}"`, hint, { command: spaced(id) }, isJson);
 }
 
-/** Are half of the letters of `name` in what was typed? Two edits turn "foo" into "top", but that is no typing error. */
+/** True if `typed` contains at least half of the letters of `name`. Edit distance alone would suggest "top" for "foo". */
 function hasHalfOf(typed: string, name: string): boolean {
   const letters = new Set(typed.toLowerCase());
   return 2 * name.split('').filter((letter) => letters.has(letter)).length >= name.length;
 }
 
-function tell(message: string, hint: string, details: object, isJson: boolean): void {
+function printError(message: string, hint: string, details: object, isJson: boolean): void {
   if (isJson) {
     const error = { code: 'NOKV_INVALID', message, hint, details };
     const envelope = { ok: false, schema: JSON_SCHEMA, error };
@@ -88,6 +88,6 @@ function spaced(id: string): string {
   return id.replaceAll(':', ' ');
 }
 
-// Hooks, like commands, are default exports: oclif looks for nothing else.
+// oclif loads hooks, like commands, as default exports.
 // eslint-disable-next-line no-restricted-syntax
 export default hook;

@@ -1,11 +1,11 @@
-/** Help as --json prints it: the commands there are, or those below a topic; of one command its arguments and flags, too. */
+/** Builds the --json form of the help: a list of commands, plus the arguments and flags if the subject is one command. */
 import type { Config } from '@oclif/core/interfaces';
 
-/** Of oclif's manifest, what is shown. */
-type Known = NonNullable<ReturnType<Config['findCommand']>>;
-type KnownFlag = Known['flags'][string];
+/** A command as oclif's manifest describes it. */
+type ManifestCommand = NonNullable<ReturnType<Config['findCommand']>>;
+type ManifestFlag = ManifestCommand['flags'][string];
 
-/** `subject`: a command or a topic that there is; undefined for all. */
+/** `subject` is the id of an existing command or topic, or undefined to list all commands. */
 export function helpDocument(config: Config, subject: string | undefined): object {
   const command = subject === undefined ? undefined : config.findCommand(subject);
   const prefix = subject === undefined ? '' : `${subject}:`;
@@ -16,7 +16,7 @@ export function helpDocument(config: Config, subject: string | undefined): objec
   return command === undefined ? { commands } : { ...described(command, config), commands };
 }
 
-function described(command: Known, config: Config): object {
+function described(command: ManifestCommand, config: Config): object {
   const { id, description = '', args, flags, examples = [] } = command;
   return {
     command: spaced(id),
@@ -36,7 +36,7 @@ function described(command: Known, config: Config): object {
   };
 }
 
-function describedFlag(flag: KnownFlag): object {
+function describedFlag(flag: ManifestFlag): object {
   const { name, char, description, env, type, required } = flag;
   const option = type === 'option' ? flag : undefined;
   return {
@@ -51,11 +51,11 @@ function describedFlag(flag: KnownFlag): object {
   };
 }
 
-function summaryOf({ summary, description }: Known, config: Config): string {
+function summaryOf({ summary, description }: ManifestCommand, config: Config): string {
   return rendered(summary ?? description ?? '', config);
 }
 
-/** The one name that texts are written with. */
+/** Expands the only template variable that the help texts use. */
 function rendered(text: string, config: Config): string {
   return text.replaceAll('<%= config.bin %>', config.bin);
 }

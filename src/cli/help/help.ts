@@ -1,11 +1,11 @@
 /**
- * The help of oclif, and what it lacks: --json prints one document, as for any command, and an unknown command is told
- * as it is elsewhere.
+ * Extends oclif's help: the root page groups commands by task, --json prints one document as for any command, and an unknown
+ * command gets the same error as elsewhere.
  */
 import { ExitError } from '@oclif/core/errors';
 import { Help as OclifHelp, standardizeIDFromArgv } from '@oclif/core/help';
-import { tellUnknownCommand } from './command-not-found.js';
-import { GLOBAL_FLAGS, isJsonAsked, JSON_SCHEMA } from '../format/envelope.js';
+import { reportUnknownCommand } from './command-not-found.js';
+import { GLOBAL_FLAGS, isJsonRequested, JSON_SCHEMA } from '../format/envelope.js';
 import { EXIT_UNKNOWN_COMMAND } from '../command/exit-status.js';
 
 const VALUELESS: ReadonlySet<string> = new Set([...GLOBAL_FLAGS, '--help', '-h']);
@@ -15,15 +15,15 @@ type CommandGroups = Readonly<Record<string, readonly string[]>>;
 
 class Help extends OclifHelp {
   override async showHelp(argv: string[]): Promise<void> {
-    // Of a topic oclif passes the name alone.
-    const isJson = isJsonAsked(process.argv);
+    // For a topic, oclif passes only its name, so --json must be looked up in the process arguments.
+    const isJson = isJsonRequested(process.argv);
     const subject = this.#subjectOf(argv.filter((word) => word !== 'help'));
     const isKnown =
       subject === undefined ||
       this.config.findCommand(subject) !== undefined ||
       this.config.findTopic(subject) !== undefined;
     if (!isKnown) {
-      tellUnknownCommand(this.config, subject, isJson);
+      reportUnknownCommand(this.config, subject, isJson);
       throw new ExitError(EXIT_UNKNOWN_COMMAND);
     }
     if (!isJson) return super.showHelp(subject?.split(':') ?? []);
@@ -62,7 +62,10 @@ class Help extends OclifHelp {
     return this.render(topic?.description ?? command?.summary ?? '');
   }
 
-  /** What is asked about: the words before the first flag, as far as they name a command; behind it are values and arguments. */
+  /**
+   * Returns the id of the command or topic that help is requested for: the longest run of words that names a command. Flag values
+   * and arguments are ignored.
+   */
   #subjectOf(argv: readonly string[]): string | undefined {
     const first = argv.findIndex(
       (word, i) => !word.startsWith('-') && !this.#isValue(word, argv[i - 1]),
@@ -79,13 +82,13 @@ class Help extends OclifHelp {
     return id;
   }
 
-  /** Of the flag before it, as in `--workdir ./data --help`: what names a command or a topic is one. */
+  /** True if `word` is the value of the preceding flag, as in `--workdir ./data --help`. The name of a command or topic never is. */
   #isValue(word: string, flag: string | undefined): boolean {
     if (flag?.startsWith('-') !== true || flag.includes('=') || VALUELESS.has(flag)) return false;
     return (this.config.findCommand(word) ?? this.config.findTopic(word)) === undefined;
   }
 }
 
-// What oclif loads by a name in package.json is a default export.
+// oclif loads the help class as a default export.
 // eslint-disable-next-line no-restricted-syntax
 export default Help;

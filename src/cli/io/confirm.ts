@@ -1,17 +1,17 @@
-/** Asks before what cannot be undone. */
+/** Asks the user to confirm an irreversible action. */
 import { createInterface } from 'node:readline/promises';
 import { NokvError } from '../../base/errors.js';
 import { harmless } from '../../base/harmless-text.js';
 
 /**
- * Resolves when the question is answered with y or yes. `what` begins it: "Delete 5 rows".
- * @throws NokvError NOKV_INVALID for any other answer, and without a terminal to ask on; the reason of the signal
+ * Resolves if the user answers y or yes. `what` is the question, such as "Delete 5 rows".
+ * @throws NokvError NOKV_INVALID for any other answer or without a terminal; the signal's reason on abort
  */
 export async function confirm(what: string, signal: AbortSignal): Promise<void> {
   const { stdin, stderr } = process;
   if (!stdin.isTTY || !stderr.isTTY) {
-    throw new NokvError('NOKV_INVALID', `${what}? There is no terminal to ask on`, {
-      hint: 'Give --yes if that is meant',
+    throw new NokvError('NOKV_INVALID', `${what}? Cannot ask without a terminal`, {
+      hint: 'Give --yes to confirm',
     });
   }
   const terminal = createInterface({ input: stdin, output: stderr });

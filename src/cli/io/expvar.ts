@@ -7,14 +7,14 @@ const TIMEOUT_MS = 10_000;
 const FORBIDDEN = 403;
 const UNAVAILABLE = 503;
 
-/** The URL a user means: the scheme defaults to http, the path to /debug/vars. */
+/** Completes the address that the user typed: the scheme defaults to http, and the path to /debug/vars. */
 export function expvarUrl(text: string): URL {
   const withScheme = /^[a-z][a-z0-9+.-]*:\/\//i.test(text) ? text : `http://${text}`;
   let url: URL;
   try {
     url = new URL(withScheme);
   } catch (cause) {
-    throw new NokvError('NOKV_INVALID', `Cannot use "${text}": it is no URL`, {
+    throw new NokvError('NOKV_INVALID', `Cannot use "${text}": it is not a URL`, {
       hint: 'Write it like 127.0.0.1:6060',
       cause,
     });
@@ -35,8 +35,8 @@ export function expvarUrl(text: string): URL {
 }
 
 /**
- * The value of `NoKV.Stats`; the document itself when it has no such name.
- * @throws NokvError NOKV_BUSY when nobody answers, or not to the end; NOKV_INVALID when the answer is no stats document
+ * Returns the field `NoKV.Stats` of the document, or the document itself if it is a bare stats object.
+ * @throws NokvError NOKV_BUSY if the request fails or the response is truncated; NOKV_INVALID if the response holds no stats
  */
 export async function fetchExpvar(text: string): Promise<Record<string, unknown>> {
   const url = expvarUrl(text);
@@ -55,14 +55,17 @@ export async function fetchExpvar(text: string): Promise<Record<string, unknown>
   if (stats !== undefined) return stats;
   throw new NokvError(
     'NOKV_INVALID',
-    `Cannot read ${url.href}: the answer holds no ${STATS_NAME}`,
+    `Cannot read ${url.href}: the response has no ${STATS_NAME}`,
     {
       hint: 'Give the address of the metrics server of a nokv process',
     },
   );
 }
 
-/** Why a node cannot answer requests, as its page /health says. '' when it can, or has no such page. @throws NokvError NOKV_BUSY */
+/**
+ * Returns the problem that a node's /health page reports, or '' if the node is healthy or has no such page.
+ * @throws NokvError NOKV_BUSY
+ */
 export async function fetchHealthProblem(text: string): Promise<string> {
   const url = new URL('../health', expvarUrl(text));
   const response = await request(url);
@@ -77,7 +80,7 @@ async function request(url: URL): Promise<Response> {
     if (response.status !== FORBIDDEN || url.protocol !== 'http:') return response;
     return await fetchByAddress(url, signal).catch(() => response);
   } catch (cause) {
-    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: nobody answers`, {
+    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: no response`, {
       hint: 'Check the address, and that the process serves its metrics',
       cause,
     });
@@ -101,7 +104,7 @@ async function bodyOf(response: Response, url: URL): Promise<string> {
   try {
     return await response.text();
   } catch (cause) {
-    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: the answer was cut`, {
+    throw new NokvError('NOKV_BUSY', `Cannot read ${url.href}: the response was truncated`, {
       hint: 'Check that the process still runs, and run the command again',
       cause,
     });
@@ -118,7 +121,7 @@ function statsIn(body: string): Record<string, unknown> | undefined {
   if (!isObject(document)) return undefined;
   const named = document[STATS_NAME];
   if (isObject(named)) return named;
-  // A document that is none of ours would print as all zeros.
+  // Without this check, an unrelated JSON document would print as all zeros.
   return 'lsm' in document && 'wal' in document ? document : undefined;
 }
 

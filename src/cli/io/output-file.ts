@@ -1,29 +1,29 @@
 /**
- * A file for a long listing that is there whole or not at all: lines go to FILE.PID-RANDOM.partial, which takes the
- * name FILE when everything is written and synced. The name is nobody else's: of two exports to FILE at a time, the one
- * that ends last is what FILE is. What is no regular file (a pipe, /dev/null) is written to as it is.
+ * An output file that appears atomically. Lines go to FILE.PID-RANDOM.partial, which is synced and then renamed to FILE. The
+ * partial name is unique, so of two concurrent exports the one that finishes last wins. A target that is not a regular file, such
+ * as a pipe or /dev/null, is written directly.
  *
- * A process that was killed leaves its partial file behind; the next one that writes FILE removes it.
+ * A killed process leaves its partial file behind. A later writer of FILE removes it.
  */
 import { randomBytes } from 'node:crypto';
 import { open, readdir, realpath, rename, rm, stat, type FileHandle } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
-/** Gathered before a write, characters. */
+/** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 512 * 1024;
-/** A partial file that nobody has written to for so long is a left-over. */
-const LEFT_OVER_MS = 60 * 60 * 1000;
+/** A partial file that has not been modified for this long counts as abandoned. */
+const ABANDONED_MS = 60 * 60 * 1000;
 const PARTIAL_NAME = /^\.(\d+)-[0-9a-f]{8}\.partial$/;
 
 export class OutputFile {
   readonly #path: string;
-  /** undefined when lines go to `path` itself. */
+  /** The path of the partial file, or undefined if lines go directly to `path`. */
   readonly #partial: string | undefined;
   readonly #handle: FileHandle;
   #pending: string[] = [];
   #pendingLength = 0;
   #bytes = 0;
-  #isWhole = false;
+  #isCommitted = false;
 
   private constructor(path: string, partial: string | undefined, handle: FileHandle) {
     this.#path = path;
@@ -31,23 +31,23 @@ export class OutputFile {
     this.#handle = handle;
   }
 
-  /** Begins a file; one of that name keeps its content until `commit`. */
+  /** Starts a new file. An existing file at `path` keeps its content until `commit`. */
   static async create(path: string): Promise<OutputFile> {
     const found = await stat(path).catch(() => undefined);
     const target = found === undefined ? path : await realpath(path);
     if (found !== undefined && !found.isFile())
       return new OutputFile(target, undefined, await open(target, 'w'));
-    await removeLeftOvers(target);
+    await removeAbandonedFiles(target);
     const partial = `${target}.${process.pid}-${randomBytes(4).toString('hex')}.partial`;
     return new OutputFile(target, partial, await open(partial, 'wx'));
   }
 
-  /** Bytes of the lines that were written. */
+  /** The number of bytes written so far. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Adds a line; true, as somebody always reads a file. @throws the error of the system, with its path */
+  /** Appends a line. Always resolves to true, to match `Output.line`. @throws a system error, with the path */
   async line(text: string): Promise<true> {
     this.#pending.push(text);
     this.#pendingLength += text.length + 1;
@@ -55,14 +55,14 @@ export class OutputFile {
     return true;
   }
 
-  /** Ends the file: from now on it is there, also after a power loss. @throws the error of the system, with its path */
+  /** Publishes the file under its final name, durably. @throws a system error, with the path */
   async commit(): Promise<void> {
     await this.#flush();
     if (this.#partial === undefined) return;
     try {
       await this.#handle.sync();
       await rename(this.#partial, this.#path);
-      this.#isWhole = true;
+      this.#isCommitted = true;
       const directory = await open(dirname(this.#path), 'r');
       await directory.sync().finally(() => directory.close());
     } catch (error) {
@@ -70,10 +70,10 @@ export class OutputFile {
     }
   }
 
-  /** Closes the file; without a commit before it, removes what was written. */
+  /** Closes the file, and removes the partial file unless `commit` succeeded. */
   async dispose(): Promise<void> {
     await this.#handle.close();
-    if (this.#partial !== undefined && !this.#isWhole) await rm(this.#partial, { force: true });
+    if (this.#partial !== undefined && !this.#isCommitted) await rm(this.#partial, { force: true });
   }
 
   async #flush(): Promise<void> {
@@ -93,10 +93,10 @@ export class OutputFile {
 }
 
 /**
- * Removes partial files of processes that are gone. In another container a process of that number may be alive: it
- * has written lately then.
+ * Removes the partial files of dead processes. The pid alone is not enough, because the writer may run in another container; such
+ * a writer has modified its file recently.
  */
-async function removeLeftOvers(target: string): Promise<void> {
+async function removeAbandonedFiles(target: string): Promise<void> {
   const directory = dirname(target);
   const base = basename(target);
   for (const name of await readdir(directory).catch(() => [])) {
@@ -104,7 +104,7 @@ async function removeLeftOvers(target: string): Promise<void> {
     if (pid === undefined || pid === false || isAlive(Number(pid))) continue;
     const path = join(directory, name);
     const modifiedMs = (await stat(path).catch(() => undefined))?.mtimeMs ?? Infinity;
-    if (Date.now() - modifiedMs > LEFT_OVER_MS) await rm(path, { force: true });
+    if (Date.now() - modifiedMs > ABANDONED_MS) await rm(path, { force: true });
   }
 }
 
@@ -117,7 +117,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** What Node throws of an open file does not say which one; of a rename it does. */
+/** Adds the path to an error. Node includes it for a rename, but not for an operation on an open file. */
 function withPath(thrown: unknown, path: string): unknown {
   if (thrown instanceof Error && !('path' in thrown)) Object.assign(thrown, { path });
   return thrown;

@@ -1,13 +1,12 @@
 /**
- * Standard output for long listings: written in batches, at the speed of the reader, and no further
- * than it reads. After `| head` has what it wants, the next batch reports the end. A signal ends the wait for a reader
- * that takes nothing.
+ * Standard output for long listings, written in batches and with backpressure. When the reader closes the pipe, as `| head` does,
+ * the next batch reports that to the caller. A signal ends the wait for a stalled reader.
  */
 import { harmless } from '../../base/harmless-text.js';
 
-/** Gathered before a write, characters. */
+/** The number of characters to buffer before a write. */
 const BATCH_LENGTH = 32 * 1024;
-/** What a reader has after a signal, to take what is under way. */
+/** How long the reader has, after a signal, to consume the pending write. */
 const GRACE_MS = 250;
 
 export class Output {
@@ -17,7 +16,7 @@ export class Output {
   #isClosed = false;
   #isStalled = false;
 
-  /** `signal`: asked at every write; undefined as long as the command has none. */
+  /** `signal` is called on every write. It returns undefined until the command has installed its signal handlers. */
   constructor(
     stream: NodeJS.WritableStream = process.stdout,
     signal: () => AbortSignal | undefined = () => undefined,
@@ -30,19 +29,19 @@ export class Output {
     });
   }
 
-  /** True when nobody reads any more: the command stops, with status 0. */
+  /** True once the reader has closed the pipe. The command then stops with status 0. */
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** True when the signal came while the reader took nothing: what it did not take is given up. */
+  /** True if a signal arrived while the reader was stalled. The pending output is then dropped. */
   get isStalled(): boolean {
     return this.#isStalled;
   }
 
   /**
    * Adds a line of text, with its control characters escaped. Resolves to false once the reader has closed the pipe.
-   * @throws the reason of the signal, when it stalled
+   * @throws the signal's reason if the reader is stalled
    */
   line(text: string): Promise<boolean> {
     return this.exactLine(harmless(text));
@@ -54,7 +53,7 @@ export class Output {
     return this.#pending.length < BATCH_LENGTH ? !this.#isClosed : this.flush();
   }
 
-  /** Like `exactLine`, for a line that comes in pieces: it may be longer than a string can be. False as of `line`. */
+  /** Like `exactLine`, for a line in pieces, which may exceed the maximum length of a string. */
   async linePieces(pieces: Iterable<string>): Promise<boolean> {
     for (const piece of pieces) {
       this.#pending += piece;
@@ -63,12 +62,12 @@ export class Output {
     return this.line('');
   }
 
-  /** Writes what was gathered and then `data`, without line end; false when nobody reads any more. */
+  /** Flushes the buffer, then writes `data` without a newline. Resolves to false once the reader has closed the pipe. */
   async write(data: string | Uint8Array): Promise<boolean> {
     return (await this.flush()) && this.#write(data);
   }
 
-  /** Writes what was gathered and waits until the system has it; false when nobody reads any more. */
+  /** Writes the buffer and waits until the system has accepted it. Resolves to false once the reader has closed the pipe. */
   async flush(): Promise<boolean> {
     if (this.#isClosed || this.#isStalled) return false;
     if (this.#pending === '') return true;
@@ -78,16 +77,16 @@ export class Output {
   }
 
   async #write(data: string | Uint8Array): Promise<boolean> {
-    const taken = new Promise<void>((resolve) => {
+    const written = new Promise<void>((resolve) => {
       this.#stream.write(data, (error) => {
         if (error) this.#isClosed = true;
-        // A pipe takes writes synchronously: without a turn of the event loop no signal would arrive.
+        // Writes to a pipe are synchronous, so yield to the event loop, or no signal would ever be delivered.
         setImmediate(resolve);
       });
     });
     const signal = this.#signal();
-    if (signal === undefined) await taken;
-    else if (!(await isTakenBefore(signal, taken))) {
+    if (signal === undefined) await written;
+    else if (!(await waitForWrite(signal, written))) {
       this.#isStalled = true;
       signal.throwIfAborted();
     }
@@ -95,8 +94,8 @@ export class Output {
   }
 }
 
-/** False when the signal came first, and the grace after it went by. */
-function isTakenBefore(signal: AbortSignal, taken: Promise<void>): Promise<boolean> {
+/** Resolves to true when the write completes, or to false if it is still pending GRACE_MS after the signal. */
+function waitForWrite(signal: AbortSignal, written: Promise<void>): Promise<boolean> {
   return new Promise((resolve) => {
     let timer: NodeJS.Timeout | undefined;
     const giveUp = (): void => {
@@ -104,7 +103,7 @@ function isTakenBefore(signal: AbortSignal, taken: Promise<void>): Promise<boole
     };
     if (signal.aborted) giveUp();
     else signal.addEventListener('abort', giveUp, { once: true });
-    void taken.then(() => {
+    void written.then(() => {
       clearTimeout(timer);
       signal.removeEventListener('abort', giveUp);
       resolve(true);

@@ -1,4 +1,4 @@
-/** Files that come with the package and are printed as they are. */
+/** The base class of commands that print a file shipped with the package. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { NokvError } from '../../base/errors.js';
@@ -6,13 +6,13 @@ import { BaseCommand } from '../command/base-command.js';
 
 /** The result, as --json prints it. */
 export interface PackagedFile {
-  /** Where it lies, for those who would rather link to it. */
+  /** The absolute path, for users who prefer to link to the file. */
   readonly file: string;
   readonly text: string;
 }
 
 export abstract class FilePrintingCommand extends BaseCommand<typeof FilePrintingCommand> {
-  /** `name`: from the root of the package. @throws NokvError NOKV_NOT_FOUND */
+  /** `name` is relative to the package root. @throws NokvError NOKV_NOT_FOUND */
   protected async printFile(name: string): Promise<PackagedFile> {
     const file = join(this.config.root, name);
     let text: string;
@@ -20,7 +20,7 @@ export abstract class FilePrintingCommand extends BaseCommand<typeof FilePrintin
       text = readFileSync(file, 'utf8');
     } catch (cause) {
       throw new NokvError('NOKV_NOT_FOUND', `Cannot print ${name}: it is not in the package`, {
-        hint: 'Install nokv again',
+        hint: 'Reinstall nokv',
         details: { file },
         cause,
       });

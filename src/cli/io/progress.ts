@@ -1,6 +1,6 @@
 /**
- * Progress of a long command, on stderr: a spinner on a terminal, elsewhere one line for each 10 % or
- * 30 seconds, nothing with --quiet. The spinner's package is loaded when one is shown.
+ * Shows the progress of a long command on standard error: a spinner on a terminal, and otherwise one line per 10 % or 30 seconds.
+ * --quiet disables it. The spinner library is loaded only when needed.
  */
 import type { Ora } from 'ora';
 import { formatDuration, formatPercent } from '../format/units.js';
@@ -10,24 +10,23 @@ const INTERVAL_MS = 30_000;
 const REDRAW_MS = 100;
 
 export interface ProgressOptions {
-  /** What is being done: "Checking tables". */
+  /** The activity, such as "Checking tables". */
   readonly label: string;
-  /** The `done` that means finished, when it is known. */
+  /** The value of `done` at completion, if known. */
   readonly total?: number;
-  /** How `done` reads: formatBytes, formatCount. */
+  /** Formats `done`, for example formatBytes or formatCount. */
   readonly format: (done: number) => string;
-  /** More to say of it, from `done` and the milliseconds so far: a rate, a second count. */
+  /** Returns extra text, such as a rate or a second count. */
   readonly detail?: (done: number, elapsedMs: number) => string;
   readonly isQuiet: boolean;
   readonly stream?: NodeJS.WriteStream;
-  /** Monotonic milliseconds. */
+  /** A monotonic clock in milliseconds. */
   readonly nowMs?: () => number;
 }
 
-/** Starts with nothing done. */
 export async function startProgress(options: ProgressOptions): Promise<Progress> {
   const stream = options.stream ?? process.stderr;
-  // A terminal whose size nobody has set (script, expect, some containers) has 0 columns: ora would erase lines for ever.
+  // A terminal without a size (script, expect, some containers) has 0 columns, and ora would then erase lines forever.
   const isWide = stream.isTTY && stream.columns > 0;
   if (options.isQuiet || !isWide) return new Progress(options, undefined);
   const { default: ora } = await import('ora');
@@ -52,7 +51,7 @@ export class Progress {
     this.#lastMs = this.#startMs;
   }
 
-  /** Says how much is done so far; cheap enough to be called for every file or batch. */
+  /** Reports the total done so far. It is cheap enough to call for every file or batch. */
   update(done: number): void {
     const nowMs = this.#nowMs();
     const { total, isQuiet } = this.#options;
@@ -68,7 +67,7 @@ export class Progress {
     this.#lastMs = nowMs;
   }
 
-  /** Ends it, whether the work succeeded or not: what it came to is for the command to say. */
+  /** Stops the display without printing a result, which is the command's job. */
   stop(): void {
     this.#spinner?.stop();
   }

@@ -1,18 +1,18 @@
-/** Files for results that took long to come by: looked at before, and no reason to lose the results after. */
+/** Writes benchmark reports. The path is checked before the run, and a failed write afterwards does not lose the results. */
 import { closeSync, openSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { IoError } from '../../base/errors.js';
 
-/** Leaves everything as it is. @throws the error of the system when a file cannot be written there */
+/** Checks that `path` is writable, without changing or leaving a file. @throws the system error otherwise */
 export function mustBeWritable(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false });
-  // To open a pipe would wait for its reader, and end what it reads.
+  // Opening a pipe would block until it has a reader, and closing it would send that reader an end of file.
   const isSpecial = found !== undefined && !found.isFile() && !found.isDirectory();
   if (isSpecial) return;
   closeSync(openSync(path, 'a'));
   if (found === undefined) unlinkSync(path);
 }
 
-/** What kept the file from being written; undefined when it is there. */
+/** Writes the report. Returns the error instead of throwing it, or undefined on success. */
 export function writeReport(path: string, text: string): IoError | undefined {
   try {
     writeFileSync(path, text);

@@ -1,4 +1,4 @@
-/** Where a command takes its lines from: a file, a named pipe, or standard input. */
+/** The input of a command: a file, a named pipe, or standard input. */
 import { constants, openSync } from 'node:fs';
 import { open as openFile, stat } from 'node:fs/promises';
 import { Socket } from 'node:net';
@@ -10,15 +10,18 @@ const CHUNK_BYTES = 1024 * 1024;
 const STDIN = '-';
 
 export interface Source {
-  /** The absolute path; - for standard input. */
+  /** The absolute path, or "-" for standard input. */
   readonly name: string;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** undefined for a pipe. */
+  /** The size, or undefined for a pipe. */
   readonly bytes: number | undefined;
   readonly close: () => Promise<void>;
 }
 
-/** Before something is made for their sake. @throws what the system says; NokvError NOKV_INVALID for a directory */
+/**
+ * Checks input files early, before a command creates a workdir for them. `call` is the verb for the error message.
+ * @throws a system error; NokvError NOKV_INVALID for a directory
+ */
 export async function mustBeFiles(call: string, files: readonly string[]): Promise<void> {
   for (const file of files) {
     if ((await stat(file)).isDirectory()) {
@@ -30,7 +33,7 @@ export async function mustBeFiles(call: string, files: readonly string[]): Promi
   }
 }
 
-/** `signal` ends the wait for more bytes, too: a pipe may be silent for long. */
+/** Opens `file` for reading. `signal` also cancels a pending read, because a pipe may stay silent for a long time. */
 export async function openSource(call: string, file: string, signal: AbortSignal): Promise<Source> {
   if (file === STDIN) {
     const chunks = addAbortSignal(signal, process.stdin);
@@ -56,7 +59,7 @@ export async function openSource(call: string, file: string, signal: AbortSignal
   };
 }
 
-/** False for what is not there: to open it says why. */
+/** Returns false for a missing file, so that the following open reports the error. */
 function isPipe(file: string): Promise<boolean> {
   return stat(file).then(
     (found) => found.isFIFO(),
@@ -65,8 +68,8 @@ function isPipe(file: string): Promise<boolean> {
 }
 
 /**
- * A named pipe. To open it as a file would wait for somebody who opens its other end, and neither that wait nor the one
- * for bytes could be ended. Linux says nothing of its end before it had a beginning: other systems may.
+ * Opens a named pipe as a non-blocking socket. As a regular file, both the open and the reads would block and could not be
+ * cancelled. This is safe only on Linux, which reports no end of file before the first writer has connected; other systems may.
  */
 function openPipe(file: string, signal: AbortSignal): Source {
   const descriptor = openSync(file, constants.O_RDONLY | constants.O_NONBLOCK);
@@ -82,7 +85,7 @@ function openPipe(file: string, signal: AbortSignal): Source {
   };
 }
 
-/** All bytes of a file or of standard input. @throws as openSource; NokvError NOKV_INVALID when they are more than `bytesMax` */
+/** Reads a whole file or standard input. @throws like openSource; NokvError NOKV_INVALID above `bytesMax` bytes */
 export async function readWhole(
   call: string,
   file: string,

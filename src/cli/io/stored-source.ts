@@ -1,4 +1,4 @@
-/** Input that is read more than once: a file, or a temporary copy of what comes through a pipe or the network. */
+/** Input that can be read more than once: a file, or a temporary copy of data from a pipe or the network. */
 import { randomUUID } from 'node:crypto';
 import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +18,7 @@ export class StoredSource {
     this.#handle = handle;
   }
 
-  /** It stays the same file when another one takes its name. */
+  /** Keeps the file open, so that every pass reads the same data even if the path is replaced. */
   static async ofFile(path: string): Promise<StoredSource> {
     const handle = await open(path);
     return new StoredSource(path, (await handle.stat()).size, handle);
@@ -51,7 +51,7 @@ export class StoredSource {
     }
   }
 
-  /** From the first byte on. */
+  /** Reads the data from the start. */
   async *chunks(): AsyncGenerator<Uint8Array> {
     for (let at = 0; ;) {
       const { buffer, bytesRead } = await this.#handle.read(

@@ -1,4 +1,4 @@
-/** Flags and lines of "nokv backup". */
+/** The shared flags and output of the `nokv backup` commands. */
 import { integer, string } from '@oclif/core/flags';
 import { formatBytes, formatCount } from '../format/units.js';
 import type { Column } from '../format/table.js';

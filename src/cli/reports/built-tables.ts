@@ -1,9 +1,9 @@
-/** Tables that a command made, as --json prints them, and as a list. */
+/** Formats the SST files that `sst build` and `sst export` wrote, as JSON and as table rows. */
 import { formatBytes, formatCount } from '../format/units.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import type { Column } from '../format/table.js';
 
-/** What the library says of a table. */
+/** An SST file as the library describes it. */
 interface Built {
   readonly file: string;
   readonly bytes: number;

@@ -22,10 +22,10 @@ export interface EntryFormat {
   readonly isTerminal: boolean;
 }
 
-/** What an entry takes in JSON besides its bytes, rounded up. */
+/** An upper estimate of an entry's JSON size, excluding its key and value. */
 const JSON_FIELDS_BYTES = 64;
 
-/** The line in pieces: with a large value it may be longer than a string can be. */
+/** Yields the line in pieces, because a large value may exceed the maximum length of a string. */
 export function* entryPieces(
   entry: ShownEntry,
   format: EntryFormat,
@@ -48,7 +48,7 @@ export function* entryPieces(
   }
 }
 
-/** Bytes of an entry as checkJsonBytes counts them. */
+/** Returns the size of an entry for checkJsonBytes. */
 export function jsonBytesOf({ key, value, end }: ShownEntry): number {
   return JSON_FIELDS_BYTES + key.length + (value?.length ?? 0) + (end?.length ?? 0);
 }

@@ -1,4 +1,4 @@
-/** The findings of an inspection as lines for people. The data comes from the engine, as plain data. */
+/** Formats the findings of a workdir inspection as text. */
 import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
 
 /** See engine/inspect/findings.ts. */
@@ -10,7 +10,7 @@ export interface ShownFinding {
   readonly key_range?: ShownRange;
 }
 
-/** "damage  00012.sst at 4096: block checksum mismatch, keys a .. k": one line per finding. */
+/** Returns one line per finding, such as "damage  00012.sst at 4096: block checksum mismatch, keys a .. k". */
 export function findingLines(
   findings: readonly ShownFinding[],
   keyFormat: KeyFormat,

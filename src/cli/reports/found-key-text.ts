@@ -1,4 +1,4 @@
-/** What `nokv find` tells of a key, as text. The data comes from the engine, as plain data. */
+/** Formats the result of `nokv find` as text. */
 import { formatBytes, formatTime } from '../format/units.js';
 import { formatKey, formatRange, type KeyFormat, type ShownRange } from '../format/key-format.js';
 import type { Column, Row } from '../format/table.js';
@@ -81,7 +81,7 @@ function placeText(one: ShownVersion, format: KeyFormat): string {
   return parts.join('; ');
 }
 
-/** Tables that are named as what one was made from. */
+/** The maximum number of compaction inputs to list as the origin of a table. */
 const TABLES_NAMED_MAX = 4;
 
 function originText({
@@ -95,7 +95,7 @@ function originText({
   return `${how} ${formatTime(at)}${source}`;
 }
 
-/** See server/cluster/key-in-cluster.ts. */
+/** The state of a key on a cluster node: its region, its locks, and the Raft log entries that modify it. */
 export interface ShownInCluster {
   readonly store_id: number;
   readonly region: { readonly id: number; readonly applied_index: number } | null;

@@ -1,12 +1,15 @@
 /** Percentiles of the histograms in a stats object (base/duration-histogram.ts). */
 import { type ShownStats, valueAt } from './stats-text.js';
 
-/** The histograms of syncs: of the write-ahead log, and of the raft log. */
+/** Returns the sync latency histograms of the write-ahead log and the Raft log. */
 export function syncHistograms(stats: ShownStats): unknown[] {
   return [valueAt(stats, 'write.sync_latency'), valueAt(stats, 'raft.sync_latency')];
 }
 
-/** The upper bound, in milliseconds, of the bucket with the 99th percentile of what was counted since `before`. null: nothing was. */
+/**
+ * Returns the 99th percentile of the samples added since `before`, as its bucket's upper bound in milliseconds, or null without
+ * samples.
+ */
 export function p99Ms(
   histograms: readonly unknown[],
   before: readonly unknown[] = [],

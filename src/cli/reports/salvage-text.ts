@@ -1,4 +1,4 @@
-/** What a damaged workdir did not give, as lines for people. */
+/** Reports what could not be read from a corrupt workdir. */
 import { NokvError } from '../../base/errors.js';
 import { formatCountOf } from '../format/units.js';
 import { findingLines, type ShownFinding } from './findings-text.js';
@@ -10,20 +10,20 @@ interface ShownSalvage {
   readonly findings: readonly ShownFinding[];
 }
 
-/** What a command that read past damage ends with; undefined when nothing is missing. */
+/** Returns the error for a command that skipped corrupt data, or undefined if nothing was lost. */
 export function salvageError({ lost_values, findings }: ShownSalvage): NokvError | undefined {
   const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   if (bad.length === 0 && lost_values === 0) return undefined;
   return new NokvError('NOKV_CORRUPTION', 'Not everything could be read: the workdir is damaged', {
-    hint: 'Take what is missing from a backup, if there is one',
+    hint: 'Restore the missing rows from a backup, if you have one',
     details: { findings: bad.length, lost_values },
   });
 }
 
-/** Findings that are named; the rest are counted. */
+/** The maximum number of findings to list. The rest are counted. */
 const NAMED_MAX = 20;
 
-/** Nothing when everything could be read. */
+/** Describes the losses. The list is empty if everything was readable. */
 export function salvageLines(
   { doubtful_rows, lost_values, findings }: ShownSalvage,
   isKeepingDoubtful: boolean,

@@ -1,4 +1,4 @@
-/** Value-log segments as rows. */
+/** Formats value-log segments as table rows. */
 import { formatBytes } from '../format/units.js';
 import type { Column } from '../format/table.js';
 

@@ -1,7 +1,6 @@
 /**
- * The stats object as a page for people: the tree level by level, then value log, log, writes, background
- * work. A figure that only a running process has is `-`. The object may come from another version of
- * nokv, so that every field may be missing.
+ * Formats the stats object as text: the LSM levels, then the value log, write-ahead log, writes and background work. A metric
+ * that only a running process has prints as `-`. The object may come from another release, so any field may be missing.
  */
 import { fold, LINE_WIDTH } from '../format/fold.js';
 import {
@@ -17,19 +16,19 @@ import type { Column, Row } from '../format/table.js';
 export type ShownStats = Readonly<Record<string, unknown>>;
 
 const NONE = '-';
-/** Of a label and the space behind it. */
+/** The width of a label, including the space after it. */
 const LABEL_WIDTH = 12;
 
-interface Figure {
+interface LevelMetric {
   readonly name: string;
   readonly field: string;
   readonly format: (value: number | null) => string;
-  /** Levels add up to something. Default true. */
+  /** False if summing the metric over the levels is meaningless. The default is true. */
   readonly hasTotal?: boolean;
 }
 
-/** What lies in the levels. */
-const TREE: readonly Figure[] = [
+/** The columns that describe the contents of a level. */
+const TREE: readonly LevelMetric[] = [
   { name: 'FILES', field: 'tables', format: count },
   { name: 'SIZE', field: 'size_bytes', format: bytes },
   { name: 'SCORE', field: 'score', format: ratio, hasTotal: false },
@@ -39,8 +38,8 @@ const TREE: readonly Figure[] = [
   { name: 'STALE', field: 'stale_bytes', format: bytes },
   { name: 'VALUES', field: 'value_bytes', format: bytes },
 ];
-/** What goes through them; only a running process knows. */
-const TRAFFIC: readonly Figure[] = [
+/** The columns that describe the I/O of a level. Only a running process has them. */
+const TRAFFIC: readonly LevelMetric[] = [
   { name: 'W-AMP', field: 'write_amp', format: ratio },
   { name: 'WRITTEN', field: 'bytes_written', format: bytes },
   { name: 'IN/s', field: 'in_per_second', format: bytes },
@@ -52,26 +51,26 @@ interface LevelTable {
   readonly rows: readonly Row[];
 }
 
-/** One row per level that holds tables, and a total: of what lies there, and, where it is known, of what goes through. */
+/** Returns the table of contents per level and, if available, the table of I/O. Each has one row per non-empty level, and a total. */
 export function levelTables(stats: ShownStats): LevelTable[] {
   const levels = listAt(stats, 'lsm.levels');
   const isKnown = levels.some((level) =>
     TRAFFIC.some(({ field }) => numberAt(level, field) !== null),
   );
-  return [TREE, ...(isKnown ? [TRAFFIC] : [])].map((figures) => levelTable(levels, figures));
+  return [TREE, ...(isKnown ? [TRAFFIC] : [])].map((metrics) => levelTable(levels, metrics));
 }
 
-function levelTable(levels: readonly ShownStats[], figures: readonly Figure[]): LevelTable {
+function levelTable(levels: readonly ShownStats[], metrics: readonly LevelMetric[]): LevelTable {
   const rows = levels
     .filter((level) => (numberAt(level, 'tables') ?? 0) > 0)
     .map((level) => [
       `L${numberAt(level, 'level') ?? NONE}`,
-      ...figures.map(({ field, format }) => format(numberAt(level, field))),
+      ...metrics.map(({ field, format }) => format(numberAt(level, field))),
     ]);
-  const total = figures.map(({ field, format, hasTotal = true }) =>
+  const total = metrics.map(({ field, format, hasTotal = true }) =>
     hasTotal ? format(sumOf(levels, field)) : '',
   );
-  const numbers = figures.map(({ name }): Column => ({ name, align: 'right' }));
+  const numbers = metrics.map(({ name }): Column => ({ name, align: 'right' }));
   return { columns: [{ name: 'LEVEL' }, ...numbers], rows: [...rows, ['total', ...total]] };
 }
 
@@ -82,10 +81,10 @@ function sumOf(levels: readonly ShownStats[], field: string): number | null {
 
 /** The lines below the tables. */
 export function statsLines(stats: ShownStats): string[] {
-  return figureLines(stats).flatMap((line) => fold(line, LINE_WIDTH, LABEL_WIDTH));
+  return metricLines(stats).flatMap((line) => fold(line, LINE_WIDTH, LABEL_WIDTH));
 }
 
-function figureLines(stats: ShownStats): string[] {
+function metricLines(stats: ShownStats): string[] {
   const at = (path: string): number | null => numberAt(stats, path);
   const line = (label: string, ...parts: string[]): string =>
     `${label.padEnd(11)} ${parts.join(', ')}`;
@@ -153,17 +152,17 @@ function figureLines(stats: ShownStats): string[] {
   ];
 }
 
-/** What is known of hot keys: nothing when nobody counts them. */
+/** Returns the lines on hot keys, or none if they are not tracked. */
 function hotLines(stats: ShownStats, kind: 'write' | 'read'): string[] {
   const at = (name: string): number | null => numberAt(stats, `hot.${kind}_ring.${name}`);
   const slots = at('window_slots');
   const slotMs = at('window_slot_duration');
   if (slots === null || slotMs === null) return [];
   const refused = kind === 'write' ? `, ${count(at('clamps'))} refused` : '';
-  const figures = `${count(at('nodes'))} of ${countOf(at('node_cap'), 'counter')}`;
+  const metrics = `${count(at('nodes'))} of ${countOf(at('node_cap'), 'counter')}`;
   const window = `window ${formatDuration(slots * slotMs)}, 1 in ${count(at('sampling'))}`;
   const lines = [
-    `${`hot ${kind}s`.padEnd(11)} ${count(at('touches'))} touched, ${figures}, ${window}${refused}`,
+    `${`hot ${kind}s`.padEnd(11)} ${count(at('touches'))} touched, ${metrics}, ${window}${refused}`,
   ];
   const keys = listAt(stats, `hot.${kind}_keys`);
   if (keys.length > 0) lines.push(kind === 'write' ? 'WriteHotKeys:' : 'ReadHotKeys:');
@@ -181,7 +180,7 @@ function hotKeyLine(key: ShownStats): string {
   );
 }
 
-/** Of a process that serves Redis clients. */
+/** Returns the line for a Redis gateway, or none for other processes. */
 function redisLines(stats: ShownStats): string[] {
   const at = (name: string): string => String(numberAt(stats, `redis.${name}`) ?? NONE);
   if (valueAt(stats, 'redis') === undefined) return [];
@@ -191,7 +190,7 @@ function redisLines(stats: ShownStats): string[] {
   ];
 }
 
-/** Of a node of a cluster. */
+/** Returns the line for a cluster node, or none for other processes. */
 function raftLines(stats: ShownStats): string[] {
   const at = (name: string): number | null => numberAt(stats, `raft.${name}`);
   if (at('store_id') === null) return [];
@@ -203,7 +202,7 @@ function raftLines(stats: ShownStats): string[] {
   ];
 }
 
-/** "SLOWDOWN L0 tables 9/8, 3 stalls, 1.4 s in all": why writers wait. */
+/** Describes write throttling, such as "SLOWDOWN L0 tables 9/8, 3 stalls, 1.4 s in all". */
 function pressureLine(stats: ShownStats): string {
   const mode = valueAt(stats, 'write.throttle_mode');
   const reason = valueAt(stats, 'write.throttle_reason');
@@ -240,7 +239,7 @@ export function numberAt(from: unknown, path: string): number | null {
   return typeof value === 'number' ? value : null;
 }
 
-/** '' when there is none. */
+/** Returns the string at `path`, or '' if there is none. */
 export function textAt(from: unknown, path: string): string {
   const value = valueAt(from, path);
   return typeof value === 'string' ? value : '';

@@ -1,4 +1,4 @@
-/** A store as the commands that look after stores print it. */
+/** Formats a store for the `nokv stores` commands. */
 import { formatBytes } from '../format/units.js';
 import type { Row } from '../format/table.js';
 

@@ -1,19 +1,19 @@
-/** What Tab adds to a line of the shell: commands, options, fixed words, and keys that are there. */
+/** Tab completion in the shell, for commands, options, fixed words and existing keys. */
 import { readableKey } from '../../base/escaped-text.js';
 import { formatKey, type KeyFormat } from '../format/key-format.js';
 import { SHELL_COMMANDS, shellCommand } from './help.js';
 import { keyOfWord } from './shell.js';
 import { wordsOf } from './words.js';
 
-/** As node:readline takes it: what may stand there, and the part of the line in whose place it goes. */
+/** The result in the form that node:readline expects: the candidates, and the part of the line that they replace. */
 export type Completion = [readonly string[], string];
 
 export type KeySource = (prefix: Uint8Array) => Promise<readonly Uint8Array[]>;
 
-/** A person who typed Tab does not wait longer for keys. */
+/** How long a Tab waits for the key lookup. */
 const KEYS_MS = 150;
 
-/** Never rejects. `line`: up to the cursor. */
+/** Completes `line`, which is the text up to the cursor. Never rejects. */
 export async function completeLine(
   line: string,
   format: KeyFormat,
@@ -41,9 +41,9 @@ export async function completeLine(
   try {
     const text = typed?.text ?? '';
     const prefix = text === '' ? new Uint8Array(0) : keyOfWord(text, format);
-    const found = await inTime(keys(prefix));
+    const found = await withinDeadline(keys(prefix));
     const quote = typed?.quote ?? '';
-    // The quote stays open: a key may go on.
+    // The quote is left open, because the candidate may be only a prefix of a key.
     const shown = found
       .map((key) => (format === 'auto' ? readableKey(key) : formatKey(key, format, true)))
       .map((one) => (format === 'auto' && quote === '' ? one.replaceAll(' ', '\\x20') : one))
@@ -55,7 +55,9 @@ export async function completeLine(
   }
 }
 
-async function inTime(keys: Promise<readonly Uint8Array[]>): Promise<readonly Uint8Array[]> {
+async function withinDeadline(
+  keys: Promise<readonly Uint8Array[]>,
+): Promise<readonly Uint8Array[]> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<readonly Uint8Array[]>((resolve) => {
     timer = setTimeout(() => resolve([]), KEYS_MS);

@@ -5,46 +5,46 @@ export interface ShellCommand {
   readonly usage: string;
   readonly help: string;
   readonly options: OptionNames;
-  /** What its words are. */
+  /** What the command's arguments are, or the list of words that it accepts. */
   readonly words: 'keys' | 'key and value' | 'prefix' | readonly string[];
 }
 
 const RANGE = { from: 'value', to: 'value' } as const;
 
 export const SHELL_COMMANDS: Readonly<Record<string, ShellCommand>> = {
-  get: { usage: 'get KEY...', help: 'values', options: {}, words: 'keys' },
+  get: { usage: 'get KEY...', help: 'prints values', options: {}, words: 'keys' },
   put: {
     usage: 'put KEY VALUE [--ttl 10m]',
     help: 'writes a value',
     options: { ttl: 'value' },
     words: 'key and value',
   },
-  del: { usage: 'del KEY...', help: 'deletes keys, all or none', options: {}, words: 'keys' },
+  del: { usage: 'del KEY...', help: 'deletes keys atomically', options: {}, words: 'keys' },
   scan: {
     usage: 'scan [PREFIX] [--from KEY] [--to KEY] [--limit 100] [--reverse] [--keys-only]',
-    help: 'rows in order; --to is not included',
+    help: 'prints rows in key order; --to is exclusive',
     options: { ...RANGE, limit: 'value', reverse: 'switch', 'keys-only': 'switch' },
     words: 'prefix',
   },
   count: {
     usage: 'count [PREFIX] [--from KEY] [--to KEY]',
-    help: 'how many rows there are',
+    help: 'counts rows',
     options: RANGE,
     words: 'prefix',
   },
-  begin: { usage: 'begin', help: 'what follows happens as one step', options: {}, words: [] },
-  commit: { usage: 'commit', help: 'writes it, or refuses it as a whole', options: {}, words: [] },
-  rollback: { usage: 'rollback', help: 'forgets it', options: {}, words: [] },
-  '.help': { usage: '.help', help: 'this list', options: {}, words: [] },
+  begin: { usage: 'begin', help: 'starts a transaction', options: {}, words: [] },
+  commit: { usage: 'commit', help: 'commits the transaction', options: {}, words: [] },
+  rollback: { usage: 'rollback', help: 'discards the transaction', options: {}, words: [] },
+  '.help': { usage: '.help', help: 'prints this list', options: {}, words: [] },
   '.mode': {
     usage: '.mode table|lines|json',
-    help: 'how rows are printed',
+    help: 'sets the output format',
     options: {},
     words: ['table', 'lines', 'json'],
   },
   '.timer': {
     usage: '.timer on|off',
-    help: 'tells how long each command took',
+    help: 'prints the duration of each command',
     options: {},
     words: ['on', 'off'],
   },
@@ -59,7 +59,7 @@ const ALIASES: Readonly<Record<string, string>> = {
   '?': '.help',
 };
 
-/** As it is typed; undefined: there is none. */
+/** Looks up a command by its name or alias. Returns undefined if there is none. */
 export function shellCommand(
   typed: string,
 ): { readonly name: string; readonly command: ShellCommand } | undefined {
@@ -76,7 +76,7 @@ export function helpLines(): string[] {
   return [
     ...lines,
     '',
-    'Keys are given as they are printed: \\\\ is a backslash, \\x00 a byte. Words with spaces stand in quotes.',
+    'Type keys as they are printed: \\\\ is a backslash, \\x00 a byte. Quote words that contain spaces.',
     'Tab completes commands and keys. Ctrl-C stops a command.',
   ];
 }

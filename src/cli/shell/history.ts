@@ -1,6 +1,6 @@
 /**
- * The lines that were typed, in a file of the user's home that nobody else may read: those of `put` without their values, none that begin
- * with a space. What cannot be read or written is left: a shell works without a history.
+ * The shell's history file, readable only by its owner. It omits the values of `put` and lines that start with a space. Read and
+ * write errors are ignored, because the shell works without a history.
  */
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
@@ -13,12 +13,12 @@ const LINES_MAX = 1000;
 export class ShellHistory {
   readonly #path: string | undefined;
 
-  /** `path`: '' for none; undefined for the usual one. */
+  /** An empty `path` disables the history, and undefined selects ~/.nokv_history. */
   constructor(path: string | undefined) {
     this.#path = path === '' ? undefined : (path ?? join(homedir(), '.nokv_history'));
   }
 
-  /** The latest first, as node:readline wants them. */
+  /** Returns the lines newest first, as node:readline expects them. */
   read(): string[] {
     if (this.#path === undefined) return [];
     try {
@@ -37,15 +37,15 @@ export class ShellHistory {
     const kept = withoutSecrets(line);
     if (this.#path === undefined || kept === undefined) return;
     try {
-      // Several shells write to it, each its own lines.
+      // Append, because several shells may share the file.
       appendFileSync(this.#path, `${kept}\n`, { mode: 0o600 });
     } catch {
-      // See above.
+      // The history is best effort.
     }
   }
 }
 
-/** undefined: nothing of it is kept. */
+/** Returns the part of `line` that may be saved, or undefined if none may. */
 export function withoutSecrets(line: string): string | undefined {
   if (/^\s|^$/.test(line)) return undefined;
   const [command, , value] = wordsOf(line);

@@ -1,13 +1,13 @@
 /**
- * Lines that a person types: one command at a time, with history and completion. Ctrl-C ends the command that runs, or empties the line;
- * Ctrl-D ends the shell when what was typed is done.
+ * The interactive prompt, which runs one command at a time, with history and completion. Ctrl-C stops the running command or
+ * clears the line. Ctrl-D exits after the commands typed so far have finished.
  */
 import { createInterface, type Interface } from 'node:readline';
 import type { Completion } from './completion.js';
 import type { ShellHistory } from './history.js';
 
 export interface PromptHost {
-  /** False: that was the last one. Never rejects. */
+  /** Runs one line. Resolves to false if the shell should exit. Never rejects. */
   readonly execute: (line: string, signal: AbortSignal) => Promise<boolean>;
   readonly complete: (line: string) => Promise<Completion>;
   readonly prompt: () => string;
@@ -20,7 +20,7 @@ export class CommandStopped extends Error {
   override readonly name = 'CommandStopped';
 }
 
-/** Resolves when the last command is done. `signal` ends it earlier. */
+/** Resolves when the user exits the shell, or when `signal` aborts. */
 export function promptForCommands(host: PromptHost, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     new Prompt(host, resolve).start(signal);
@@ -31,7 +31,7 @@ class Prompt {
   readonly #host: PromptHost;
   readonly #onEnd: () => void;
   readonly #readline: Interface;
-  /** Typed while a command runs. */
+  /** Lines that were typed while a command was running. */
   readonly #lines: string[];
   #running: AbortController | undefined;
   #isClosed: boolean;
@@ -66,7 +66,7 @@ class Prompt {
       this.#interrupt();
     });
     readline.on('close', () => {
-      // Ctrl-D ends no line.
+      // Ctrl-D does not echo a newline.
       if (!this.#isClosed) this.#host.output.write('\n');
       this.#isClosed = true;
       if (this.#running === undefined) this.#onEnd();
@@ -76,13 +76,13 @@ class Prompt {
       this.#running?.abort(signal.reason);
       readline.close();
     });
-    this.#ask();
+    this.#showPrompt();
   }
 
   #interrupt(): void {
     this.#lines.length = 0;
     const isEmpty = this.#readline.line === '';
-    // To its end, then all before that.
+    // Clear the line: move to its end, then delete everything before the cursor.
     this.#readline.write(null, { ctrl: true, name: 'e' });
     this.#readline.write(null, { ctrl: true, name: 'u' });
     if (this.#running !== undefined) {
@@ -90,22 +90,22 @@ class Prompt {
       return;
     }
     this.#host.output.write(isEmpty ? '\n(Ctrl-D or .exit ends the shell)\n' : '\n');
-    this.#ask();
+    this.#showPrompt();
   }
 
   async #run(): Promise<void> {
     if (this.#running !== undefined) return;
     for (let line = this.#lines.shift(); line !== undefined; line = this.#lines.shift()) {
       this.#running = new AbortController();
-      const goesOn = await this.#host.execute(line, this.#running.signal);
+      const shouldContinue = await this.#host.execute(line, this.#running.signal);
       this.#running = undefined;
-      if (!goesOn) {
+      if (!shouldContinue) {
         this.#lines.length = 0;
         this.#isClosed = true;
       }
     }
     if (this.#isClosed) this.#leave();
-    else this.#ask();
+    else this.#showPrompt();
   }
 
   #leave(): void {
@@ -113,7 +113,7 @@ class Prompt {
     this.#onEnd();
   }
 
-  #ask(): void {
+  #showPrompt(): void {
     this.#readline.setPrompt(this.#host.prompt());
     this.#readline.prompt();
   }

@@ -1,9 +1,9 @@
-/** Commands that nobody types: of `--exec`, or of standard input. The first error ends them, and says where. */
+/** Runs shell commands from `--exec` or standard input. The first error stops the script and reports its position. */
 import { NokvError } from '../../base/errors.js';
 import { failureOf } from '../command/failure.js';
 import type { Shell } from './shell.js';
 
-/** `where`: of the first line, "line 1" or "--exec 1"; the number grows. @throws NokvError; the reason of the signal */
+/** `where` labels positions in errors, as in "line 3" or "--exec 2". @throws NokvError; the signal's reason on abort */
 export async function runScript(
   shell: Shell,
   lines: Iterable<string> | AsyncIterable<string>,
@@ -17,18 +17,18 @@ export async function runScript(
       if (!(await shell.execute(line, signal))) break;
     } catch (error) {
       signal.throwIfAborted();
-      throw withPlace(error, where, number);
+      throw withPosition(error, where, number);
     }
   }
   if (!shell.end()) return;
   throw new NokvError('NOKV_INVALID', 'The transaction was rolled back: there is no commit', {
-    hint: 'End it by commit, or by rollback',
+    hint: 'End the transaction with commit or rollback',
   });
 }
 
-function withPlace(error: unknown, where: string, number: number): unknown {
-  const { code, message, hint, details, isDefect } = failureOf(error);
-  if (isDefect || code === 'NOKV_INTERNAL' || code === 'NOKV_INTERRUPTED') return error;
+function withPosition(error: unknown, where: string, number: number): unknown {
+  const { code, message, hint, details, isBug } = failureOf(error);
+  if (isBug || code === 'NOKV_INTERNAL' || code === 'NOKV_INTERRUPTED') return error;
   return new NokvError(code, `${where} ${number}: ${message}`, {
     hint,
     details: { ...details, line: number },

@@ -1,9 +1,9 @@
-/** What the shell reads and writes: src/tools/shell-store.ts has it, of a database or a cluster. */
+/** The storage interface of the shell. src/tools implements it for a database and for a cluster. */
 
 export interface ShellRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Wall milliseconds; 0: never. */
+  /** Milliseconds since 1970, or 0 if the row never expires. */
   readonly expiresAt: number;
 }
 
@@ -19,9 +19,9 @@ export interface ShellRange {
 export interface ShellRows {
   get(key: Uint8Array): Promise<ShellRow | undefined>;
   scan(range: ShellRange): Iterable<readonly ShellRow[]> | AsyncIterable<readonly ShellRow[]>;
-  /** `ttlMs` 0: it stays. */
+  /** A `ttlMs` of 0 means that the row never expires. */
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): Promise<void>;
-  /** All or none. */
+  /** Deletes the keys atomically. */
   del(keys: readonly Uint8Array[]): Promise<void>;
 }
 
@@ -31,12 +31,12 @@ export interface ShellTransaction extends ShellRows {
 }
 
 export interface ShellStore extends ShellRows {
-  /** For the user: the directory, or the addresses. */
+  /** The directory or the addresses, for display. */
   readonly place: string;
-  /** Why nothing can be written, and what to do; undefined when it can. */
+  /** The reason why the store is read-only, or undefined if it is writable. */
   readonly refusal: { readonly reason: string; readonly hint: string } | undefined;
   begin(): ShellTransaction;
-  /** What keys go on with behind a prefix, as text for keys; not more than a few. */
+  /** Returns a few completions of a key prefix, for Tab. */
   candidates(prefix: Uint8Array): Promise<readonly Uint8Array[]>;
   close(): Promise<void>;
 }

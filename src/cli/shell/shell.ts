@@ -1,6 +1,6 @@
 /**
- * The commands of `nokv shell`, one line at a time: reads and writes through a ShellStore, prints through a sink. It knows neither
- * a terminal nor where lines come from.
+ * The interpreter of `nokv shell`. It runs one line at a time against a ShellStore and prints to a sink, so it depends neither on
+ * a terminal nor on the source of the lines.
  */
 import { closestName } from '../../base/closest-name.js';
 import { unescapeText } from '../../base/escaped-text.js';
@@ -30,9 +30,9 @@ export const SHELL_MODES = ['table', 'lines', 'json'] as const;
 export type ShellMode = (typeof SHELL_MODES)[number];
 
 export interface ShellSink {
-  /** False when nobody reads any more. */
+  /** Prints a line of data. Resolves to false once the reader has closed the pipe. */
   line(pieces: Iterable<string>): Promise<boolean>;
-  /** A remark, which is no data. */
+  /** Prints a note that is not part of the data. */
   note(text: string): Promise<void>;
 }
 
@@ -40,14 +40,14 @@ export interface ShellSettings {
   readonly mode: ShellMode;
   readonly keyFormat: KeyFormat;
   readonly valueFormat: KeyFormat;
-  /** Codes are written out where it is true. */
+  /** If true, control characters are escaped. */
   readonly isTerminal: boolean;
-  /** Rows of a scan that has no --limit; Infinity: all. */
+  /** The row limit of a scan without --limit. It may be Infinity. */
   readonly scanLimit: number;
   readonly isTimed: boolean;
 }
 
-/** Of a value in a table, characters. */
+/** The maximum number of characters of a value in a table cell. */
 const CELL_LENGTH_MAX = 200;
 const JSON_HINT = 'Choose another .mode';
 
@@ -69,8 +69,8 @@ export class Shell {
   }
 
   /**
-   * Runs one line; empty ones and those that begin with # do nothing. False: that was the last one. The signal ends long listings.
-   * @throws NokvError, the reason of the signal
+   * Runs one line, ignoring empty lines and # comments. Resolves to false if the shell should exit. `signal` stops long listings.
+   * @throws NokvError; the signal's reason on abort
    */
   async execute(line: string, signal: AbortSignal): Promise<boolean> {
     const [first, ...rest] = wordsOf(line);
@@ -80,13 +80,13 @@ export class Shell {
     const { name, command } = found;
     const startMs = performance.now();
     const given = parseWords(rest, command.options);
-    const goesOn = await this.#run(name, given, signal);
+    const shouldContinue = await this.#run(name, given, signal);
     if (this.#settings.isTimed)
       await this.#sink.note(`(${formatDuration(performance.now() - startMs)})`);
-    return goesOn;
+    return shouldContinue;
   }
 
-  /** Rolls back what is open; true when there was something. */
+  /** Rolls back the open transaction, and returns true if there was one. */
   end(): boolean {
     const wasOpen = this.#transaction !== undefined;
     this.#transaction?.rollback();
@@ -98,21 +98,21 @@ export class Shell {
     const { words } = given;
     switch (name) {
       case 'get':
-        mustHave(name, words, 1, Infinity);
+        checkArgumentCount(name, words, 1, Infinity);
         return this.#get(words.map((word) => this.#key(word)));
       case 'put':
-        mustHave(name, words, 2, 2);
+        checkArgumentCount(name, words, 2, 2);
         return this.#put(given);
       case 'del':
-        mustHave(name, words, 1, Infinity);
+        checkArgumentCount(name, words, 1, Infinity);
         this.#mustWrite(name);
         await this.#rows.del(words.map((word) => this.#key(word)));
         return true;
       case 'scan':
-        mustHave(name, words, 0, 1);
+        checkArgumentCount(name, words, 0, 1);
         return this.#scan(given, signal);
       case 'count':
-        mustHave(name, words, 0, 1);
+        checkArgumentCount(name, words, 0, 1);
         return this.#count(given, signal);
       case '.help':
         for (const text of helpLines()) await this.#sink.line([text]);
@@ -127,7 +127,7 @@ export class Shell {
         };
         return true;
       default:
-        mustHave(name, words, 0, 0);
+        checkArgumentCount(name, words, 0, 0);
         return name === '.exit' ? false : this.#transact(name);
     }
   }
@@ -141,7 +141,7 @@ export class Shell {
     if (name === 'begin') {
       if (transaction !== undefined) {
         throw new NokvError('NOKV_INVALID', 'Cannot begin: a transaction is open', {
-          hint: 'End it by commit or rollback',
+          hint: 'End it with commit or rollback',
         });
       }
       this.#transaction = this.#store.begin();
@@ -149,10 +149,10 @@ export class Shell {
     }
     if (transaction === undefined) {
       throw new NokvError('NOKV_INVALID', `Cannot ${name}: no transaction is open`, {
-        hint: 'Begin one by begin',
+        hint: 'Start one with begin',
       });
     }
-    // However it ends, it is over.
+    // The transaction is over even if the commit fails.
     this.#transaction = undefined;
     if (name === 'commit') await transaction.commit();
     else transaction.rollback();
@@ -164,7 +164,7 @@ export class Shell {
       const row = await this.#rows.get(key);
       if (row === undefined) {
         throw new NokvError('NOKV_NOT_FOUND', `There is no key ${formatKey(key, 'auto', true)}`, {
-          hint: 'Keys are given as they are printed; "scan" lists them',
+          hint: 'Type keys as they are printed; "scan" lists them',
         });
       }
       const { keyFormat, valueFormat, isTerminal, mode } = this.#settings;
@@ -187,7 +187,7 @@ export class Shell {
     const ttlMs = ttl === undefined ? 0 : Math.ceil(parseDuration(ttl));
     if (ttl !== undefined && !(ttlMs > 0)) {
       throw new NokvError('NOKV_INVALID', 'Cannot put: --ttl is out of range', {
-        hint: 'Give a duration above 0, or leave it out',
+        hint: 'Give a duration above 0, or omit --ttl',
       });
     }
     await this.#rows.put(this.#key(key), parseText(value, this.#settings.valueFormat), ttlMs);
@@ -199,32 +199,32 @@ export class Shell {
     const text = options.get('limit');
     const limit = text === undefined ? this.#settings.scanLimit : Number(text);
     if (text !== undefined && !/^\d{1,15}$/.test(text)) {
-      throw new NokvError('NOKV_INVALID', `Cannot scan: "${text}" is no number of rows`);
+      throw new NokvError('NOKV_INVALID', `Cannot scan: "${text}" is not a number of rows`);
     }
     const keysOnly = options.has('keys-only');
     const range = { ...this.#range(given), reverse: options.has('reverse'), keysOnly };
-    // One more tells whether there are more.
+    // Read one extra row to learn whether the listing is truncated.
     const pages = this.#rows.scan(limit === Infinity ? range : { ...range, limit: limit + 1 });
-    const seen: { isCut: boolean } = { isCut: false };
+    const seen: { isTruncated: boolean } = { isTruncated: false };
     const rows = (async function* () {
       let left = limit;
       for await (const page of pages) {
         for (const row of page) {
           signal.throwIfAborted();
           if (left-- > 0) yield row;
-          else seen.isCut = true;
+          else seen.isTruncated = true;
         }
-        await breathe(signal);
+        await checkInterrupt(signal);
       }
     })();
-    const goesOn = await this.#print(rows, keysOnly);
-    if (seen.isCut && text === undefined) {
+    const shouldContinue = await this.#print(rows, keysOnly);
+    if (seen.isTruncated && text === undefined) {
       await this.#sink.note(`the first ${formatCountOf(limit, 'row')}; --limit gives more`);
     }
-    return goesOn;
+    return shouldContinue;
   }
 
-  /** False when nobody reads any more. */
+  /** Resolves to false once the reader has closed the pipe. */
   async #print(rows: AsyncIterable<ShellRow>, keysOnly: boolean): Promise<boolean> {
     const { keyFormat, valueFormat, isTerminal, mode } = this.#settings;
     const keyOf = ({ key }: ShellRow): string => formatKey(key, keyFormat, isTerminal);
@@ -254,7 +254,7 @@ export class Shell {
     let rows = 0;
     for await (const page of this.#rows.scan({ ...this.#range(given), keysOnly: true })) {
       rows += page.length;
-      await breathe(signal);
+      await checkInterrupt(signal);
     }
     return this.#sink.line([this.#settings.mode === 'json' ? JSON.stringify({ rows }) : `${rows}`]);
   }
@@ -281,19 +281,19 @@ export class Shell {
   }
 }
 
-/** As formatKey prints it: with `auto`, escapes stand for bytes. @throws NokvError NOKV_INVALID */
+/** Parses a key in the form that formatKey prints, so `auto` interprets escapes. @throws NokvError NOKV_INVALID */
 export function keyOfWord(text: string, format: KeyFormat): Uint8Array {
   if (format !== 'auto') return parseKey(text, format);
   if (unescapeText(text) === undefined) {
-    throw new NokvError('NOKV_INVALID', `Cannot read key "${text}": a backslash begins no escape`, {
+    throw new NokvError('NOKV_INVALID', `Cannot read key "${text}": invalid escape sequence`, {
       hint: 'Write \\\\ for a backslash: keys are given as they are printed',
     });
   }
   return parseKey(text, 'escaped');
 }
 
-/** Lets Ctrl-C arrive. */
-async function breathe(signal: AbortSignal): Promise<void> {
+/** Yields to the event loop, so that Ctrl-C can arrive. */
+async function checkInterrupt(signal: AbortSignal): Promise<void> {
   await new Promise(setImmediate);
   signal.throwIfAborted();
 }
@@ -307,7 +307,7 @@ function* chained(...parts: readonly Iterable<string>[]): Generator<string, void
   for (const part of parts) yield* part;
 }
 
-/** The beginning of a value as text: cut in the middle of a character it must not look like bytes. */
+/** Formats the start of a value. It is cut at a character boundary, because a partial character would make text print as binary. */
 function formatPart(part: Uint8Array, whole: Uint8Array, format: KeyFormat): string {
   const shown = part.length < whole.length && format === 'auto' ? atCharacter(part) : part;
   const text = [...formatPieces(shown, format, true)].join('');
@@ -320,11 +320,16 @@ function atCharacter(bytes: Uint8Array): Uint8Array {
   return end > 0 && (bytes[end - 1] as number) >= 0xc0 ? bytes.subarray(0, end - 1) : bytes;
 }
 
-function mustHave(name: string, words: readonly string[], min: number, max: number): void {
+function checkArgumentCount(
+  name: string,
+  words: readonly string[],
+  min: number,
+  max: number,
+): void {
   if (words.length >= min && words.length <= max) return;
   const { usage = name } = SHELL_COMMANDS[name] ?? {};
   throw new NokvError('NOKV_INVALID', `Cannot ${name}: the command is ${usage}`, {
-    hint: 'Words with spaces stand in quotes; see .help',
+    hint: 'Quote words that contain spaces; see .help',
   });
 }
 

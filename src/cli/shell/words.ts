@@ -1,20 +1,20 @@
 /**
- * A line of the shell as words and options. Words are parted by spaces. One that begins with a quote, ' or ", reaches to the next quote of
- * its kind; two of them stand for one. A backslash is no escape here: keys have their own.
+ * Splits a shell line into words and options. Spaces separate words. A word that starts with ' or " extends to the matching
+ * quote, and a doubled quote stands for one. Backslashes are left alone, because keys have their own escapes.
  */
 import { NokvError } from '../../base/errors.js';
 
 export interface Word {
   readonly text: string;
-  /** Where it begins in the line, its quote included. */
+  /** The offset of the word in the line, including its opening quote. */
   readonly start: number;
-  /** '' when it has none. */
+  /** The quote character, or '' for an unquoted word. */
   readonly quote: string;
-  /** False when its quote is still open. */
+  /** False if the closing quote is missing. */
   readonly isClosed: boolean;
 }
 
-/** Of a line that is being typed, too. */
+/** Splits a line into words. The line may be incomplete, as during Tab completion. */
 export function wordsOf(line: string): Word[] {
   const words: Word[] = [];
   let at = 0;
@@ -39,16 +39,16 @@ export function wordsOf(line: string): Word[] {
   }
 }
 
-/** What a command takes: names of options, and whether each has a value. */
+/** The options of a command, and whether each takes a value. */
 export type OptionNames = Readonly<Record<string, 'value' | 'switch'>>;
 
 export interface ParsedWords {
   readonly words: readonly string[];
-  /** A switch that is on has ''. */
+  /** The options that were given. A switch has the value ''. */
   readonly options: ReadonlyMap<string, string>;
 }
 
-/** `--limit 5`, `--limit=5`, `--reverse`; behind `--` all are words. @throws NokvError NOKV_INVALID */
+/** Parses `--limit 5`, `--limit=5` and `--reverse`. Everything after `--` is a plain word. @throws NokvError NOKV_INVALID */
 export function parseWords(given: readonly Word[], names: OptionNames): ParsedWords {
   checkQuotes(given);
   const words: string[] = [];
@@ -67,31 +67,29 @@ export function parseWords(given: readonly Word[], names: OptionNames): ParsedWo
           known.length === 0
             ? ''
             : `There ${known.length === 1 ? 'is' : 'are'} ${known.join(', ')}. `;
-        throw invalid(
-          `there is no option --${name}`,
-          `${hint}A word that begins so stands in quotes`,
-        );
+        throw invalid(`there is no option --${name}`, `${hint}Quote a word that starts with --`);
       }
       const value =
         kind === 'switch' ? '' : inline.length > 0 ? inline.join('=') : rest.shift()?.text;
       if (value === undefined)
-        throw invalid(`--${name} has no value`, 'Write it behind the option');
+        throw invalid(`--${name} has no value`, 'Put the value after the option');
       options.set(name, value);
     }
   }
   return { words, options };
 }
 
-/** Other shells read 'a'b as one word. As two, `del` would delete keys that nobody meant. */
+/** Rejects unclosed quotes and 'a'b. Other shells read that as one word; read as two, it would make `del` delete the wrong keys. */
 function checkQuotes(words: readonly Word[]): void {
   for (const [i, { text, start, quote, isClosed }] of words.entries()) {
     if (quote === '') continue;
-    if (!isClosed) throw invalid(`a ${quote} is not closed`, 'Close it; two of them stand for one');
+    if (!isClosed)
+      throw invalid(`a ${quote} is not closed`, 'Close the quote; double a quote to include it');
     const end = start + text.replaceAll(quote, quote + quote).length + 2;
     if (words[i + 1]?.start !== end) continue;
     throw invalid(
-      `a word goes on behind its closing ${quote}`,
-      'Put the whole word in quotes; two of them stand for one',
+      `a word continues after its closing ${quote}`,
+      'Put the whole word in quotes; double a quote to include it',
     );
   }
 }

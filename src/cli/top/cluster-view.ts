@@ -1,16 +1,16 @@
-/** `nokv top` of a cluster: its stores, and the regions that are in trouble or busiest. */
+/** The `nokv top` view of a cluster: its stores, and the unhealthy or busiest regions. */
 import type { ClusterSurvey, RegionSurvey, StoreSurvey } from '../../base/survey.js';
 import { formatBytes, formatCountOf } from '../format/units.js';
 import { bytes } from '../reports/stats-text.js';
 import { shortened } from '../format/table.js';
-import { type Figure, numberColumns, section, type View } from './view.js';
+import { type Metric, numberColumns, section, type View } from './view.js';
 
 const REGIONS_SHOWN = 20;
 const KEY_WIDTH = 20;
 
 type ClusterSample = ReturnType<typeof clusterSample>;
 
-const FIGURES: readonly Figure<ClusterSample>[] = [
+const METRICS: readonly Metric<ClusterSample>[] = [
   { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
   { name: 'WRITES/s', value: (sample) => sample.writes_per_second, format: String },
   { name: 'STORES-UP', value: (sample) => sample.stores_up, format: String },
@@ -18,9 +18,9 @@ const FIGURES: readonly Figure<ClusterSample>[] = [
   { name: 'SIZE', value: (sample) => sample.bytes, format: formatBytes },
 ];
 
-/** `survey` asks the cluster once. */
+/** `survey` queries the cluster once. */
 export function clusterView(survey: () => Promise<ClusterSurvey>): View<ClusterSample> {
-  return { figures: FIGURES, sample: async () => clusterSample(await survey()), details };
+  return { metrics: METRICS, sample: async () => clusterSample(await survey()), details };
 }
 
 function clusterSample(survey: ClusterSurvey) {

@@ -1,10 +1,10 @@
-/** What a process did between two readings of its stats. A figure that it does not have is null. Pure. */
+/** Computes the activity of a process between two readings of its stats, without I/O. A metric that the process lacks is null. */
 import { p99Ms, syncHistograms } from '../reports/latency.js';
 import { listAt, numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
 
 export type ProcessSample = ReturnType<typeof processSample>;
 
-/** `elapsedMs`: between the readings. Both are of the same run of the process. */
+/** `elapsedMs` is the time between the readings. The process must not have restarted in between. */
 export function processSample(before: ShownStats, stats: ShownStats, elapsedMs: number) {
   const at = (path: string): number | null => numberAt(stats, path);
   const growth = (path: string): number =>

@@ -1,4 +1,4 @@
-/** `nokv top` of one process: a database, a Redis gateway, or a node of a cluster. */
+/** The `nokv top` view of one process: a database, a Redis gateway, or a cluster node. */
 import { formatBytes, formatDuration } from '../format/units.js';
 import {
   bytes,
@@ -10,11 +10,11 @@ import {
 } from '../reports/stats-text.js';
 import { shortened } from '../format/table.js';
 import { type ProcessSample, processSample } from './process-sample.js';
-import { type Figure, numberColumns, section, type View } from './view.js';
+import { type Metric, numberColumns, section, type View } from './view.js';
 
 const KEY_WIDTH = 60;
 
-const FIGURES: readonly Figure<ProcessSample>[] = [
+const METRICS: readonly Metric<ProcessSample>[] = [
   { name: 'READS/s', value: (sample) => sample.reads_per_second, format: String },
   { name: 'WRITES/s', value: (sample) => sample.writes_per_second, format: String },
   { name: 'WRITTEN/s', value: (sample) => sample.written_bytes_per_second, format: formatBytes },
@@ -23,7 +23,7 @@ const FIGURES: readonly Figure<ProcessSample>[] = [
   { name: 'STALLED', value: (sample) => sample.stall_ms, format: formatDuration },
 ];
 
-/** `read` gives the stats of the process. `nowMs` is a monotonic clock. */
+/** `read` fetches the stats of the process. `nowMs` is a monotonic clock. */
 export function processView(
   read: () => Promise<ShownStats>,
   nowMs = (): number => performance.now(),
@@ -31,10 +31,10 @@ export function processView(
   let last: { stats: ShownStats; atMs: number } | undefined;
   const sample = async (): Promise<ProcessSample | undefined> => {
     const before = last;
-    // After a failure another process may answer, with counters of its own.
+    // Forget the last reading in case this one fails: a new process with its own counters may answer afterwards.
     last = undefined;
     const stats = await read();
-    // The clock of the process has no network delay in it, and goes back at a restart.
+    // Use the uptime of the process as the clock. It excludes network delay, and reveals a restart by going backwards.
     last = { stats, atMs: numberAt(stats, 'uptime_ms') ?? nowMs() };
     if (before === undefined) return undefined;
     const elapsedMs = last.atMs - before.atMs;
@@ -42,7 +42,7 @@ export function processView(
       ? processSample({}, stats, Math.max(1, last.atMs))
       : processSample(before.stats, stats, Math.max(1, elapsedMs));
   };
-  return { figures: FIGURES, sample, details };
+  return { metrics: METRICS, sample, details };
 }
 
 async function details(sample: ProcessSample): Promise<string[]> {

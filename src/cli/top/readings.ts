@@ -1,4 +1,4 @@
-/** The loop of `nokv top`: one reading for each interval. Once it has had an answer, it goes on through failures. */
+/** The polling loop of `nokv top`. After the first successful call, it yields failures as readings instead of stopping. */
 import { setTimeout } from 'node:timers/promises';
 import { unlessAborted } from '../../base/aborted.js';
 import { NokvError } from '../../base/errors.js';
@@ -7,7 +7,7 @@ export type Reading<Sample> =
   | { readonly time: Date; readonly sample: Sample; readonly error?: undefined }
   | { readonly time: Date; readonly sample?: undefined; readonly error: NokvError };
 
-/** Ends when `signal` is aborted. @throws what the very first call of `take` throws */
+/** Yields one reading per interval until `signal` aborts. @throws the error of the first call of `take` */
 export async function* readings<Sample>(
   take: () => Promise<Sample | undefined>,
   intervalMs: number,
@@ -23,7 +23,7 @@ export async function* readings<Sample>(
       if (isFirst || !(error instanceof NokvError)) throw error;
       yield { time: new Date(), error };
     }
-    // It rejects only for the signal.
+    // The timer rejects only when the signal aborts, which ends the loop.
     await setTimeout(Math.max(0, nextMs - performance.now()), undefined, { signal }).catch(
       () => undefined,
     );

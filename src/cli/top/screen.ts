@@ -1,17 +1,20 @@
-/** The whole terminal for a live view. The terminal is restored by `close`, and when the process exits or a signal ends it. */
+/** A full-screen terminal view. The terminal is restored by `close`, on exit, and on a fatal signal. */
 import { harmless } from '../../base/harmless-text.js';
 
-/** The alternate screen, no cursor, no wrapping: the terminal cuts long lines, however wide their characters are. */
+/**
+ * Switches to the alternate screen, hides the cursor and disables wrapping, so the terminal clips lines even with wide
+ * characters.
+ */
 const ENTER = '\x1b[?1049h\x1b[?25l\x1b[?7l';
 const LEAVE = '\x1b[?7h\x1b[?25h\x1b[?1049l';
 const HOME = '\x1b[H';
 const CLEAR_LINE = '\x1b[2K';
-/** With Ctrl-C and Ctrl-D, which are plain keys in raw mode. */
+/** Includes Ctrl-C and Ctrl-D, which arrive as ordinary keys in raw mode. */
 const QUIT_KEYS = ['q', 'Q', '\x03', '\x04'];
-/** They end a process without its exit event. The command handles SIGINT and SIGTERM. */
+/** These signals kill a process without an exit event. The command itself handles SIGINT and SIGTERM. */
 const FATAL_SIGNALS = ['SIGHUP', 'SIGQUIT'] as const;
 
-/** Is standard output a terminal that can show it? */
+/** True if standard output is a terminal that supports the full-screen view. */
 export function hasScreen(): boolean {
   const { isTTY, columns, rows } = process.stdout;
   return isTTY && columns > 0 && rows > 0 && process.env['TERM'] !== 'dumb';
@@ -48,7 +51,7 @@ export class Screen {
     try {
       this.close();
     } finally {
-      // Also when the terminal is gone, and `close` fails.
+      // Raise the signal again even if `close` failed because the terminal is gone.
       process.kill(process.pid, signal);
     }
   };

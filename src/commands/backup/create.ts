@@ -17,16 +17,17 @@ interface Summary extends ReportedBackup {
 
 export default class BackupCreate extends BaseCommand<typeof BackupCreate> {
   static override summary = 'Create an incremental backup, also of a database in use.';
-  static override description = 'The backup is a consistent snapshot with every write that was acknowledged before the command started. Never copy a running ' +
-'database with `cp -r`: the files would be from different points in time. Give each database its own backup directory. You can ' +
-'copy that directory with any tool while no create or prune is running.\n\n' +
-'Only new files are copied, and each is read back and checked. Files shared with earlier backups are checked too, and replaced ' +
-'if they are corrupt. On the same file system, new files are hard-linked unless you give --copy. A link takes no space but ' +
-'shares any corruption with the database, so keep backups on another disk. An interrupted run leaves earlier backups intact, ' +
-'and the next run reuses what was copied.\n\n' +
-'The command exits with status 5 if another backup into the directory is running, 6 if a database file is corrupt, 8 if the ' +
-'disk is full, and 10 for a cluster node. To save the rows of a cluster, use `nokv export --cluster`. See ' +
-'docs/internals/formats/backup.md.';
+  static override description =
+    'The backup is a consistent snapshot with every write that was acknowledged before the command started. Never copy a running ' +
+    'database with `cp -r`: the files would be from different points in time. Give each database its own backup directory. You can ' +
+    'copy that directory with any tool while no create or prune is running.\n\n' +
+    'Only new files are copied, and each is read back and checked. Files shared with earlier backups are checked too, and replaced ' +
+    'if they are corrupt. On the same file system, new files are hard-linked unless you give --copy. A link takes no space but ' +
+    'shares any corruption with the database, so keep backups on another disk. An interrupted run leaves earlier backups intact, ' +
+    'and the next run reuses what was copied.\n\n' +
+    'The command exits with status 5 if another backup into the directory is running, 6 if a database file is corrupt, 8 if the ' +
+    'disk is full, and 10 for a cluster node. To save the rows of a cluster, use `nokv export --cluster`. See ' +
+    'docs/internals/formats/backup.md.';
   static override examples = [
     '<%= config.bin %> backup create --workdir ./data --backups /mnt/backups/shop',
     '<%= config.bin %> backup create --workdir ./data --backups ./backups --copy --json',

@@ -17,8 +17,8 @@ export default class BackupList extends BaseCommand<typeof BackupList> {
   static override summary = 'List the backups in a directory, oldest first.';
   static override description =
     'SIZE is what a restore would write. Backups share files, so the directory is smaller than the sum. DATABASE is the same for ' +
-'all backups of one database; the numbers follow the oldest backups, so a prune may change them. A backup with an unreadable ' +
-'record is listed with the reason. The command reads no data; `nokv backup verify` does.';
+    'all backups of one database; the numbers follow the oldest backups, so a prune may change them. A backup with an unreadable ' +
+    'record is listed with the reason. The command reads no data; `nokv backup verify` does.';
   static override examples = [
     '<%= config.bin %> backup list --backups /mnt/backups/shop',
     '<%= config.bin %> backup list --backups /mnt/backups/shop --json',

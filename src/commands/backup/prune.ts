@@ -15,10 +15,10 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
   static override summary = 'Remove all but the newest backups of each database.';
   static override description =
     'A database at another path, or a new database at the same path, counts separately. A service that starts on an empty volume ' +
-'therefore never pushes out real backups. Files that no remaining backup needs are removed too.\n\n' +
-'A backup with a missing or wrongly sized file is reported and does not count, so an older one is kept as well. The command ' +
-'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the directory ' +
-'is running.';
+    'therefore never pushes out real backups. Files that no remaining backup needs are removed too.\n\n' +
+    'A backup with a missing or wrongly sized file is reported and does not count, so an older one is kept as well. The command ' +
+    'reads no data; run `nokv backup verify` first to find other corruption. It exits with status 5 if a backup into the directory ' +
+    'is running.';
   static override examples = [
     '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 30',
     '<%= config.bin %> backup prune --backups /mnt/backups/shop --keep 7 --json',
@@ -33,7 +33,8 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       required: true,
     }),
     'across-databases': boolean({
-      description: 'count the backups of all databases together, which may remove every backup of an abandoned one',
+      description:
+        'count the backups of all databases together, which may remove every backup of an abandoned one',
       env: 'NOKV_ACROSS_DATABASES',
       default: false,
     }),

@@ -14,8 +14,8 @@ export default class BackupRestore extends BaseCommand<typeof BackupRestore> {
   static override summary = 'Restore a backup into a new workdir.';
   static override description =
     'The command restores the newest backup unless you give --id, which is required if the directory has backups of several ' +
-'databases. It never overwrites anything. To go back to a backup, stop the process, move the old workdir aside, and restore ' +
-'into its place. Every file is copied and checked. A corrupt file stops the restore with status 6, and nothing is left behind.';
+    'databases. It never overwrites anything. To go back to a backup, stop the process, move the old workdir aside, and restore ' +
+    'into its place. Every file is copied and checked. A corrupt file stops the restore with status 6, and nothing is left behind.';
   static override examples = [
     '<%= config.bin %> backup restore --backups /mnt/backups/shop --out ./data-restored',
     '<%= config.bin %> backup restore --backups /mnt/backups/shop --id 12 --out ./data-restored',

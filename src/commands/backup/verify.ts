@@ -17,8 +17,8 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override summary = 'Verify the checksums of all files in the backups.';
   static override description =
     'Run it regularly: unlike `nokv backup create`, it also reads the files that only older backups need. It changes nothing and ' +
-'takes no lock. If a file is corrupt or missing, the command names it and the backups that need it, and exits with status 6. ' +
-'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.';
+    'takes no lock. If a file is corrupt or missing, the command names it and the backups that need it, and exits with status 6. ' +
+    'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.';
   static override examples = [
     '<%= config.bin %> backup verify --backups /mnt/backups/shop',
     '<%= config.bin %> backup verify --backups /mnt/backups/shop --id 12 --json',

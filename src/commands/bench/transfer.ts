@@ -1,4 +1,4 @@
-/** `nokv bench transfer`: flags to settings, settings to rows, rows to reports. */
+/** `nokv bench transfer`: turns the flags into settings, runs the benchmark and publishes the reports. */
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { planReports, publish } from '../../bench/publish.js';
 import type { JsonReport } from '../../bench/report.js';
@@ -26,10 +26,11 @@ const DATABASE = 'DATABASE';
 export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer> {
   static override summary = 'Benchmark transactions with a bank transfer workload.';
 
-  static override description = 'Each client repeatedly moves money between two accounts in a transaction, while a reader keeps summing all accounts in a ' +
-'snapshot. The command exits with status 4 if the total changes or a balance disagrees with the acknowledged transfers.\n\n' +
-'The workdir keeps the database of the run. With --cluster, the accounts are spread over all regions and removed at the end; ' +
-'other rows are not touched.';
+  static override description =
+    'Each client repeatedly moves money between two accounts in a transaction, while a reader keeps summing all accounts in a ' +
+    'snapshot. The command exits with status 4 if the total changes or a balance disagrees with the acknowledged transfers.\n\n' +
+    'The workdir keeps the database of the run. With --cluster, the accounts are spread over all regions and removed at the end; ' +
+    'other rows are not touched.';
 
   static override examples = [
     '<%= config.bin %> bench transfer',
@@ -104,7 +105,7 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
       cross: flags.cross,
       valueSize: flags['value-size'],
       seed: flags.seed,
-      // A cluster acknowledges nothing that is not on disk.
+      // A cluster always syncs a write before acknowledging it.
       durability:
         flags.cluster === undefined ? (flags.durability ?? options.durability ?? 'os') : 'disk',
     });

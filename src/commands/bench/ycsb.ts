@@ -1,4 +1,4 @@
-/** `nokv bench ycsb`: flags to settings, settings to rows, rows to reports. */
+/** `nokv bench ycsb`: turns the flags into settings, runs the benchmark and publishes the reports. */
 import { basename } from 'node:path';
 import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
@@ -44,11 +44,12 @@ const number = (text: string): Promise<number> => {
 export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
   static override summary = 'Benchmark NoKV and other engines with the YCSB workloads.';
 
-  static override description = 'The command loads rows, then runs the workloads A to G or a custom mix on each engine, with concurrent clients in this ' +
-'process. Keys, values and operations are generated before timing starts. The engine "null" measures the harness itself.\n\n' +
-'The workdir keeps the NoKV database of the last run. Other engines use WORKDIR.rivals, which is removed afterwards. Either ' +
-'directory is refused if it holds other data or is in use. With --cluster, one client measures the cluster. It replaces rows ' +
-'whose keys start with "user" only if a benchmark wrote them, and leaves its rows behind.';
+  static override description =
+    'The command loads rows, then runs the workloads A to G or a custom mix on each engine, with concurrent clients in this ' +
+    'process. Keys, values and operations are generated before timing starts. The engine "null" measures the harness itself.\n\n' +
+    'The workdir keeps the NoKV database of the last run. Other engines use WORKDIR.rivals, which is removed afterwards. Either ' +
+    'directory is refused if it holds other data or is in use. With --cluster, one client measures the cluster. It replaces rows ' +
+    'whose keys start with "user" only if a benchmark wrote them, and leaves its rows behind.';
 
   static override examples = [
     '<%= config.bin %> bench ycsb --records 100000 --operations 100000 --workloads AC',
@@ -62,7 +63,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     ...benchRunFlags,
     ...clusterFlags,
     overwrite: boolean({
-      description: 'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
+      description:
+        'replace the workdir and WORKDIR.rivals even if a benchmark did not create them (default: refuse)',
       env: 'NOKV_BENCH_OVERWRITE',
       helpGroup: RUN,
     }),
@@ -73,8 +75,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: RUN,
     }),
     mix: string({
-      description:
-        'custom workload: weights for read, update, insert, scan and rmw (default none)',
+      description: 'custom workload: weights for read, update, insert, scan and rmw (default none)',
       env: 'NOKV_BENCH_MIX',
       helpValue: 'WEIGHTS',
       helpGroup: RUN,
@@ -86,7 +87,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: RUN,
     })(),
     'property-file': string({
-      description: 'YCSB core property file with a workload and settings; flags override it (default none)',
+      description:
+        'YCSB core property file with a workload and settings; flags override it (default none)',
       env: 'NOKV_BENCH_PROPERTY_FILE',
       helpValue: 'FILE',
       helpGroup: RUN,
@@ -112,8 +114,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: RUN,
     }),
     readers: integer({
-      description:
-        'number of NoKV reader threads in addition to the writing thread (default 0)',
+      description: 'number of NoKV reader threads in addition to the writing thread (default 0)',
       env: 'NOKV_BENCH_READERS',
       helpGroup: RUN,
     }),
@@ -124,7 +125,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: RUN,
     }),
     fresh: boolean({
-      description: 'load a new database for every workload (default: load once, and run workloads with inserts last)',
+      description:
+        'load a new database for every workload (default: load once, and run workloads with inserts last)',
       env: 'NOKV_BENCH_FRESH',
       helpGroup: RUN,
     }),
@@ -161,7 +163,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: DATA,
     }),
     'value-std': bytesFlag({
-      description: 'standard deviation of the normal distribution (default: a quarter of --value-size)',
+      description:
+        'standard deviation of the normal distribution (default: a quarter of --value-size)',
       env: 'NOKV_BENCH_VALUE_STD',
       helpGroup: DATA,
     }),
@@ -176,7 +179,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       helpGroup: DATA,
     }),
     'insert-order': option({
-      description: 'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
+      description:
+        'order of the loaded keys: hashed is random, and ordered is ascending (default hashed)',
       env: 'NOKV_BENCH_INSERT_ORDER',
       options: ['hashed', 'ordered'] as const,
       helpGroup: DATA,
@@ -261,8 +265,9 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     checkReports(workdir, [flags.csv, flags.html]);
     const moduleDirectory = process.cwd();
     for (const name of ignoredProperties)
-      this.note(`property ${name} has no meaning here: ignored`);
-    for (const name of readingAlone) this.note(`${name} reads on one thread: without --readers`);
+      this.note(`property ${name} is not supported, and is ignored`);
+    for (const name of readingAlone)
+      this.note(`${name} reads on one thread, and ignores --readers`);
     await checkInstalled(engines, moduleDirectory);
 
     const progress = await this.phases();
@@ -282,8 +287,8 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
     const { flags } = this;
     if (flags.cluster === undefined) return parseEngines(flags.engines);
     if (flags.engines === 'nokv') return ['cluster'];
-    throw new NokvError('NOKV_INVALID', 'Cannot measure other engines beside a cluster', {
-      hint: 'Leave out --engines or --cluster',
+    throw new NokvError('NOKV_INVALID', 'Cannot measure other engines together with a cluster', {
+      hint: 'Omit --engines or --cluster',
     });
   }
 
@@ -318,7 +323,7 @@ export default class BenchYcsb extends MeasuringCommand<typeof BenchYcsb> {
       compressibility: await optional(flags['value-compressibility']),
       fresh: flags.fresh,
       transactions: flags.transactions,
-      // A cluster acknowledges nothing that is not on disk.
+      // A cluster always syncs a write before acknowledging it.
       durability: flags.cluster === undefined ? flags.durability : 'disk',
       memtable: flags.memtable,
       cacheMb: flags['cache-mb'],

@@ -25,7 +25,7 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     const cluster = Playground.open(this.flags.home);
     if (!this.flags.yes) {
       throw new NokvError('NOKV_INVALID', `This deletes ${cluster.home} with all data`, {
-        hint: 'Say --yes; "nokv cluster stop" keeps the data',
+        hint: 'Give --yes to confirm; "nokv cluster stop" keeps the data',
       });
     }
     await cluster.down(GRACE_MS);

@@ -3,9 +3,9 @@ import { durationFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ClusterHealth extends InspectingCommand<typeof ClusterHealth> {
-  static override summary =
-    'Check the health of a local cluster.';
-  static override description = 'The cluster is healthy if all nodes answer and it has a leader. Otherwise the command exits with status 4.';
+  static override summary = 'Check the health of a local cluster.';
+  static override description =
+    'The cluster is healthy if all nodes answer and it has a leader. Otherwise the command exits with status 4.';
   static override examples = [
     '<%= config.bin %> cluster health --wait 20s',
     '<%= config.bin %> cluster health --json',

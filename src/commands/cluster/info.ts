@@ -5,7 +5,7 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override summary = 'Show the identity, version and default isolation of a cluster.';
   static override description =
     'Also lists the release of every store and PD member, and the newest cluster version that each supports. See ' +
-'docs/operations/upgrading.md.';
+    'docs/operations/upgrading.md.';
   static override examples = [
     '<%= config.bin %> cluster info --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster info --json',

@@ -6,7 +6,7 @@ export default class ClusterIsolation extends InspectingCommand<typeof ClusterIs
   static override summary = 'Show or change the default transaction isolation of a cluster.';
   static override description =
     'Connected clients adopt a new default within seconds. A transaction that sets its own isolation is not affected. See ' +
-'docs/reference/client.md.';
+    'docs/reference/client.md.';
   static override examples = [
     '<%= config.bin %> cluster isolation serializable --cluster 127.0.0.1:20170',
     '<%= config.bin %> cluster isolation --json',

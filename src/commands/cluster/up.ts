@@ -1,8 +1,8 @@
 import { boolean, integer, option } from '@oclif/core/flags';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import {
-  beginningFlags,
-  cutsOf,
+  initialRegionFlags,
+  initialRegionsOf,
   DEFAULT_HOME,
   homeFlag,
   PD_COUNTS,
@@ -21,7 +21,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   static override summary = 'Start a local cluster.';
   static override description =
     'By default the cluster has three stores and one PD member, each a process with its own directory. Data and ports are kept, so ' +
-'running the command again restarts the same cluster. Without --detach, the cluster runs until SIGINT or SIGTERM.';
+    'running the command again restarts the same cluster. Without --detach, the cluster runs until SIGINT or SIGTERM.';
   static override examples = [
     '<%= config.bin %> cluster up --detach',
     '<%= config.bin %> cluster up --nodes 5 --home ./five',
@@ -36,7 +36,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       min: 1,
       max: 9,
     }),
-    ...beginningFlags,
+    ...initialRegionFlags,
     pd: option({
       description: 'number of PD members in a new cluster (default 1)',
       env: 'NOKV_PD_COUNT',
@@ -66,11 +66,11 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');
     }
     const pd = flags.pd === undefined ? undefined : Number(flags.pd);
-    const wanted = { nodes: flags.nodes, pd, ...cutsOf(flags) };
+    const wanted = { nodes: flags.nodes, pd, ...initialRegionsOf(flags) };
     const raised = await Playground.up(flags.home, wanted, flags.wait, signal);
     const { cluster, started, problem } = raised;
     if (problem !== '') {
-      // Nobody would stop them.
+      // Without --detach this command owns the nodes, so it must stop them before it fails.
       if (!flags.detach) await cluster.stop(started, STOP_MS);
       signal.throwIfAborted();
       throw cluster.unhealthy(problem);
@@ -80,21 +80,21 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       nodes: cluster.nodes(),
       ready_ms: Math.round(performance.now() - startMs),
     };
-    await this.#sayReady(result);
+    await this.#printReady(result);
     if (flags.detach) return result;
     if (this.jsonEnabled()) await this.jsonLine({ event: 'ready', ...result });
     await this.output.flush();
     const onDead = (name: string): void => {
-      this.note(`${name} has ended; "${this.config.bin} cluster start" starts it again`);
+      this.note(`${name} has exited; restart it with "${this.config.bin} cluster start"`);
     };
-    await this.staying(attend(cluster, this.signal, onDead));
+    await this.keepAlive(attend(cluster, this.signal, onDead));
     this.note('stopping');
     await cluster.stop(started, STOP_MS);
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
     return undefined;
   }
 
-  async #sayReady({ home, nodes, ready_ms: ms }: Result): Promise<void> {
+  async #printReady({ home, nodes, ready_ms: ms }: Result): Promise<void> {
     if (this.jsonEnabled()) return;
     const { bin } = this.config;
     await this.output.line(`cluster ready in ${formatDuration(ms)}, data in ${home}`);

@@ -7,7 +7,7 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   static override summary = 'Initialize the workdir of a store without starting it.';
   static override description =
     'The command writes the region catalog of one store. `nokv serve` then needs no --init, so a service that restarts ' +
-'automatically never mistakes a lost disk for a first start. An initialized workdir is left unchanged.';
+    'automatically never mistakes a lost disk for a first start. An initialized workdir is left unchanged.';
   static override examples = [
     '<%= config.bin %> config catalog --config raft_config.json --store 1',
     '<%= config.bin %> config catalog --store 2 --workdir /var/lib/nokv',

@@ -6,7 +6,7 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 interface Setting {
   readonly name: string;
   readonly value: string | number | null;
-  /** Which field it comes from. */
+  /** The field of the topology file that the value comes from. */
   readonly from: string;
 }
 

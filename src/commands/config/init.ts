@@ -1,17 +1,22 @@
 import { integer, option, string } from '@oclif/core/flags';
-import { beginningFlags, configFlag, cutsOf, PD_COUNTS } from '../../cli/flags/cluster-flags.js';
+import {
+  initialRegionFlags,
+  configFlag,
+  initialRegionsOf,
+  PD_COUNTS,
+} from '../../cli/flags/cluster-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Topology } from '../../config/topology.js';
 
-/** The ports of PD begin so far behind those of the stores. */
+/** The offset of PD's ports from the port of the first store. */
 const PD_OFFSET = 100;
 
 export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   static override summary = 'Write the topology file of a new cluster.';
   static override description =
     'The command generates a random cluster id, which keeps the disks of different clusters apart. Edit the addresses and ' +
-'directories as needed, and give every machine the same file. More than one region requires PD, so --regions and --split add ' +
-'it.';
+    'directories as needed, and give every machine the same file. More than one region requires PD, so --regions and --split add ' +
+    'it.';
   static override examples = [
     '<%= config.bin %> config init --nodes 3 --config raft_config.json',
     '<%= config.bin %> config init --nodes 5 --host 10.0.0.1 --port 7000',
@@ -20,7 +25,13 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
   ];
   static override flags = {
     config: configFlag,
-    nodes: integer({ description: 'number of stores', env: 'NOKV_NODE_COUNT', default: 3, min: 1, max: 99 }),
+    nodes: integer({
+      description: 'number of stores',
+      env: 'NOKV_NODE_COUNT',
+      default: 3,
+      min: 1,
+      max: 99,
+    }),
     host: string({
       description: 'host of all stores',
       env: 'NOKV_CONFIG_HOST',
@@ -33,7 +44,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
       min: 1,
       max: 65_400,
     }),
-    ...beginningFlags,
+    ...initialRegionFlags,
     pd: option({
       description: 'number of PD members (default 1 with --regions or --split, otherwise none)',
       env: 'NOKV_PD_COUNT',
@@ -54,7 +65,7 @@ export default class ConfigInit extends InspectingCommand<typeof ConfigInit> {
         pdCount > 0
           ? { ports: portsFrom(port + PD_OFFSET, pdCount), workdirTemplate: './nokv-{name}' }
           : undefined,
-      ...cutsOf(this.flags),
+      ...initialRegionsOf(this.flags),
     });
     writeTopology(config, topology);
     const regions = topology.regions?.length ?? 1;

@@ -3,8 +3,7 @@ import { formatCountOf } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class ConfigValidate extends InspectingCommand<typeof ConfigValidate> {
-  static override summary =
-    'Validate a topology file.';
+  static override summary = 'Validate a topology file.';
   static override examples = [
     '<%= config.bin %> config validate --config raft_config.json',
     '<%= config.bin %> config validate --json',

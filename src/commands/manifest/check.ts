@@ -7,7 +7,7 @@ export default class ManifestCheck extends InspectingCommand<typeof ManifestChec
   static override summary = 'Check the manifest and the files that it references.';
   static override description =
     'The command verifies every record of the manifest, and the length and identity of every referenced file. `nokv check` also ' +
-'verifies their contents. Exits with status 6 if it finds corruption.';
+    'verifies their contents. Exits with status 6 if it finds corruption.';
   static override examples = [
     '<%= config.bin %> manifest check --workdir ./data',
     '<%= config.bin %> manifest check --workdir ./data --json',

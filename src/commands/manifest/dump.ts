@@ -18,7 +18,11 @@ export default class ManifestDump extends InspectingCommand<typeof ManifestDump>
   ];
   static override flags = {
     workdir: workdirFlag,
-    last: integer({ description: 'only this many of the most recent edits (default: all)', env: 'NOKV_LAST', min: 0 }),
+    last: integer({
+      description: 'only this many of the most recent edits (default: all)',
+      env: 'NOKV_LAST',
+      min: 0,
+    }),
     'key-format': keyFormatFlag(),
   };
 
@@ -35,7 +39,7 @@ export default class ManifestDump extends InspectingCommand<typeof ManifestDump>
     if (this.jsonEnabled()) await this.jsonLine({ end: true, edits: shown.length, findings });
   }
 
-  /** False when nobody reads any more. */
+  /** Resolves to false once the reader has closed the pipe. */
   async #print(edit: Edit): Promise<boolean> {
     if (this.jsonEnabled()) return this.jsonLine(edit);
     const { output } = this;

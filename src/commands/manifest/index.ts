@@ -9,7 +9,7 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override summary = 'Print the state that the manifest records.';
   static override description =
     'The state is the result of all edits: the levels, the write-ahead logs and the value log. The command only reads, so the ' +
-'workdir may be in use.';
+    'workdir may be in use.';
   static override examples = [
     '<%= config.bin %> manifest --workdir ./data',
     '<%= config.bin %> manifest --workdir ./data --json',

@@ -1,20 +1,20 @@
 import { string } from '@oclif/core/flags';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { membersFlags } from '../../cli/flags/migrate-flags.js';
+import { replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
 import type { ExpandedTarget } from '../../migrate/replicas.js';
 
 export default class MigrateExpand extends InspectingCommand<typeof MigrateExpand> {
   static override summary = 'Add replicas of a migrated database on other stores.';
   static override description =
     'The replicas are added one at a time while clients keep working. Start each new node with an empty workdir and `nokv serve ' +
-'--join`. If the command is interrupted, run it again.';
+    '--join`. If the command is interrupted, run it again.';
   static override examples = [
     '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --store 3@10.0.0.3:20160',
     '<%= config.bin %> migrate expand --cluster 10.0.0.1:20160 --store 2@10.0.0.2:20160 --workdir ./data --json',
   ];
   static readonly combinesTargets = true;
   static override flags = {
-    ...membersFlags,
+    ...replicaChangeFlags,
     store: string({
       aliases: ['target'],
       description: 'id and address of a store that gets a replica; repeatable',

@@ -9,7 +9,7 @@ interface Result {
   readonly store_id: number;
   readonly region_id: number;
   readonly peer_id: number;
-  /** False: it was done before. */
+  /** False if the workdir had already been converted. */
   readonly changed: boolean;
 }
 
@@ -17,8 +17,8 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
   static override summary = 'Convert a database in place into the first replica of a cluster.';
   static override description =
     'Stop the application first. No rows are copied, so this takes about as long as opening the database. If it is interrupted, ' +
-'run it again. Afterwards, start the workdir with `nokv serve`, or undo the conversion with `nokv migrate rollback`. See ' +
-'docs/operations/migration.md.';
+    'run it again. Afterwards, start the workdir with `nokv serve`, or undo the conversion with `nokv migrate rollback`. See ' +
+    'docs/operations/migration.md.';
   static override examples = [
     '<%= config.bin %> migrate init --workdir ./data',
     '<%= config.bin %> migrate init --workdir ./data --store 1 --region 1 --peer 101 --json',
@@ -45,7 +45,8 @@ export default class MigrateInit extends BaseCommand<typeof MigrateInit> {
       env: 'NOKV_CLUSTER_ID',
     }),
     recover: boolean({
-      description: 'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
+      description:
+        'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
       env: 'NOKV_RECOVER',
       default: false,
     }),

@@ -5,11 +5,10 @@ import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 
 export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
-  static override summary =
-    'Check whether a database can be migrated to a cluster.';
+  static override summary = 'Check whether a database can be migrated to a cluster.';
   static override description =
     'The command reads the metadata of the workdir and writes nothing. It lists the blockers and how to fix them, and exits with ' +
-'status 4 if there are any.';
+    'status 4 if there are any.';
   static override examples = [
     '<%= config.bin %> migrate plan --workdir ./data',
     '<%= config.bin %> migrate plan --workdir ./data --full --json',
@@ -27,7 +26,7 @@ export default class MigratePlan extends InspectingCommand<typeof MigratePlan> {
     const { planWorkdir } = await import('../../migrate/status.js');
     const { workdir } = this.flags;
     let plan = planWorkdir(workdir);
-    // A writer at work changes what is read.
+    // Check the data only if the plan has no blockers. A running writer, for example, would change the files during the check.
     if (this.flags.full && plan.eligible) plan = planWorkdir(workdir, await this.#check());
     await this.text(`Workdir   ${plan.workdir}`);
     await this.text(`Mode      ${plan.mode}`);

@@ -1,17 +1,17 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
+import { replicaFlags, replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
 
 export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateRemovePeer> {
   static override summary = 'Remove a replica of a migrated database.';
   static override description =
     'If the replica is the leader, it transfers leadership first. Its rows stay on its disk but are no longer served. Once only ' +
-'one replica is left, `nokv migrate rollback` can turn it back into an embedded database.';
+    'one replica is left, `nokv migrate rollback` can turn it back into an embedded database.';
   static override examples = [
     '<%= config.bin %> migrate remove-peer --cluster 10.0.0.1:20160 --store 3',
     '<%= config.bin %> migrate remove-peer --cluster 10.0.0.1:20160 --peer 301 --json',
   ];
   static readonly combinesTargets = true;
-  static override flags = { ...membersFlags, ...memberFlags };
+  static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
     const { removeMember } = await import('../../migrate/replicas.js');

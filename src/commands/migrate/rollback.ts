@@ -6,7 +6,7 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
   static override summary = 'Turn a migrated workdir back into an embedded database.';
   static override description =
     'Stop its node first. No other store may have a replica. All rows are kept, including those written since `nokv migrate init`. ' +
-'If the command is interrupted, run it again.';
+    'If the command is interrupted, run it again.';
   static override examples = [
     '<%= config.bin %> migrate rollback --workdir ./data',
     '<%= config.bin %> migrate rollback --workdir ./data --json',

@@ -8,15 +8,15 @@ import { formatDuration } from '../../cli/format/units.js';
 import { credentialFlags } from '../../cli/flags/migrate-flags.js';
 import type { Migrated, RunOptions } from '../../migrate/run.js';
 
-const HERE = 'ONTO THIS MACHINE';
-const ELSEWHERE = 'ONTO OTHER MACHINES';
+const LOCAL = 'LOCAL CLUSTER';
+const REMOTE = 'REMOTE CLUSTER';
 
 export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
   static override summary = 'Run all steps of a migration to a replicated cluster.';
   static override description =
     'The command checks the workdir, converts it in place into the first replica, serves it, and adds a replica on every other ' +
-'node while clients keep working. If it is interrupted, run it again. Without --nodes, the other nodes are local processes, as ' +
-'with `nokv cluster up`. See docs/operations/migration.md.';
+    'node while clients keep working. If it is interrupted, run it again. Without --nodes, the other nodes are local processes, as ' +
+    'with `nokv cluster up`. See docs/operations/migration.md.';
   static override examples = [
     '<%= config.bin %> migrate run --workdir ./data --detach',
     '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160',
@@ -29,7 +29,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       default: false,
     }),
     recover: boolean({
-      description: 'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
+      description:
+        'accept a log with a torn tail, as a crash leaves it, and truncate the tail as a normal open does',
       env: 'NOKV_RECOVER',
       default: false,
     }),
@@ -45,14 +46,14 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       default: 3,
       min: 1,
       max: 9,
-      helpGroup: HERE,
+      helpGroup: LOCAL,
     }),
     pd: option({
       description:
         'number of PD members; with PD, regions split as they grow and are balanced across stores (default none)',
       env: 'NOKV_PD_COUNT',
       options: PD_COUNTS,
-      helpGroup: HERE,
+      helpGroup: LOCAL,
       exclusive: ['nodes'],
     })(),
     detach: boolean({
@@ -60,28 +61,29 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       description: 'exit when the cluster is ready, and leave it running',
       env: 'NOKV_DETACH',
       default: false,
-      helpGroup: HERE,
+      helpGroup: LOCAL,
       exclusive: ['nodes'],
     }),
     nodes: string({
       description: 'addresses of empty nodes started with `nokv serve --join` (default none)',
       env: 'NOKV_MIGRATE_NODES',
       helpValue: 'HOST:PORT[,...]',
-      helpGroup: ELSEWHERE,
+      helpGroup: REMOTE,
     }),
     addr: string({
-      description: 'address on which this machine serves the workdir, which other nodes also connect to',
+      description:
+        'address on which this machine serves the workdir, which other nodes also connect to',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
       default: '127.0.0.1:20160',
-      helpGroup: ELSEWHERE,
+      helpGroup: REMOTE,
     }),
     'let-everybody-in': boolean({
       description:
         'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
       env: 'NOKV_LET_EVERYBODY_IN',
       default: false,
-      helpGroup: ELSEWHERE,
+      helpGroup: REMOTE,
     }),
     ...credentialFlags,
   };
@@ -113,8 +115,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       );
       const [first] = migrated.stores;
       const place = `--workdir ${shellWord(migrated.workdir)} --store ${first?.store_id} --addr ${flags.addr}`;
-      const start = `${bin} serve ${place}${safetyOf(flags)}`;
-      return this.#serveOn(migrated, start, () => node.stop());
+      const start = `${bin} serve ${place}${accessArguments(flags)}`;
+      return this.#serveUntilSignal(migrated, start, () => node.stop());
     }
     const { migrated, cluster } = await runHere(
       options,
@@ -128,17 +130,21 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
       failWhenMissing(migrated);
       return migrated;
     }
-    return this.#serveOn(migrated, `${bin} cluster start ${home}`, async () => {
+    return this.#serveUntilSignal(migrated, `${bin} cluster start ${home}`, async () => {
       await cluster.stop(undefined, STOP_MS);
     });
   }
 
-  /** Until a signal comes. */
-  async #serveOn(migrated: Migrated, start: string, stop: () => Promise<void>): Promise<undefined> {
+  /** Prints the result and keeps serving until SIGINT or SIGTERM. */
+  async #serveUntilSignal(
+    migrated: Migrated,
+    start: string,
+    stop: () => Promise<void>,
+  ): Promise<undefined> {
     await this.#show(migrated, start, 'Ctrl-C');
     if (this.jsonEnabled()) await this.jsonLine({ event: 'ready', ...migrated });
     await this.output.flush();
-    await this.staying(this.interrupted());
+    await this.keepAlive(this.interrupted());
     this.note('stopping');
     await stop();
     failWhenMissing(migrated);
@@ -170,20 +176,20 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
 
 const STOP_MS = 10_000;
 
-type Safety = Readonly<
+type AccessFiles = Readonly<
   Record<'secret-file' | 'tls-ca' | 'tls-cert' | 'tls-key', string | undefined>
 >;
 
 /** The nodes of a local cluster run without a secret, so the migration would fail after it has converted the workdir. */
-function refuseSecret(flags: Safety & { readonly secret: string | undefined }): void {
+function refuseSecret(flags: AccessFiles & { readonly secret: string | undefined }): void {
   if ((flags.secret ?? flags['secret-file']) === undefined) return;
   throw new NokvError('NOKV_INVALID', 'Cannot use a secret for a cluster on this machine', {
-    hint: 'Leave out --secret, --secret-file and their variables, or migrate to running nodes with --nodes',
+    hint: 'Omit --secret, --secret-file and their variables, or migrate to running nodes with --nodes',
   });
 }
 
-/** Without them it would be started for everybody, or for nobody. */
-function safetyOf(flags: Safety & { readonly 'let-everybody-in': boolean }): string {
+/** Returns the access flags for the printed start command. Without them, the node would start unprotected or refuse to start. */
+function accessArguments(flags: AccessFiles & { readonly 'let-everybody-in': boolean }): string {
   const files = (['secret-file', 'tls-cert', 'tls-key', 'tls-ca'] as const).flatMap((name) => {
     const file = flags[name];
     return file === undefined ? [] : [` --${name} ${shellWord(file)}`];
@@ -191,11 +197,11 @@ function safetyOf(flags: Safety & { readonly 'let-everybody-in': boolean }): str
   return files.join('') + (flags['let-everybody-in'] ? ' --let-everybody-in' : '');
 }
 
-/** @throws NokvError NOKV_UNHEALTHY */
+/** @throws NokvError NOKV_UNHEALTHY if a store did not get its replica */
 function failWhenMissing({ missing }: Migrated): void {
   if (missing.length === 0) return;
   const stores = missing.map(({ store_id: store }) => store).join(', ');
-  throw new NokvError('NOKV_UNHEALTHY', `Not every node has its copy: store ${stores}`, {
-    hint: 'Mend what it says, and run the same command again, or "nokv migrate expand"',
+  throw new NokvError('NOKV_UNHEALTHY', `Not every node has its replica: store ${stores}`, {
+    hint: 'Fix the reported problem, then run the same command again or use "nokv migrate expand"',
   });
 }

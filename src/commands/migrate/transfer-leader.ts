@@ -1,5 +1,5 @@
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { memberFlags, membersFlags } from '../../cli/flags/migrate-flags.js';
+import { replicaFlags, replicaChangeFlags } from '../../cli/flags/migrate-flags.js';
 
 export default class MigrateTransferLeader extends InspectingCommand<typeof MigrateTransferLeader> {
   static override summary = 'Transfer leadership to another replica of a migrated database.';
@@ -8,7 +8,7 @@ export default class MigrateTransferLeader extends InspectingCommand<typeof Migr
     '<%= config.bin %> migrate transfer-leader --cluster 10.0.0.1:20160 --peer 201 --json',
   ];
   static readonly combinesTargets = true;
-  static override flags = { ...membersFlags, ...memberFlags };
+  static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
     const { leadElsewhere } = await import('../../migrate/replicas.js');

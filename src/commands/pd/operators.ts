@@ -7,8 +7,8 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override summary = 'List the operators that PD runs, and their reasons.';
   static override description =
     'An operator is a scheduling step, such as moving a replica or a leader. The list has the running, planned and blocked ' +
-'operators, and the last hundred that finished. --cluster takes the address of any store or PD member. See ' +
-'docs/operations/balancing.md.';
+    'operators, and the last hundred that finished. --cluster takes the address of any store or PD member. See ' +
+    'docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> pd operators --cluster 127.0.0.1:20170',
     '<%= config.bin %> pd operators --json',

@@ -7,7 +7,7 @@ export default class RaftDump extends InspectingCommand<typeof RaftDump> {
   static override summary = 'Print every record of the Raft log of a node.';
   static override description =
     'A record holds one batch of Raft writes: for each region its entries, term, vote and commit index. With --json, each line is ' +
-'one record, and the last line is {"end":true}. The command only reads, so the node may be running.';
+    'one record, and the last line is {"end":true}. The command only reads, so the node may be running.';
   static override examples = [
     '<%= config.bin %> raft dump --workdir ./nokv-cluster/node-1/data',
     '<%= config.bin %> raft dump --workdir ./nokv-cluster/node-1/data --limit 10 --json',

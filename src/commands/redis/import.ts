@@ -14,7 +14,7 @@ import { parseRedisUrl, type RedisUrl } from '../../tools/redis-import/redis-url
 import type { RedisStore } from '../../node/redis/redis-store.js';
 
 const SOURCE = 'SOURCE';
-/** Things that are named when they are left out; the rest are counted. */
+/** The maximum number of skipped items to report. The rest are counted. */
 const NAMED_MAX = 10;
 const KEY_BYTES_SHOWN = 100;
 
@@ -25,22 +25,23 @@ interface ImportSummary {
   method: Method;
   rdb_version: number;
   bytes: number;
-  /** Written, with those that have replaced a key. */
+  /** The keys written, including those that replaced an existing key. */
   keys: number;
   replaced_keys: number;
   kept_keys: number;
   expired_keys: number;
   unsupported_keys: number;
-  /** Function libraries and states of modules. */
+  /** Skipped function libraries and module data. */
   other_left_out: number;
   elapsed_ms: number;
 }
 
 export default class RedisImport extends BaseCommand<typeof RedisImport> {
   static override summary = 'Import the keys of an RDB file or a running Redis server.';
-  static override description = 'The command copies all types, databases and expiry times, and replaces existing keys. It checks the whole source before the ' +
-'first write. Each key is written atomically, so you can rerun an interrupted import. A missing database is created. See ' +
-'docs/guides/redis-import.md.';
+  static override description =
+    'The command copies all types, databases and expiry times, and replaces existing keys. It checks the whole source before the ' +
+    'first write. Each key is written atomically, so you can rerun an interrupted import. A missing database is created. See ' +
+    'docs/guides/redis-import.md.';
   static override examples = [
     '<%= config.bin %> redis import dump.rdb --workdir ./work_redis',
     'NOKV_SOURCE_PASSWORD=secret <%= config.bin %> redis import redis://127.0.0.1:6379 --cluster 127.0.0.1:20170',
@@ -80,7 +81,8 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
       noCacheDefault: true,
     }),
     'source-tls-ca': string({
-      description: 'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
+      description:
+        'CA certificate to verify the source server, PEM (default: the CAs that Node trusts)',
       env: 'NOKV_SOURCE_TLS_CA',
       helpValue: 'FILE',
       helpGroup: SOURCE,
@@ -118,7 +120,8 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
 
   async #import(url: RedisUrl | undefined): Promise<Omit<ImportSummary, 'elapsed_ms'>> {
     const { flags, signal } = this;
-    // A server should not make a snapshot for a target that is locked. A bad file should not make a workdir.
+    // For a server, open the target first, so that the server creates no snapshot for a locked target. For a file, open the
+    // target last, so that an invalid file creates no workdir.
     if (url !== undefined) this.#target = await openTarget(flags);
     const source = (this.#source = await (url === undefined
       ? this.#openFile()
@@ -130,7 +133,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
         onProgress,
         isForCluster: flags.cluster !== undefined,
         onUnsupported: ({ db, key }, what) => this.#onUnsupported(db, key, what),
-        onExtra: (what) => this.#noteLeftOut(`${what}: there are no functions or modules here`),
+        onExtra: (what) => this.#noteLeftOut(`${what}: functions and modules are not supported`),
       }),
     );
     const { backend } = (this.#target ??= await openTarget(flags));
@@ -223,7 +226,7 @@ export default class RedisImport extends BaseCommand<typeof RedisImport> {
 
   #noteLeftOut(what: string): void {
     if (++this.#leftOut <= NAMED_MAX) this.note(`left out ${what}`);
-    else if (this.#leftOut === NAMED_MAX + 1) this.note('more is left out, and counted');
+    else if (this.#leftOut === NAMED_MAX + 1) this.note('further skipped items are only counted');
   }
 }
 

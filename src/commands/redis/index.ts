@@ -19,8 +19,8 @@ export default class Redis extends BaseCommand<typeof Redis> {
   static override summary = 'Serve a database or a cluster to Redis clients.';
   static override description =
     'The gateway speaks RESP2 and RESP3 over TCP, TLS and Unix sockets. A missing database is created. On SIGINT or SIGTERM it ' +
-'answers the commands that it has received, syncs all data and exits with status 0. With --json it prints one line when it is ' +
-'ready and one when it has stopped. See docs/reference/redis.md.';
+    'answers the commands that it has received, syncs all data and exits with status 0. With --json it prints one line when it is ' +
+    'ready and one when it has stopped. See docs/reference/redis.md.';
   static override examples = [
     '<%= config.bin %> redis --workdir ./work_redis',
     '<%= config.bin %> redis --workdir ./work_redis --appendfsync always --metrics-addr 127.0.0.1:9100',
@@ -36,7 +36,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       default: './work_redis',
     }),
     'among-files': amongFilesFlag,
-    // Not by NOKV_CLUSTER: a server that was started without it must not serve other data because a shell has that set.
+    // The variable is not NOKV_CLUSTER: a gateway must not serve different data just because the shell exports that variable.
     cluster: string({
       description: 'serve the cluster at these node addresses instead of a workdir (default none)',
       env: 'NOKV_REDIS_CLUSTER',
@@ -45,7 +45,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     }),
     secret: clusterFlags.secret,
     'secret-file': clusterFlags['secret-file'],
-    // --tls-ca and the others are for the clients of this server.
+    // These have a prefix, because --tls-ca and its siblings configure the gateway's own listener.
     'cluster-tls-ca': clusterFlags['tls-ca'],
     'cluster-tls-cert': clusterFlags['tls-cert'],
     'cluster-tls-key': clusterFlags['tls-key'],
@@ -82,7 +82,8 @@ export default class Redis extends BaseCommand<typeof Redis> {
       helpGroup: LISTENING,
     }),
     'tls-ca': string({
-      description: 'require Redis clients to present a certificate signed by this CA, PEM (default none)',
+      description:
+        'require Redis clients to present a certificate signed by this CA, PEM (default none)',
       env: 'NOKV_REDIS_TLS_CA',
       helpValue: 'FILE',
       helpGroup: LISTENING,
@@ -131,7 +132,8 @@ export default class Redis extends BaseCommand<typeof Redis> {
       default: 'everysec' as const,
     })(),
     'slowlog-log-slower-than': integer({
-      description: 'record commands that take at least this many microseconds in SLOWLOG; -1 disables it',
+      description:
+        'record commands that take at least this many microseconds in SLOWLOG; -1 disables it',
       env: 'NOKV_REDIS_SLOWLOG_LOG_SLOWER_THAN',
       default: 10_000,
       min: -1,
@@ -144,15 +146,15 @@ export default class Redis extends BaseCommand<typeof Redis> {
     const { flags } = this;
     const startMs = performance.now();
     const { signal } = this;
-    // The terminal that it was started from may be closed.
-    const stayOn = (): void => this.note('SIGHUP: goes on; SIGTERM ends it');
+    // Survive the closing of the terminal that started the gateway.
+    const stayOn = (): void => this.note('SIGHUP ignored; send SIGTERM to stop');
     process.on('SIGHUP', stayOn);
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
-    // After the start: with a changed flag, Node compiles its own modules without their cache.
+    // Do this after the start, because a changed V8 flag invalidates the code cache of Node's built-in modules.
     inlineMore();
     try {
-      await this.#sayReady(node, performance.now() - startMs);
+      await this.#printReady(node, performance.now() - startMs);
       await untilStopped(node, signal);
       this.note('stopping: clients get their replies, data becomes durable');
     } finally {
@@ -162,7 +164,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     else await this.output.line(`stopped after ${formatCountOf(node.commands, 'command')}`);
   }
 
-  async #sayReady(node: RedisNode, elapsedMs: number): Promise<void> {
+  async #printReady(node: RedisNode, elapsedMs: number): Promise<void> {
     const { flags } = this;
     const keys = await node.keyCount();
     if (this.jsonEnabled()) {
@@ -183,7 +185,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     await this.output.flush();
   }
 
-  /** Others could connect, and would be refused. */
+  /** True if the gateway listens on a non-local address, but protected mode will refuse remote clients. */
   #isForThisMachine({ addresses }: RedisNode): boolean {
     const { flags } = this;
     if (!flags['protected-mode'] || (flags.requirepass ?? '') !== '') return false;
@@ -218,7 +220,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
   }
 }
 
-/** Resolves at a signal, or when a client said SHUTDOWN. */
+/** Resolves on a signal, or when a client sends SHUTDOWN. */
 function untilStopped(node: RedisNode, signal: AbortSignal): Promise<void> {
   const aborted = new Promise<void>((resolve) => {
     if (signal.aborted) resolve();
@@ -259,7 +261,7 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
   };
 }
 
-/** What is served, for the line in JSON. */
+/** Returns the field of the JSON "ready" line that names what is served. */
 function placeOf({ workdir, cluster }: Flags): object {
   return cluster === undefined ? { workdir } : { cluster };
 }
@@ -268,7 +270,7 @@ function clusterOf(flags: Flags): RedisNodeOptions['cluster'] {
   if (flags.cluster === undefined) return undefined;
   if (flags.options !== undefined || flags['among-files']) {
     throw new NokvError('NOKV_INVALID', 'Cannot serve a cluster with options of a workdir', {
-      hint: 'Leave out --options and --among-files',
+      hint: 'Omit --options and --among-files',
     });
   }
   return {
@@ -288,8 +290,8 @@ function tlsOptions(flags: Flags, host: string): RedisNodeOptions['tls'] {
   const caFile = flags['tls-ca'];
   if ([port, certFile, keyFile, caFile].every((one) => one === undefined)) return undefined;
   if (port === undefined || certFile === undefined || keyFile === undefined) {
-    throw new NokvError('NOKV_INVALID', 'Cannot listen with TLS: something is missing', {
-      hint: 'Give --tls-port, --tls-cert and --tls-key together, for --tls-ca too',
+    throw new NokvError('NOKV_INVALID', 'Cannot listen with TLS: a flag is missing', {
+      hint: 'Give --tls-port, --tls-cert and --tls-key together; --tls-ca needs them too',
     });
   }
   return { host, port, certFile, keyFile, caFile };

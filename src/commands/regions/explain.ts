@@ -4,20 +4,24 @@ import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Explanation } from '../../tools/diagnose/explain-region.js';
 
-/** Of the words at the left. */
+/** The width of the label column. */
 const LABEL_WIDTH = 10;
 
 export default class RegionsExplain extends InspectingCommand<typeof RegionsExplain> {
   static override summary = 'Diagnose one region, and suggest commands to fix it.';
   static override description =
     'The command queries every node. A "trouble" affects clients now, or would after one more failure. A "note" describes work in ' +
-'progress.';
+    'progress.';
   static override examples = [
     '<%= config.bin %> regions explain 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions explain 3 --json',
   ];
   static override args = {
-    region: integer({ description: 'id of the region, as `nokv regions` shows it', required: true, min: 1 }),
+    region: integer({
+      description: 'id of the region, as `nokv regions` shows it',
+      required: true,
+      min: 1,
+    }),
   };
   static override flags = clusterFlags;
 
@@ -28,7 +32,7 @@ export default class RegionsExplain extends InspectingCommand<typeof RegionsExpl
     await this.#lines(`region ${region}`, summary);
     for (const { kind, text, run } of findings) {
       await this.#lines(kind, text);
-      // Whole: it is copied.
+      // A command is not wrapped, so that it can be copied.
       if (run !== '') await this.text(' '.repeat(LABEL_WIDTH) + run);
     }
     if (findings.length === 0) await this.#lines('well', 'Nothing is wrong with it.');

@@ -7,13 +7,17 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
   static override summary = 'Merge a region into an adjacent one.';
   static override description =
     'Both regions must have their replicas on the same stores, and all these stores must be running. Requests pause briefly. A ' +
-'merge that cannot finish within seconds is rolled back.';
+    'merge that cannot finish within seconds is rolled back.';
   static override examples = [
     '<%= config.bin %> regions merge 7 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions merge 7 --into 3 --json',
   ];
   static override args = {
-    region: integerArg({ description: 'id of the source region, which ceases to exist', required: true, min: 1 }),
+    region: integerArg({
+      description: 'id of the source region, which ceases to exist',
+      required: true,
+      min: 1,
+    }),
   };
   static override flags = {
     into: integer({

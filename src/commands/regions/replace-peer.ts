@@ -1,19 +1,19 @@
 import { integer, string } from '@oclif/core/flags';
-import { memberFlags } from '../../cli/flags/common-flags.js';
+import { confChangeFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsReplacePeer extends InspectingCommand<typeof RegionsReplacePeer> {
   static override summary = 'Move a replica of a region to another store.';
   static override description =
     'Use it when a node is retired or has lost its disk. The new store must be running, as for `nokv regions add-peer`. It ' +
-'receives a Raft snapshot while clients keep working. Once it has caught up, one atomic configuration change promotes it and ' +
-'demotes the old replica, which is then removed.';
+    'receives a Raft snapshot while clients keep working. Once it has caught up, one atomic configuration change promotes it and ' +
+    'demotes the old replica, which is then removed.';
   static override examples = [
     '<%= config.bin %> regions replace-peer --cluster 127.0.0.1:20170 --store 3 --new-store 4 --addr 127.0.0.1:20173',
     '<%= config.bin %> regions replace-peer --store 3 --new-store 4 --json',
   ];
   static override flags = {
-    ...memberFlags,
+    ...confChangeFlags,
     'new-store': integer({
       aliases: ['with'],
       description: 'id of the store that replaces --store',

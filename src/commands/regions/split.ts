@@ -7,7 +7,7 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
   static override summary = 'Split a region at a key.';
   static override description =
     'Clients keep working during the split. The cluster needs PD, and all stores of the region must be running. Regions also split ' +
-'automatically as they grow.';
+    'automatically as they grow.';
   static override examples = [
     '<%= config.bin %> regions split user:5 --cluster 127.0.0.1:20170',
     '<%= config.bin %> regions split 80 --key-format hex --json',

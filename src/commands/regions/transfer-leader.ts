@@ -3,9 +3,9 @@ import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 
 export default class RegionsTransferLeader extends InspectingCommand<typeof RegionsTransferLeader> {
-  static override summary =
-    'Transfer the leadership of a region to another store.';
-  static override description = 'Use it before you stop a node, or to choose which store handles the writes of a region.';
+  static override summary = 'Transfer the leadership of a region to another store.';
+  static override description =
+    'Use it before you stop a node, or to choose which store handles the writes of a region.';
   static override examples = [
     '<%= config.bin %> regions transfer-leader --cluster 127.0.0.1:20170 --store 2',
     '<%= config.bin %> regions transfer-leader --store 3 --json',

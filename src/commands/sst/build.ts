@@ -29,24 +29,25 @@ import { importLines } from '../../tools/transfer/import.js';
 interface BuildSummary {
   tables: ReportedBuild[];
   entries: number;
-  /** Rows left out because their time was over. */
+  /** Rows that were skipped because they had already expired. */
   expired_rows: number;
   bytes: number;
   elapsed_ms: number;
 }
 
 /**
- * Where --sort keeps the rows meanwhile; beside the tables, so that it is on a disk with room for them. Random letters
- * follow: the directory is nobody else's, neither another build's nor the user's.
+ * The name prefix of the temporary database for --sort. It lies in the output directory, whose disk has room for the rows. A
+ * random suffix keeps it apart from the directories of other builds and of the user.
  */
 const SCRATCH_PREFIX = '.sort-';
 
 export default class SstBuild extends BaseCommand<typeof SstBuild> {
   static override summary = 'Build SST files from JSON Lines, without a database.';
-  static override description = 'The input has the format of `nokv import`. Keys must be unique and in ascending byte order; the first line out of order stops ' +
-'the command. Load the result with `nokv sst ingest`.\n\n' +
-'With --sort, lines may be in any order, and the last line with a key wins. The rows then pass through a temporary database in ' +
-'DIR/.sort-XXXXXX, which needs as much space as the output.';
+  static override description =
+    'The input has the format of `nokv import`. Keys must be unique and in ascending byte order; the first line out of order stops ' +
+    'the command. Load the result with `nokv sst ingest`.\n\n' +
+    'With --sort, lines may be in any order, and the last line with a key wins. The rows then pass through a temporary database in ' +
+    'DIR/.sort-XXXXXX, which needs as much space as the output.';
   static override examples = [
     '<%= config.bin %> sst build sorted.jsonl --out ./tables',
     'zcat rows.jsonl.gz | <%= config.bin %> sst build - --out ./tables --sort --json',
@@ -128,7 +129,7 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
     }
   }
 
-  /** A database is an external merge sort in bounded memory. */
+  /** Sorts through a temporary database: an LSM tree is an external merge sort with bounded memory. */
   async #sorted(source: Source, options: TableWriterOptions): Promise<BuiltTable[]> {
     const { out } = this.flags;
     await mkdir(out, { recursive: true });

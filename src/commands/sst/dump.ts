@@ -7,13 +7,13 @@ import { checkJsonBytes } from '../../cli/format/json-limit.js';
 import { parseBound, parseKey } from '../../cli/format/key-format.js';
 import { dumpTable } from '../../tools/inspect/workdir.js';
 
-const JSON_HINT = 'Leave out --json, or give --keys-only';
+const JSON_HINT = 'Omit --json, or give --keys-only';
 
 export default class SstDump extends InspectingCommand<typeof SstDump> {
   static override summary = 'Print every entry of an SST file, including tombstones.';
   static override description =
     'Each line is one version, in key order, with range deletes first. With --json, each line is an object, and the last line is ' +
-'{"end":true}. Corrupt blocks are skipped and listed, and the command then exits with status 6.';
+    '{"end":true}. Corrupt blocks are skipped and listed, and the command then exits with status 6.';
   static override examples = [
     '<%= config.bin %> sst dump ./data/00012.sst --limit 10',
     '<%= config.bin %> sst dump ./data/00012.sst --from a --to b --keys-only --json',

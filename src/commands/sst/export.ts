@@ -25,8 +25,9 @@ const { limit: _limit, ...ranges } = rangeFlags;
 
 export default class SstExport extends BaseCommand<typeof SstExport> {
   static override summary = 'Export a key range to SST files.';
-  static override description = 'The files hold one snapshot of one column family, with values from the value log inlined. Load them with `nokv sst ingest`. ' +
-'The workdir is opened read-only, so it may be in use.';
+  static override description =
+    'The files hold one snapshot of one column family, with values from the value log inlined. Load them with `nokv sst ingest`. ' +
+    'The workdir is opened read-only, so it may be in use.';
   static override examples = [
     '<%= config.bin %> sst export --workdir ./data --out ./tables',
     '<%= config.bin %> sst export --workdir ./data --out ./tables --prefix user:',

@@ -10,7 +10,7 @@ import type { Db } from '../../engine/db.js';
 import type { IngestResult } from '../../index.js';
 import { openWorkdir } from '../../api/open-workdir.js';
 
-/** Between two signs of life. */
+/** The interval between progress updates. */
 const POLL_MS = 200;
 
 const COLUMNS: readonly Column[] = [
@@ -46,9 +46,10 @@ interface IngestSummary {
 
 export default class SstIngest extends BaseCommand<typeof SstIngest> {
   static override summary = 'Ingest SST files into a database.';
-  static override description = 'The files come from `nokv sst build` or `nokv sst export`, and their key ranges must not overlap each other. They are ' +
-'ingested atomically, and their rows are newer than all existing ones. A missing database is created. An interruption leaves ' +
-'the database and the files unchanged.';
+  static override description =
+    'The files come from `nokv sst build` or `nokv sst export`, and their key ranges must not overlap each other. They are ' +
+    'ingested atomically, and their rows are newer than all existing ones. A missing database is created. An interruption leaves ' +
+    'the database and the files unchanged.';
   static override examples = [
     '<%= config.bin %> sst ingest -w ./data ./tables/a-000001.sst ./tables/a-000002.sst',
     '<%= config.bin %> sst ingest --workdir ./data --move ./tables/*.sst --json',
@@ -61,7 +62,8 @@ export default class SstIngest extends BaseCommand<typeof SstIngest> {
     options: optionsFlag,
     'among-files': amongFilesFlag,
     move: boolean({
-      description: 'move the files instead of copying them, where the file system allows; the originals are removed at the end',
+      description:
+        'move the files instead of copying them, where the file system allows; the originals are removed at the end',
       env: 'NOKV_MOVE',
       default: false,
     }),

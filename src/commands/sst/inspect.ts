@@ -3,7 +3,7 @@ import { keyFormatFlag, optionalWorkdirFlag } from '../../cli/flags/common-flags
 import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { formatRange } from '../../cli/format/key-format.js';
-import { mustGiveOne } from '../../cli/flags/one-of.js';
+import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { readTableFile, readTables } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof readTables>;
@@ -13,7 +13,7 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   static override summary = 'Print the properties of SST files.';
   static override description =
     'For one FILE, the command prints all properties. For a --workdir, it prints one line per table. It reads every data block and ' +
-'verifies its checksum.';
+    'verifies its checksum.';
   static override examples = [
     '<%= config.bin %> sst inspect ./data/00012.sst',
     '<%= config.bin %> sst inspect --workdir ./data --json',
@@ -24,7 +24,7 @@ export default class SstInspect extends InspectingCommand<typeof SstInspect> {
   override async run(): Promise<Report> {
     const { file } = this.args;
     const { workdir } = this.flags;
-    const report = file === undefined ? readTables(mustGiveOne(workdir)) : readTableFile(file);
+    const report = file === undefined ? readTables(requireWorkdir(workdir)) : readTableFile(file);
     if (file === undefined) await this.#list(report.tables);
     else for (const table of report.tables) await this.#describe(table);
     await this.showFindings(report.findings, this.flags['key-format']);

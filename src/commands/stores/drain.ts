@@ -9,7 +9,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   static override summary = 'Move all leaders and replicas off a store.';
   static override description =
     'PD moves the leaders first, then the replicas, and places no new ones on the store. Clients keep working. The store stays in ' +
-'this state across restarts of its node and of PD, until --undo. See docs/operations/balancing.md.';
+    'this state across restarts of its node and of PD, until --undo. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores drain 3 --wait 10m --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores drain 3 --undo',

@@ -6,8 +6,8 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
   static override summary = 'Repair expiresAt and asOf after the cluster time jumped ahead.';
   static override description =
     'Timestamps never go back, so the cluster records its lead over the clocks as a fixed offset, and converts the wall times of ' +
-'clients. Rows keep their remaining time to live, and expired rows stay expired. Correct the clocks first: this cannot be ' +
-'undone. See docs/operations/time.md.';
+    'clients. Rows keep their remaining time to live, and expired rows stay expired. Correct the clocks first: this cannot be ' +
+    'undone. See docs/operations/time.md.';
   static override examples = [
     '<%= config.bin %> stores realign-time --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores realign-time --json',

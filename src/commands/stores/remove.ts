@@ -6,7 +6,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
   static override summary = 'Remove an empty, stopped store from the cluster.';
   static override description =
     'The command fails while the store has replicas, so drain it first. PD empties a dead store automatically if other stores can ' +
-'take its replicas. See docs/operations/balancing.md.';
+    'take its replicas. See docs/operations/balancing.md.';
   static override examples = [
     '<%= config.bin %> stores remove 3 --cluster 127.0.0.1:20170',
     '<%= config.bin %> stores remove 3 --json',

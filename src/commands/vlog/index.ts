@@ -10,7 +10,7 @@ export default class Vlog extends InspectingCommand<typeof Vlog> {
   static override summary = 'List the value-log segments and their garbage.';
   static override description =
     'For each segment, the command shows the live and garbage bytes, and whether garbage collection would pick it and why. It only ' +
-'reads, so the workdir may be in use.';
+    'reads, so the workdir may be in use.';
   static override examples = [
     '<%= config.bin %> vlog --workdir ./data',
     '<%= config.bin %> vlog --workdir ./data --ratio 0.2 --json',

@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { formatBytes, formatCount } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { mustGiveOne } from '../../cli/flags/one-of.js';
+import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { checkLogFile, checkLogs } from '../../tools/inspect/workdir.js';
 
 type Report = ReturnType<typeof checkLogs>;
@@ -11,7 +11,7 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
   static override summary = 'Verify every record of the write-ahead logs.';
   static override description =
     'The command checks a workdir or one segment FILE. A torn tail is the normal result of a crash, and the next open truncates ' +
-'it. Exits with status 6 if it finds corruption.';
+    'it. Exits with status 6 if it finds corruption.';
   static override examples = [
     '<%= config.bin %> wal check --workdir ./data',
     '<%= config.bin %> wal check ./data/00007.wal --json',
@@ -22,7 +22,7 @@ export default class WalCheck extends InspectingCommand<typeof WalCheck> {
   override async run(): Promise<Report> {
     const { file } = this.args;
     const report =
-      file === undefined ? checkLogs(mustGiveOne(this.flags.workdir)) : checkLogFile(file);
+      file === undefined ? checkLogs(requireWorkdir(this.flags.workdir)) : checkLogFile(file);
     const right = (name: string) => ({ name, align: 'right' as const });
     await this.table(
       [

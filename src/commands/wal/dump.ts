@@ -9,19 +9,19 @@ import {
 import { formatCountOf } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { checkJsonBytes } from '../../cli/format/json-limit.js';
-import { mustGiveOne } from '../../cli/flags/one-of.js';
+import { requireWorkdir } from '../../cli/flags/one-of.js';
 import { dumpLogFile, dumpLogs } from '../../tools/inspect/workdir.js';
 
 type Dump = ReturnType<typeof dumpLogs>;
 type DumpedRecord = Dump['records'] extends Iterable<infer Item> ? Item : never;
 
-const JSON_HINT = 'Leave out --json, or give --keys-only';
+const JSON_HINT = 'Omit --json, or give --keys-only';
 
 export default class WalDump extends InspectingCommand<typeof WalDump> {
   static override summary = 'Print every record of the write-ahead logs, with its entries.';
   static override description =
     'The command reads a workdir or one segment FILE, up to the first invalid record. With --json, each line is one record, and ' +
-'the last line is {"end":true}.';
+    'the last line is {"end":true}.';
   static override examples = [
     '<%= config.bin %> wal dump --workdir ./data --limit 10',
     '<%= config.bin %> wal dump ./data/00007.wal --keys-only --json',
@@ -49,7 +49,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
     const isKeyOnly = flags['keys-only'];
     const dump =
       file === undefined
-        ? dumpLogs(mustGiveOne(flags.workdir), isKeyOnly)
+        ? dumpLogs(requireWorkdir(flags.workdir), isKeyOnly)
         : dumpLogFile(file, isKeyOnly);
     const limit = flags.limit ?? Number.POSITIVE_INFINITY;
     let records = 0;
@@ -63,7 +63,7 @@ export default class WalDump extends InspectingCommand<typeof WalDump> {
     if (this.jsonEnabled()) await this.jsonLine({ end: true, records, findings: dump.findings });
   }
 
-  /** False when nobody reads any more. */
+  /** Resolves to false once the reader has closed the pipe. */
   async #print(record: DumpedRecord): Promise<boolean> {
     if (this.jsonEnabled()) {
       const bytes = record.entries.reduce((sum, entry) => sum + jsonBytesOf(entry), 0);
