@@ -19,7 +19,7 @@ const LONG_FUNCTIONS: Readonly<Record<string, number>> = {};
 /** What is alive although nothing in src imports it. */
 const ROOTS = [
   /^src\/env\/workers\/worker-entry\.ts$/, // the build bundles the worker from it
-  /^src\/cli\/(run|command-not-found|help)\.ts$/, // entries of the bundle
+  /^src\/cli\/(run|help\/(command-not-found|help))\.ts$/, // entries of the bundle
   /^src\/commands\//,
   /^src\/sim\/env\//, // the simulated machine, which tests use too
   /^src\/pd\/ui\/main\.ts$/, // runs in a browser

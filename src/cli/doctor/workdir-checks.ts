@@ -70,7 +70,7 @@ function corruption(survey: WorkdirSurvey): Finding | undefined {
   const stop = mayBeOpen(survey) ? 'Stop the process first. ' : '';
   return {
     ...found,
-    advice: `${stop}Restore a backup, or copy the readable rows to a new database. The repair leaves this workdir unchanged and lists the losses.`,
+    advice: `${stop}Restore a backup, or copy the readable rows to a new database. The repair changes nothing here, and lists losses.`,
     commands: [`${command('repair', survey)} --out ${shellWord(survey.sparePath)}`],
   };
 }
