@@ -6,7 +6,9 @@
 /** Places at which the simulator may inject a legal but unlikely event, like FoundationDB's BUGGIFY. */
 export type BuggifyPoint =
   /** The deadline of a client call expires just before a retry. */
-  'deadline at retry';
+  | 'deadline at retry'
+  /** A leader splits a region that is below the size limit. */
+  | 'early split';
 
 /** Constants that the simulator draws for each seed, because small values reach rare paths. */
 export type Knob =
@@ -19,7 +21,9 @@ export type Knob =
   /** The rows that one write may clear in a region. */
   | 'clearRowsMax'
   /** The calls that one client has in flight. */
-  | 'runningCallsMax';
+  | 'runningCallsMax'
+  /** The interval at which a store checks whether its regions must be split. */
+  | 'splitCheckMs';
 
 /** Branches that a long simulation must take at least once; otherwise it has not tested them. */
 export const RARE_BRANCHES = [

@@ -1,6 +1,7 @@
 /** The simulator's side of `env.simulation`: the constants of one seed, its injected events, and the rare branches that it took. */
 import type { Prng } from '../base/prng.js';
 import {
+  type BuggifyPoint,
   type Knob,
   RARE_BRANCHES,
   type RareBranch,
@@ -43,6 +44,8 @@ export class SeedHooks implements SimulationHooks {
   readonly branches: BranchCounts;
   /** The chance of each injected event, out of 100. It is 0 before and after the storm. */
   buggifyPercent: number;
+  /** True during the storm of a seed whose leaders split small regions. Other seeds rely on the region boundaries of their plan. */
+  maySplit: boolean;
   onCommit: ((primary: Uint8Array) => void) | undefined;
   readonly #knobs: Knobs;
   readonly #random: Prng;
@@ -50,12 +53,14 @@ export class SeedHooks implements SimulationHooks {
   constructor(knobs: Knobs, random: Prng) {
     this.branches = noBranches();
     this.buggifyPercent = 0;
+    this.maySplit = false;
     this.onCommit = undefined;
     this.#knobs = knobs;
     this.#random = random;
   }
 
-  buggify(): boolean {
+  buggify(point: BuggifyPoint): boolean {
+    if (point === 'early split') return this.maySplit && this.#random.chance(1, 4);
     return this.buggifyPercent > 0 && this.#random.chance(this.buggifyPercent, 100);
   }
 

@@ -128,6 +128,8 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     allowed.includes(kind) && (allowed.length <= FEW_KINDS || random.chance(percent, 100));
   const isApi = has('api', 50);
   const hasKnobs = has('knobs', isApi ? 90 : 40);
+  // Where an operator splits regions at random keys, the leaders also split some by themselves.
+  const splitKnobs = cluster.splitEveryMs > 0 && !isApi ? { splitCheckMs: 2000 } : {};
   return {
     ...cluster,
     // Busy clients on several regions cost the most CPU time. Where the API seeds cover those paths too, three clients are enough.
@@ -135,7 +137,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
     api: isApi ? drawApi(random) : undefined,
     commitFaults: COMMIT_FAULTS.filter((kind) => has(kind, isApi ? 70 : 20)),
     timeoutMs: hasKnobs ? pick(random, 300, 600, 1000, 2000, 10_000) : USUAL_TIMEOUT_MS,
-    knobs: hasKnobs ? drawKnobs(random, isApi) : {},
+    knobs: { ...(hasKnobs ? drawKnobs(random, isApi) : {}), ...splitKnobs },
     buggifyPercent: hasKnobs ? pick(random, 0, 1, 1, 5) : 0,
     timeFaults: TIME_FAULTS.filter((kind) => has(kind, 50)),
   };

@@ -129,6 +129,7 @@ class SeedRun {
     const running = (): number => users() + (api?.running() ?? 0);
     storm.begin();
     this.hooks.buggifyPercent = this.#plan.buggifyPercent;
+    this.hooks.maySplit = this.#plan.knobs.splitCheckMs !== undefined;
     const isCommitStormGone = this.#beginCommitStorm(api, () => isOver);
     const isOperatorGone = this.#beginOperator(() => isOver);
     const isSplitterGone = this.#beginSplitter(() => isOver);
@@ -138,6 +139,7 @@ class SeedRun {
     storm.end();
     api?.end();
     this.hooks.buggifyPercent = 0;
+    this.hooks.maySplit = false;
     await this.#pass(QUIET_MS);
     this.#cluster.startAll();
     await this.#pass(READY_MS_MAX, () => isSplitterGone() && isMergerGone() && isCommitStormGone());

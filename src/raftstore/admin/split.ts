@@ -73,7 +73,8 @@ export class AutoSplitter {
   }
 
   #scheduleCheck(): void {
-    this.#timer = this.#host.env.clock.setTimer(CHECK_MS, () => {
+    const { clock, simulation } = this.#host.env;
+    this.#timer = clock.setTimer(simulation?.knob('splitCheckMs', CHECK_MS) ?? CHECK_MS, () => {
       void this.#check().finally(() => {
         if (!this.#isClosed) this.#scheduleCheck();
       });
@@ -103,8 +104,9 @@ export class AutoSplitter {
       if (!isLeader) continue;
       const { reads, writes } = traffic.rates(nowMs);
       const checks = reads + writes > regionRows ? (this.#busyChecks.get(regionId) ?? 0) + 1 : 0;
+      const isLarge = sizes.bytesIn(row.start, row.end) > regionBytes;
       let key: Uint8Array | undefined;
-      if (sizes.bytesIn(row.start, row.end) > regionBytes) key = sizes.middleOf(row.start, row.end);
+      if (isLarge || env.simulation?.buggify('early split') === true) key = sizes.middleOf(row.start, row.end);
       else if (checks >= BUSY_CHECKS) key = traffic.keys.middle();
       if (key !== undefined) {
         const storeIds = [...row.stores.values()];
