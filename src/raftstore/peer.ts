@@ -27,10 +27,8 @@ import {
 import type { RegionLog } from '../raft/log/region-log.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
-import type { MergeStep } from './region/merge.js';
 import { isOrderedAlone, type RegionRow } from './region/metadata.js';
 import type { SafePoints } from '../rpc/messages/calls.js';
-import type { Split } from './region/split.js';
 import {
   EXPIRED,
   EXPIRED_UNKNOWN,
@@ -53,6 +51,7 @@ import { RegionReader } from './read/region-reader.js';
 import { RegionReads } from './read/read-queue.js';
 import { regionTime } from './time/region-time.js';
 import {
+  type AdminProposer,
   PENDING_BYTES_MAX,
   PENDING_REQUESTS_MAX,
   type PendingRequest,
@@ -62,7 +61,6 @@ import { SafePoint } from './txn/safe-point.js';
 import type { StoredChanges } from './changefeed/stored-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 import { TrafficMeter } from './status/traffic-meter.js';
-import { TransactionDecider } from './txn/transaction-decider.js';
 import { WriteDecider } from './write/write-decider.js';
 
 export interface RaftTimes {
@@ -200,8 +198,6 @@ export class Peer {
       get term() {
         return term();
       },
-      common: this.#host.timestamps,
-      clock: this.#host.env.clock,
       get row() {
         return row();
       },
@@ -213,7 +209,8 @@ export class Peer {
       traffic: this.traffic,
       order: this.#order,
       writes,
-      transactions: new TransactionDecider(this.#host.db, locks, writes),
+      locks,
+      db: this.#host.db,
       propose: (entry) => this.#propose(entry),
       wake: () => {
         this.#host.onWork(this);
@@ -554,21 +551,14 @@ export class Peer {
     return undefined;
   }
 
-  /** Proposes a split. Returns a rejection, or undefined. */
-  split(split: Split): Reply | undefined {
-    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
-    return this.#writes.split(split);
-  }
-
-  /** Proposes a step of a merge. Returns false if this peer is not the leader, or cannot propose the step now. */
-  merge(step: MergeStep): boolean {
-    if (!this.isLeader || this.#region.appliedTerm !== this.#term) return false;
-    return this.#writes.merge(step);
+  /** Proposes the entries of splits and merges. It is undefined unless this peer leads and has applied an entry of its own term. */
+  get adminProposer(): AdminProposer | undefined {
+    return this.isLeader && this.#region.appliedTerm === this.#term ? this.#writes : undefined;
   }
 
   /** True while a split is in flight or the region is a prepared merge source. The leader proposes nothing else meanwhile. */
   get isHeld(): boolean {
-    return this.#writes.isSplitting || this.#region.tie !== undefined;
+    return this.#writes.isChangingRange || this.#region.tie !== undefined;
   }
 
   /** Starts an election without waiting for the election timeout. */

@@ -8,7 +8,7 @@ import { NOT_LEADER, refusedFor, type Reply } from './responses.js';
 import type { Peer } from './peer.js';
 import { unknownPlace } from './changefeed/region-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
-import { tooLate } from './txn/transaction-decider.js';
+import { tooLate } from './txn/prewrite.js';
 
 /** The node that issued a timestamp may have a clock that is this far ahead. */
 const SKEW_MS_MAX = 5_000;

@@ -129,8 +129,8 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
         'const takesSnapshot = false && ',
       ),
       edit(
-        'raftstore/write/write-queue.ts',
-        '{ split, closed: order.lastOf(row) + 1 }',
+        'raftstore/admin/split.ts',
+        '{ split, closed: adminProposer.lastVersion + 1 }',
         '{ split }',
       ),
     ],

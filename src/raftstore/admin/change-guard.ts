@@ -6,16 +6,29 @@
  * The guard never relies on PD for the health of a replica, and an operator can change the members while PD is down.
  */
 import type { Clock } from '../../base/env.js';
+import type { AnyConfChange } from '../../raft/core/index.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
-import { type Hazard, hazardOf, isScheduled, type ReplicaFacts } from './change-safety.js';
+import {
+  type Hazard,
+  hazardOf,
+  isScheduled,
+  type ReplicaFacts,
+  type VoterChange,
+} from './change-safety.js';
 import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
-import type { PlannedChange } from './conf-change.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 
 const POLL_MS = 20;
 const NO_REPORT: StoresReport = { stores: [], operators: [] };
+
+/** A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole replacement. */
+export interface PlannedChange extends VoterChange {
+  readonly change: AnyConfChange;
+  /** True if the command itself shows that it comes from PD. */
+  readonly isAutomatic?: boolean;
+}
 
 export interface GuardHost {
   readonly clock: Clock;

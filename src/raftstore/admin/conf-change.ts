@@ -1,4 +1,17 @@
-/** Plans the configuration changes of a leader. The functions are pure; change-guard.ts decides whether a change is safe. */
+/**
+ * Configuration change: adding, removing or replacing a replica of a region.
+ *
+ * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join` to the new store,
+ *    which has drawn a peer id and created an uninitialized replica.
+ * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft snapshot. A voter that
+ *    is to be removed is demoted to a learner. The entry also records which replicas are leaving, so any later leader can continue.
+ * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has caught up, and removes
+ *    a demoted one. In a replacement, promotion and demotion happen together through joint consensus. A leader that is itself being
+ *    replaced first transfers its leadership.
+ * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is destroyed.
+ *
+ * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
+ */
 import { isEverywhere } from '../../rpc/address.js';
 import type { MembersCall } from '../../rpc/messages/calls.js';
 import {
@@ -13,6 +26,10 @@ import {
 } from '../../raft/core/index.js';
 import { encodeContext } from '../region/conf-change.js';
 import type { RegionRow } from '../region/metadata.js';
+import type { AddressBook } from '../cluster/address-book.js';
+import type { Peer } from '../peer.js';
+import { refused, type Reply } from '../responses.js';
+import { ChangeGuard, type GuardHost, type PlannedChange, refusalOf } from './change-guard.js';
 import type { VoterChange } from './change-safety.js';
 
 /** The leader tries to promote a learner that lags by at most this many entries. */
@@ -24,11 +41,67 @@ export interface KnownStores {
   addressOf(storeId: number): string;
 }
 
-/** A configuration change, and its effect on the voters. The addition of a replacement has the effect of the whole replacement. */
-export interface PlannedChange extends VoterChange {
-  readonly change: AnyConfChange;
-  /** True if the order itself shows that it comes from PD. */
-  readonly isAutomatic?: boolean;
+export interface ConfChangesHost extends GuardHost {
+  readonly book: AddressBook;
+  /** Builds the response to an accepted command. */
+  readonly status: () => Reply;
+}
+
+/** Runs the configuration changes of all leaders on a store. */
+export class ConfChanges {
+  readonly #host: ConfChangesHost;
+  readonly #guard: ChangeGuard;
+  /** The leaders whose next step is waiting for the guard. */
+  readonly #stepping: Set<Peer>;
+
+  constructor(host: ConfChangesHost) {
+    this.#host = host;
+    this.#guard = new ChangeGuard(host);
+    this.#stepping = new Set();
+  }
+
+  /** Handles a `members` command by proposing the first step of the change. */
+  request(leader: Peer, call: MembersCall): Reply | Promise<Reply> {
+    const { book, status } = this.#host;
+    const { storeId, address } = call;
+    if (address !== '' && !book.learn(storeId, address)) {
+      return refused('NOKV_INVALID', `Cannot add store ${storeId}: "${address}" is no address`);
+    }
+    const planned = memberChangeOf(leader.row, call, book);
+    if (typeof planned === 'string') {
+      return refused('NOKV_INVALID', `Cannot change the members: ${planned}`);
+    }
+    return planned === undefined ? status() : this.#start(leader, planned);
+  }
+
+  async #start(leader: Peer, planned: PlannedChange): Promise<Reply> {
+    const hazard = await this.#guard.propose(leader, planned);
+    return hazard === undefined ? this.#host.status() : refusalOf(hazard, planned);
+  }
+
+  /** Proposes the next step of a change in progress, if one is due. */
+  tick(leader: Peer): void {
+    const { activity, book } = this.#host;
+    const { learners, votersOutgoing } = leader.row.members;
+    if (learners.length + votersOutgoing.length + leader.row.leaving.size === 0) return;
+    const status = leader.node.status();
+    if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;
+    if (leader.row.appliedTerm !== leader.term) return;
+    const next = nextChangeOf(leader.row, status, book, (id) => activity.isSilent(leader, id));
+    if (typeof next === 'object') void this.#step(leader, next);
+    else if (next !== undefined) leader.attempt(() => leader.node.transferLeader(next));
+  }
+
+  /** A step that the guard refuses comes up again at a later tick. */
+  async #step(leader: Peer, planned: PlannedChange): Promise<void> {
+    this.#stepping.add(leader);
+    if ((await this.#guard.propose(leader, planned)) === 'hosts') {
+      // Waiting does not help here, so the leader cancels the replacement. Typically a store that PD took for dead has come back.
+      const cancellation = learnerRemoval(leader.row, planned.joins, this.#host.book);
+      if (cancellation !== undefined) await this.#guard.propose(leader, cancellation);
+    }
+    this.#stepping.delete(leader);
+  }
 }
 
 const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
@@ -56,7 +129,7 @@ export function memberChangeOf(
 }
 
 /** Plans the removal of the learner on a store; undefined if the store has no learner. */
-export function learnerRemoval(
+function learnerRemoval(
   row: RegionRow,
   storeId: number,
   known: KnownStores,
@@ -120,14 +193,6 @@ function changeOf(
   return more.length === 0
     ? confChange(one.type, one.nodeId, context)
     : confChangeV2(changes, undefined, context);
-}
-
-/** The peer id of the voter on a store; the end of a sentence when there is none. */
-export function voterOn({ members, stores }: RegionRow, storeId: number): number | string {
-  const found = members.voters.find((id) => stores.get(id) === storeId);
-  if (found !== undefined) return found;
-  const known = members.voters.map((id) => stores.get(id)).join(', ');
-  return `store ${storeId} is no member, those are ${known}`;
 }
 
 /**

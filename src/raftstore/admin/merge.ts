@@ -1,33 +1,46 @@
 /**
- * Regions that wait for another one to decide about them, and bring it about without anybody's help: those that are to be taken in, and
- * those that were to be split off and never were. And replicas that wait to be added to a region that is no more.
+ * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no row moves.
  *
- * Every store tells the others what it has of them. When each has said that it has all rows of a region, the leader of the other one takes
- * it in. When that lasts too long, the other region gets a later range version first; only then is the tied one free again. Each of the
- * two is an entry of the other region's log, for the same range version: so one of them comes about, and not both. A store on which that
- * entry has been applied, and that still has the tied region, knows which it was.
+ * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores finish or roll
+ *    back the merge by themselves (`Merges`).
+ * 2. Prepare merge (`tie`) is an entry in the source's log that records the target's epoch version. From then on the source serves no
+ *    reads or writes.
+ * 3. Each store that has applied this entry holds all rows of the source, and reports `ready` to the other stores at every tick.
+ * 4. Commit merge (`take`) is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends the
+ *    target's range and destroys the source replica in one batch.
+ * 5. Rollback merge (`raise`). If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an entry that
+ *    only advances the target's epoch version. When the source's leader sees that version, it proposes the same kind of entry in its own
+ *    log, and the source serves again.
+ *
+ * The source never gives up alone. Commit and rollback are both entries in the target's log for the same epoch version, so exactly one of
+ * them takes effect. A store that has applied that entry and still has the source replica therefore knows that the merge was rolled back.
+ * A store that lacks the target learns the result (`taken` or `free`) from the others. region/merge.ts computes the metadata after each entry.
+ *
+ * The same messages clean up two kinds of uninitialized replicas: those of a split that was abandoned (see split.ts), and those that wait to
+ * be added to a region which has since been merged away.
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
 import type { MergeNote, MergeNoteState } from '../../rpc/messages/peer.js';
-import { fateIn, mergeRefusal } from '../region/merge.js';
+import { fateIn, mergeRefusal, type MergeStep } from '../region/merge.js';
 import type { Tie } from '../region/metadata.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
+import { refused, type Reply } from '../responses.js';
 
-/** Clients wait for a region that is tied; */
-const TIED_MS_MAX = 3_000;
-/** when one of its stores is away, for less. */
-const HOPELESS_MS_MAX = 500;
-/** A split is under way for some moments; nobody misses a replica that waits for one. */
-const UNBORN_MS_MAX = 60_000;
+/** A prepared merge is rolled back after this time, because clients of the source are waiting. */
+const PREPARED_MS_MAX = 3_000;
+/** The same limit while a store of the source is disconnected, when the merge can hardly succeed. */
+const DISCONNECTED_MS_MAX = 500;
+/** A split is considered abandoned after this time. The limit is generous, because an uninitialized replica blocks nothing. */
+const PENDING_SPLIT_MS_MAX = 60_000;
 
-/** Between two questions of a replica that waits to be added. */
-const ASK_TICKS = 100;
-const NOBODY: Tie = { regionId: 0, version: 0, index: 0 };
+/** The interval at which an uninitialized replica asks the other stores whether its region has been merged away. */
+const INQUIRY_TICKS = 100;
+const NO_TARGET: Tie = { regionId: 0, version: 0, index: 0 };
 
 export interface MergesHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -38,92 +51,138 @@ export interface MergesHost {
   readonly transport: Pick<Transport, 'send'>;
 }
 
-interface Waiting {
+/** Checks a `merge` command at the leader of the source, and proposes the prepare entry. Returns the refusal, if any. Idempotent. */
+export function prepareMerge(
+  host: Pick<MergesHost, 'regions' | 'book'>,
+  source: Peer,
+  targetId: number,
+): Reply | undefined {
+  const { row } = source;
+  if (row.tie?.regionId === targetId) return undefined;
+  const target = host.regions.peers.get(targetId);
+  if (row.tie !== undefined || target?.row.tie !== undefined) {
+    const message = 'Cannot merge: one of the regions is about to become part of another one';
+    return refused('NOKV_BUSY', message, { isRetryable: true });
+  }
+  if (target?.row.state !== 'live') {
+    return refused('NOKV_REFUSED', `Cannot merge: region ${targetId} is not on the same stores`);
+  }
+  const refusal = mergeRefusal(row, target.row);
+  if (refusal !== '') return refused('NOKV_REFUSED', `Cannot merge: ${refusal}`);
+  const disconnected = disconnectedStore(host, source);
+  if (disconnected !== undefined) {
+    return refused('NOKV_REFUSED', `Cannot merge: store ${disconnected} does not answer`, {
+      hint: 'All nodes that have the regions must run: start it, or remove it from the members',
+    });
+  }
+  const { rangeVersion: version } = target.row;
+  const { memberVersion } = row;
+  if (proposeMergeStep(source, { kind: 'tie', regionId: targetId, version, memberVersion }))
+    return undefined;
+  const message = 'Cannot merge: the range of the region is being changed';
+  return refused('NOKV_BUSY', message, { isRetryable: true });
+}
+
+/** Proposes one entry of a merge. Returns false if the peer is not the leader or cannot propose now; the next tick then tries again. */
+export function proposeMergeStep({ adminProposer }: Peer, merge: MergeStep): boolean {
+  if (adminProposer === undefined || adminProposer.isBlocked) return false;
+  adminProposer.proposeRangeChange({ merge });
+  return adminProposer.isChangingRange;
+}
+
+/** Returns a store of the region to which this store has no connection. */
+function disconnectedStore(
+  { regions, book }: Pick<MergesHost, 'regions' | 'book'>,
+  { row }: Peer,
+): number | undefined {
+  const { storeId } = regions.store;
+  return [...row.stores.values()].find((id) => id !== storeId && !book.isConnected(id));
+}
+
+/** When this store first saw a prepared merge or a pending split. `index` tells one attempt from the next. */
+interface Pending {
   readonly index: number;
   readonly sinceMs: number;
 }
 
-/** Stores that have all rows of a tied region. */
-interface Ready {
+/** The stores that have applied the prepare entry at `index` of the source's log. */
+interface ReadyStores {
   readonly index: number;
   readonly stores: Set<number>;
 }
 
+/** Drives the prepared merges of one store to their commit or rollback. Its state is in memory only, and the next reports rebuild it. */
 export class Merges {
   readonly #host: MergesHost;
-  /** By region. */
-  #waiting: Map<number, Waiting>;
-  /** At the store that leads the other region, by the tied one. */
-  readonly #ready: Map<number, Ready>;
+  /** By the id of the source, or of the new region of a split. */
+  #pending: Map<number, Pending>;
+  /** By the id of the source. Only the store that leads the target can act on it. */
+  readonly #ready: Map<number, ReadyStores>;
   #ticks: number;
 
   constructor(host: MergesHost) {
     this.#host = host;
-    this.#waiting = new Map();
+    this.#pending = new Map();
     this.#ready = new Map();
     this.#ticks = 0;
   }
 
   tick(): void {
     const { regions } = this.#host;
-    const before = this.#waiting;
-    this.#waiting = new Map();
+    const before = this.#pending;
+    this.#pending = new Map();
     for (const peer of [...regions.peers.values()]) {
       const { regionId, row } = peer;
       if (row.state !== 'live' || row.tie === undefined) continue;
-      this.#note(regionId, row.tie, before);
+      this.#track(regionId, row.tie, before);
       this.report(peer);
     }
-    const isAsking = ++this.#ticks % ASK_TICKS === 0;
+    const isInquiryDue = ++this.#ticks % INQUIRY_TICKS === 0;
     for (const { regionId, peerId, tie } of this.#host.joiner.waiting()) {
-      const parent = tie === undefined ? undefined : this.#parentOf(tie);
+      const parent = tie === undefined ? undefined : this.#splitParentOf(tie);
       if (tie !== undefined && parent !== undefined) {
-        this.#note(regionId, tie, before);
-        this.#look(regionId, peerId, tie, parent);
-      } else if (isAsking) this.#tell(this.#host.book.others, regionId, NOBODY, 'waiting');
+        this.#track(regionId, tie, before);
+        this.#checkPendingSplit(regionId, peerId, tie, parent);
+      } else if (isInquiryDue) this.#send(this.#host.book.others, regionId, NO_TARGET, 'waiting');
     }
     for (const regionId of this.#ready.keys()) {
-      if (!this.#waiting.has(regionId)) this.#ready.delete(regionId);
+      if (!this.#pending.has(regionId)) this.#ready.delete(regionId);
     }
   }
 
-  #note(regionId: number, { index }: Tie, before: ReadonlyMap<number, Waiting>): void {
+  #track(regionId: number, { index }: Tie, before: ReadonlyMap<number, Pending>): void {
     const known = before.get(regionId);
     const sinceMs = known?.index === index ? known.sinceMs : this.#host.clock.monotonicMs();
-    this.#waiting.set(regionId, { index, sinceMs });
+    this.#pending.set(regionId, { index, sinceMs });
   }
 
   #hasWaited(regionId: number, ms: number): boolean {
-    const { sinceMs = Infinity } = this.#waiting.get(regionId) ?? {};
+    const { sinceMs = Infinity } = this.#pending.get(regionId) ?? {};
     return this.#host.clock.monotonicMs() - sinceMs > ms;
   }
 
-  /** Of a live replica that is tied: at every tick, and as soon as it is. */
-  report(peer: Peer): void {
-    const { tie, stores } = peer.row;
+  /** Reports the state of a source replica to the other stores. It is called when the prepare entry is applied, and then at every tick. */
+  report(source: Peer): void {
+    const { tie, stores } = source.row;
     if (tie === undefined) return;
-    const other = this.#live(tie.regionId);
-    const { rangeVersion = 0 } = other?.row ?? {};
+    const target = this.#live(tie.regionId);
+    const { rangeVersion = 0 } = target?.row ?? {};
     if (rangeVersion > tie.version) {
-      // In the batch that takes it in, it goes. So that has not happened, and under this version it never will.
-      peer.merge({ kind: 'raise' });
+      // A commit would have destroyed the source in the same batch that advanced the target's version. So the merge can never commit.
+      proposeMergeStep(source, { kind: 'raise' });
       return;
     }
     const isReady = rangeVersion === tie.version;
-    const isLate = this.#hasWaited(peer.regionId, TIED_MS_MAX);
-    peer.setMergeStalled(isLate);
-    const isHopeless = this.#isAway(peer) && this.#hasWaited(peer.regionId, HOPELESS_MS_MAX);
-    const isOver = peer.isLeader && (isLate || isHopeless);
-    const state = isOver ? 'over' : isReady ? 'ready' : 'waiting';
-    // Who has the other region now is not known here, when this store has it no more.
-    const to = other === undefined ? this.#host.book.others : [...stores.values()];
-    this.#tell(to, peer.regionId, tie, state);
-  }
-
-  #isAway({ row }: Peer): boolean {
-    const { book, regions } = this.#host;
-    const { storeId } = regions.store;
-    return [...row.stores.values()].some((id) => id !== storeId && !book.isConnected(id));
+    const isLate = this.#hasWaited(source.regionId, PREPARED_MS_MAX);
+    source.setMergeStalled(isLate);
+    const isHopeless =
+      disconnectedStore(this.#host, source) !== undefined &&
+      this.#hasWaited(source.regionId, DISCONNECTED_MS_MAX);
+    const wantsRollback = source.isLeader && (isLate || isHopeless);
+    const state = wantsRollback ? 'over' : isReady ? 'ready' : 'waiting';
+    // A store without the target does not know where the target is now, so it asks all stores.
+    const to = target === undefined ? this.#host.book.others : [...stores.values()];
+    this.#send(to, source.regionId, tie, state);
   }
 
   #live(regionId: number): Peer | undefined {
@@ -131,7 +190,7 @@ export class Merges {
     return peer?.row.state === 'live' ? peer : undefined;
   }
 
-  #tell(
+  #send(
     to: readonly number[],
     regionId: number,
     { regionId: into, version, index }: Tie,
@@ -145,34 +204,36 @@ export class Merges {
     }
   }
 
+  /** Handles a merge message from a store, which may be this one. */
   hear(fromStore: number, note: MergeNote): void {
     if (note.state === 'taken' || note.state === 'free') {
-      this.#end(note);
+      this.#onResult(note);
       return;
     }
-    const fate = this.#fateOf(note);
-    if (fate !== undefined) {
+    const result = this.#resultOf(note);
+    if (result !== undefined) {
       const { into: regionId, version, index } = note;
-      this.#tell([fromStore], note.regionId, { regionId, version, index }, fate);
+      this.#send([fromStore], note.regionId, { regionId, version, index }, result);
       return;
     }
     const target = this.#live(note.into);
-    // One that is tied itself gets another version when its own fate is known, and not before.
+    // A target that is itself the source of a prepared merge must keep its version until that merge has been decided.
     if (target?.row.rangeVersion !== note.version || target.row.tie !== undefined) return;
-    if (note.state === 'over') target.merge({ kind: 'raise' });
-    else if (note.state === 'ready') this.#confirm(fromStore, note, target);
+    if (note.state === 'over') proposeMergeStep(target, { kind: 'raise' });
+    else if (note.state === 'ready') this.#onReady(fromStore, note, target);
   }
 
-  #fateOf(note: MergeNote): 'taken' | 'free' | undefined {
+  /** Returns whether a merge was committed (`taken`) or rolled back (`free`), if the metadata of any region on this store shows it. */
+  #resultOf(note: MergeNote): 'taken' | 'free' | undefined {
     for (const { row } of this.#host.regions.peers.values()) {
-      const fate = row.state === 'live' ? fateIn(row, note) : undefined;
-      if (fate !== undefined) return fate;
+      const result = row.state === 'live' ? fateIn(row, note) : undefined;
+      if (result !== undefined) return result;
     }
     return undefined;
   }
 
-  /** What a store has said once holds for as long as the target has this version. */
-  #confirm(fromStore: number, { regionId, index }: MergeNote, target: Peer): void {
+  /** Commits the merge when all stores are ready. A store that was ready once stays ready as long as the target keeps its version. */
+  #onReady(fromStore: number, { regionId, index }: MergeNote, target: Peer): void {
     const source = this.#live(regionId);
     if (source?.row.tie?.index !== index) return;
     let ready = this.#ready.get(regionId);
@@ -183,40 +244,49 @@ export class Merges {
     ready.stores.add(fromStore);
     const { row } = target;
     if (mergeRefusal(source.row, row) !== '') {
-      target.merge({ kind: 'raise' });
+      proposeMergeStep(target, { kind: 'raise' });
       return;
     }
     for (const storeId of row.stores.values()) if (!ready.stores.has(storeId)) return;
-    target.merge({ kind: 'take', memberVersion: row.memberVersion, source: source.row });
+    proposeMergeStep(target, {
+      kind: 'take',
+      memberVersion: row.memberVersion,
+      source: source.row,
+    });
   }
 
-  /** Another store knows what became of a region that is tied here. */
-  #end({ regionId, into, version, index, state }: MergeNote): void {
-    const peer = this.#live(regionId);
-    const tie = peer?.row.tie;
-    if (peer === undefined && state === 'taken') this.#host.destroyer.destroyPending(regionId);
-    if (peer === undefined || state === 'free') {
-      const isMeant = tie?.regionId === into && tie.version === version && tie.index === index;
-      if (isMeant) peer?.merge({ kind: 'raise' });
-      return;
+  /** Acts on the result of a merge that another store has reported. */
+  #onResult({ regionId, into, version, index, state }: MergeNote): void {
+    const source = this.#live(regionId);
+    if (source === undefined) {
+      if (state === 'taken') this.#host.destroyer.destroyPending(regionId);
+    } else if (state === 'free') {
+      const { tie } = source.row;
+      const isSameAttempt =
+        tie?.regionId === into && tie.version === version && tie.index === index;
+      if (isSameAttempt) proposeMergeStep(source, { kind: 'raise' });
+    } else if (this.#live(into) === undefined) {
+      // If this store has the target, the source must stay: the commit entry needs its rows, unless a Raft snapshot replaces both.
+      this.#host.destroyer.destroyMerged(source, false);
     }
-    // The other one's log, or a copy of it, comes here, too, and needs the rows.
-    if (this.#live(into) === undefined) this.#host.destroyer.destroyMerged(peer, false);
   }
 
-  /** From which a region is to be split off; undefined: not here any more. Who was split off elsewhere may be added, as any other. */
-  #parentOf({ regionId, index }: Tie): Peer | undefined {
+  /**
+   * Returns the replica whose split would initialize a pending replica. If that parent has left this store or has been replaced by a Raft
+   * snapshot, the split may have happened elsewhere, and the pending replica waits for a snapshot like any other.
+   */
+  #splitParentOf({ regionId, index }: Tie): Peer | undefined {
     const parent = this.#live(regionId);
     return parent?.row.origin === index ? parent : undefined;
   }
 
-  /** A split takes place in the log of the other region: when that has gone on here, entry by entry, this one was not split off. */
-  #look(regionId: number, peerId: number, tie: Tie, parent: Peer): void {
+  /** A split is an entry in the parent's log. If the parent has passed the split's epoch version here, that split has not happened. */
+  #checkPendingSplit(regionId: number, peerId: number, tie: Tie, parent: Peer): void {
     if (parent.row.rangeVersion > tie.version) {
-      // Tried again at the next tick.
+      // After a failure, the next tick tries again.
       this.#host.joiner.forget(regionId, peerId).catch(() => undefined);
-    } else if (this.#hasWaited(regionId, UNBORN_MS_MAX)) {
-      this.#tell([...parent.row.stores.values()], regionId, tie, 'over');
+    } else if (this.#hasWaited(regionId, PENDING_SPLIT_MS_MAX)) {
+      this.#send([...parent.row.stores.values()], regionId, tie, 'over');
     }
   }
 }

@@ -7,7 +7,7 @@
  * 2. The leader gets the id of the new region from PD, which never gives out an id twice.
  * 3. The leader sends `join` to every store of the parent. Each store draws the peer id of its future replica and persists an
  *    uninitialized replica, so all of these stores must be up. No other store takes part.
- * 4. The leader checks the request and proposes the split entry. It proposes nothing else until that entry is applied or lost.
+ * 4. The leader checks the request and proposes the split entry (`proposeSplit`). It proposes nothing else until that entry is applied or lost.
  * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes them in one batch.
  *    The store then starts the new replica, which campaigns at once on the store that leads the parent.
  *
@@ -16,16 +16,30 @@
  * After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
  */
 import type { Env, Timer } from '../../base/env.js';
+import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { Answer, Call, NodeStatus, Pd, Request, SplitCall } from '../../rpc/messages/calls.js';
+import type {
+  Answer,
+  Call,
+  JoinCall,
+  NodeStatus,
+  Pd,
+  Request,
+  SplitCall,
+} from '../../rpc/messages/calls.js';
 import type { Peer } from '../peer.js';
+import { holdsKey } from '../region/contains.js';
+import { isOrderedAlone, type Tie } from '../region/metadata.js';
+import type { Regions } from '../regions.js';
+import { NOT_LEADER, refused, type Reply } from '../responses.js';
 
 /** The default size above which a region is split. Sending a Raft snapshot of a region should take seconds, not minutes. */
 export const REGION_BYTES = 96 * MIB;
 /** The default load above which a region is split, in rows read and written per second. It is high, as commits across regions cost more. */
 export const REGION_ROWS = 20_000;
+const FIRST_KEY = new Uint8Array(0);
 const CHECK_MS = 10_000;
 /** A region is split for its load only if this many consecutive checks find it busy. */
 const BUSY_CHECKS = 3;
@@ -106,7 +120,8 @@ export class AutoSplitter {
       const checks = reads + writes > regionRows ? (this.#busyChecks.get(regionId) ?? 0) + 1 : 0;
       const isLarge = sizes.bytesIn(row.start, row.end) > regionBytes;
       let key: Uint8Array | undefined;
-      if (isLarge || env.simulation?.buggify('early split') === true) key = sizes.middleOf(row.start, row.end);
+      if (isLarge || env.simulation?.buggify('early split') === true)
+        key = sizes.middleOf(row.start, row.end);
       else if (checks >= BUSY_CHECKS) key = traffic.keys.middle();
       if (key !== undefined) {
         const storeIds = [...row.stores.values()];
@@ -181,4 +196,61 @@ export class AutoSplitter {
     this.#isClosed = true;
     this.#timer?.cancel();
   }
+}
+
+/**
+ * Step 3 on each store: returns the parent that an uninitialized replica has to remember, or undefined if the `join` is not for a split.
+ * @throws NokvError NOKV_EPOCH if the parent can no longer split at the epoch version in the request
+ */
+export function parentOfJoin(regions: Regions, { from }: JoinCall): Tie | undefined {
+  if (from === undefined) return undefined;
+  const { regionId, rangeVersion: version } = from;
+  const parent = regions.peers.get(regionId)?.row;
+  const canSplit = parent?.state === 'live' && parent.tie === undefined;
+  if (!canSplit || parent.rangeVersion > version) {
+    throw new NokvError('NOKV_EPOCH', `Cannot join: region ${regionId} has another range by now`);
+  }
+  return { regionId, version, index: parent.origin };
+}
+
+/** Step 4: checks a `split` command at the leader, and proposes the split entry. Returns the refusal, if any. */
+export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): Reply | undefined {
+  const { row, adminProposer } = leader;
+  if (adminProposer === undefined) return NOT_LEADER;
+  const { key, regionId } = call;
+  const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));
+  // Without an uninitialized replica that waits for it, the new region would never start, and its range would be lost.
+  const ownPeer = regions.waitingPeer(regionId);
+  const ids = new Set(peers.values());
+  const isOwn = ownPeer !== 0 && ownPeer === peers.get(regions.store.storeId);
+  if (!isOwn || ids.has(0) || ids.size < peers.size) {
+    const message = `Cannot split: the named replicas do not wait for region ${regionId}`;
+    return refused('NOKV_INVALID', message);
+  }
+  const isWithin = compareArrays(key, row.start ?? FIRST_KEY) > 0 && holdsKey(row, key);
+  if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key does not lie in the region');
+  const isBusy = adminProposer.isBlocked || row.tie !== undefined;
+  if (isBusy || row.members.votersOutgoing.length + row.leaving.size > 0) {
+    const message = 'Cannot split: the range or the members of the region are being changed';
+    return refused('NOKV_BUSY', message, { isRetryable: true });
+  }
+  const missing = [...row.stores.values()].find((storeId) => !peers.has(storeId));
+  if (missing !== undefined) {
+    return refused('NOKV_INVALID', `Cannot split: store ${missing} has no replica for it`);
+  }
+  if (regions.timestamps === undefined) {
+    return refused('NOKV_INVALID', 'Cannot split: the cluster has no control plane', {
+      hint: 'Writes of several regions need its clock: see nokv pd',
+    });
+  }
+  const split = { key, regionId, peers };
+  // The new region accepts the parent's read snapshots up to the version at the split. The entry therefore raises the parent's version,
+  // so that the new region refuses every snapshot that is taken in the parent afterwards: such a snapshot would miss its writes.
+  const propose = (): void => {
+    adminProposer.proposeRangeChange({ split, closed: adminProposer.lastVersion + 1 });
+  };
+  // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps from PD.
+  if (isOrderedAlone(row)) void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
+  else propose();
+  return undefined;
 }

@@ -1,19 +1,47 @@
-/** Before a store stops: another one leads, at once and not after an election timeout. */
+/**
+ * Leader transfer. There are three triggers:
+ *
+ * - An operator or PD sends a `lead` command that names a store (`transferLeader`).
+ * - A configuration change is about to replace the leader's own replica (conf-change.ts).
+ * - The store is shutting down (`drainLeaders`) or cannot write. Each of its leaders then picks its most up-to-date follower.
+ *
+ * The Raft core does the rest, and no log entry is involved. The leader stops accepting proposals, brings the target up to date, and tells
+ * it to campaign at once. If the target has not won after an election timeout, the leader abandons the transfer and resumes its work.
+ */
 import type { Clock } from '../../base/env.js';
 import type { Peer, RaftTimes } from '../peer.js';
+import { refused, type Reply } from '../responses.js';
 
-const LOOK_MS = 10;
+const POLL_MS = 10;
+
+/** Starts the transfer to the voter on a store. Returns the refusal if that store has no voter. */
+export function transferLeader(leader: Peer, storeId: number): Reply | undefined {
+  const { members, stores, peerId } = leader.row;
+  const target = members.voters.find((id) => stores.get(id) === storeId);
+  if (target === undefined) {
+    const voters = members.voters.map((id) => stores.get(id)).join(', ');
+    const message = `Cannot hand the lead over: store ${storeId} is no member, those are ${voters}`;
+    return refused('NOKV_INVALID', message);
+  }
+  leader.attempt(() => {
+    if (target !== peerId) leader.node.transferLeader(target);
+  });
+  return undefined;
+}
 
 export interface HandOverHost {
   readonly clock: Clock;
   readonly times: RaftTimes;
-  /** Replicas that lead while somebody is there to do it. */
+  /** Returns the leaders on this store that are connected to at least one other replica. */
   leading(): readonly Peer[];
-  /** There is something for their next turn. */
+  /** Schedules a turn of the store for these peers. */
   wake(peers: readonly Peer[]): void;
 }
 
-/** Resolves when others lead, when nobody is there to do it, or after an election timeout. */
+/**
+ * Moves all leaders away before a shutdown, so that their regions need not wait for an election timeout. Resolves when no leader with a
+ * possible successor is left, and at the latest after one election timeout.
+ */
 export async function handOver({ clock, times, leading, wake }: HandOverHost): Promise<void> {
   const endMs = clock.monotonicMs() + times.tickMs * times.electionTicks;
   while (clock.monotonicMs() < endMs) {
@@ -21,6 +49,6 @@ export async function handOver({ clock, times, leading, wake }: HandOverHost): P
     if (peers.length === 0) return;
     for (const peer of peers) peer.stepAside();
     wake(peers);
-    await clock.sleep(LOOK_MS);
+    await clock.sleep(POLL_MS);
   }
 }

@@ -26,7 +26,7 @@ import {
 import { firstBehind, pageOf } from './changes-page.js';
 import { keyLocked } from '../txn/lock-view.js';
 import type { LogShare } from '../lifecycle/log-share.js';
-import { PastVersions } from '../read/version-history.js';
+import { PastVersions } from './version-history.js';
 import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
 import { type HeldLock, isWithin, type RegionLocks } from '../txn/lock-table.js';
 import { mustBeFree, mustHold } from '../region-range.js';

@@ -21,7 +21,7 @@ import type { RegionOrder } from '../write/timestamp-assignment.js';
 import { RowIndex } from '../row-index.js';
 import { rowName } from '../row-name.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
-import { tooLate } from '../txn/transaction-decider.js';
+import { tooLate } from '../txn/prewrite.js';
 
 /** The read needs a timestamp of the control plane first: then it may come again. */
 export const NEEDS_TIMESTAMP = Symbol('needs a timestamp');

@@ -2,17 +2,14 @@
  * The commands that wait for their turn at a leader, and what it makes of them: one entry, or a few, for all that came together. Where the
  * control plane says the order of writes, those of a turn wait until it has given a timestamp for them.
  */
-import type { Clock } from '../../base/env.js';
-import { compareArrays } from '../../base/bytes.js';
+import { assert, AssertionError } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Call, Request } from '../../rpc/messages/calls.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { Call, LockCall, Request, Result, SettleCall } from '../../rpc/messages/calls.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { RegionEntry } from '../region/entry.js';
-import { holdsKey } from '../region/contains.js';
-import type { MergeStep } from '../region/merge.js';
 import type { RegionRow } from '../region/metadata.js';
-import type { Split } from '../region/split.js';
 import {
   FORGOTTEN,
   found,
@@ -29,7 +26,13 @@ import { isTied, mustHold, mustHoldKey, mustHoldUnchanged } from '../region-rang
 import type { RegionOrder } from './timestamp-assignment.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
-import { tooLate, type TransactionDecider } from '../txn/transaction-decider.js';
+import { checkTxnStatus } from '../txn/check-txn-status.js';
+import { commit } from '../txn/commit.js';
+import { heartbeat } from '../txn/heartbeat.js';
+import type { LockView } from '../txn/lock-view.js';
+import { prewrite, tooLate } from '../txn/prewrite.js';
+import type { TxnContext } from '../txn/resolve-lock.js';
+import { rollback } from '../txn/rollback.js';
 import {
   checkTransaction,
   checkWrite,
@@ -62,12 +65,9 @@ interface Stamped {
 }
 
 export interface RegionWritesHost {
-  readonly clock: Clock;
   readonly row: RegionRow;
   /** undefined: the region orders its writes by itself. */
   readonly timestamps: StoreTimestamps | undefined;
-  /** Those of the cluster, if it has a control plane. */
-  readonly common: StoreTimestamps | undefined;
   /** In which it leads; 0: it does not. */
   readonly term: number;
   readonly proposals: Proposals;
@@ -75,14 +75,32 @@ export interface RegionWritesHost {
   readonly traffic: TrafficMeter;
   readonly order: RegionOrder;
   readonly writes: WriteDecider;
-  readonly transactions: TransactionDecider;
+  readonly locks: LockView;
+  readonly db: ClusterDb;
   /** Gives an entry to the core. Returns its data, or why it is not taken. */
   propose(entry: RegionEntry): Uint8Array | Reply;
   /** There is something for the next turn. */
   wake(): void;
 }
 
-const NO_KEY = new Uint8Array(0);
+type RangeChange = Partial<Pick<RegionEntry, 'split' | 'merge' | 'closed'>>;
+
+/** The part of a leader's write queue through which admin/split.ts and admin/merge.ts propose their entries. */
+export interface AdminProposer {
+  /** True while an entry that changes the epoch version is in flight. Any entry after it would have no effect. */
+  readonly isChangingRange: boolean;
+  /** True while the leader proposes nothing, because it is changing its range or waiting in `afterPdCatchesUp`. */
+  readonly isBlocked: boolean;
+  /** The highest MVCC version that the region has applied or proposed. */
+  readonly lastVersion: number;
+  proposeRangeChange(change: RangeChange): void;
+  /**
+   * Pauses all writes until PD has issued a timestamp above every version of the region, and then calls `propose`.
+   * The call is skipped if PD does not answer or the leadership has ended.
+   */
+  afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void>;
+}
+
 /** An entry is closed when its rows have this many bytes. */
 const ENTRY_BYTES = MIB;
 /** Writes and entries under way, bytes: above it new ones are refused. */
@@ -91,7 +109,7 @@ export const PENDING_REQUESTS_MAX = 100_000;
 /** Questions for timestamps under way. */
 const ASKS_MAX = 16;
 
-export class RegionWrites {
+export class RegionWrites implements AdminProposer {
   readonly #host: RegionWritesHost;
   #waiting: PendingWrite[];
   /** Also of those that have their timestamp, or wait for it. */
@@ -101,9 +119,9 @@ export class RegionWrites {
   /** Somebody needs a timestamp, and writes nothing. */
   #isWanted: boolean;
   /** The entry that changes the range of the region. */
-  #split: Proposal | undefined;
+  #rangeChange: Proposal | undefined;
   /** Nothing is written for a moment. */
-  #isHeld: boolean;
+  #isPaused: boolean;
 
   constructor(host: RegionWritesHost) {
     this.#host = host;
@@ -111,8 +129,8 @@ export class RegionWrites {
     this.#bytes = 0;
     this.#stamped = [];
     this.#isWanted = false;
-    this.#split = undefined;
-    this.#isHeld = false;
+    this.#rangeChange = undefined;
+    this.#isPaused = false;
   }
 
   /** Is there something for the next turn? */
@@ -144,49 +162,29 @@ export class RegionWrites {
     this.#isWanted = true;
   }
 
-  get isSplitting(): boolean {
-    return this.#split !== undefined && this.#host.proposals.has(this.#split);
+  get isChangingRange(): boolean {
+    return this.#rangeChange !== undefined && this.#host.proposals.has(this.#rangeChange);
   }
 
-  /** Returns why it is not taken. */
-  split(split: Split): Reply | undefined {
-    const { row } = this.#host;
-    const isWithin = compareArrays(split.key, row.start ?? NO_KEY) > 0 && holdsKey(row, split.key);
-    if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key does not lie in the region');
-    const isBusy = this.isSplitting || this.#isHeld || row.tie !== undefined;
-    if (isBusy || row.members.votersOutgoing.length + row.leaving.size > 0) {
-      const message = 'Cannot split: the range or the members of the region are being changed';
-      return refused('NOKV_BUSY', message, { isRetryable: true });
-    }
-    const missing = [...row.stores.values()].find((storeId) => !split.peers.has(storeId));
-    if (missing !== undefined) {
-      return refused('NOKV_INVALID', `Cannot split: store ${missing} has no replica for it`);
-    }
-    const { common, timestamps } = this.#host;
-    if (common === undefined) {
-      return refused('NOKV_INVALID', 'Cannot split: the cluster has no control plane', {
-        hint: 'Writes of several regions need its clock: see nokv pd',
-      });
-    }
-    if (timestamps === undefined) void this.#splitWhole(split, common);
-    else this.#proposeSplit(split);
-    return undefined;
+  get isBlocked(): boolean {
+    return this.isChangingRange || this.#isPaused;
   }
 
-  /**
-   * The new region accepts snapshots of this one up to the version at the split. The entry therefore raises this region's version, so
-   * that the new region refuses every snapshot that is taken here afterwards: such a snapshot would miss its writes.
-   */
-  #proposeSplit(split: Split): void {
-    const { order, row } = this.#host;
-    this.#proposeEntry(this.newDraft(), [], { split, closed: order.lastOf(row) + 1 });
+  get lastVersion(): number {
+    return this.#host.order.lastOf(this.#host.row);
   }
 
-  /** Proposes a step of a merge. False: not now. */
-  merge(step: MergeStep): boolean {
-    if (this.isSplitting || this.#isHeld) return false;
-    this.#proposeEntry(this.newDraft(), [], { merge: step });
-    return this.isSplitting;
+  proposeRangeChange(change: RangeChange): void {
+    this.#proposeEntry(this.newDraft(), [], change);
+  }
+
+  async afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void> {
+    const { order, row, wake, term } = this.#host;
+    this.#isPaused = true;
+    const timestamp = await pd.next(1, order.highest(row));
+    this.#isPaused = false;
+    if (timestamp > 0 && this.#host.term === term) propose();
+    wake();
   }
 
   /** The region has taken in another one: timestamps that were given out before may be earlier than what was read there. */
@@ -195,19 +193,9 @@ export class RegionWrites {
     this.#stamped = [];
   }
 
-  /** Until now the region had versions of its own. All timestamps from now on have to be later, so nothing is written until one is. */
-  async #splitWhole(split: Split, common: StoreTimestamps): Promise<void> {
-    const { order, row, wake, term } = this.#host;
-    this.#isHeld = true;
-    const timestamp = await common.next(1, order.highest(row));
-    this.#isHeld = false;
-    if (timestamp > 0 && this.#host.term === term) this.#proposeSplit(split);
-    wake();
-  }
-
   /** Of a leader, behind an applied entry of its own term. */
   propose(): void {
-    if (this.isSplitting || this.#isHeld) return;
+    if (this.isBlocked) return;
     const { timestamps, order, row } = this.#host;
     if (row.tie !== undefined) {
       this.refuseAll(refusedFor(isTied(row.tie)));
@@ -306,6 +294,8 @@ export class RegionWrites {
       try {
         waiters.push(this.#decide(write, draft));
       } catch (error) {
+        // The draft may hold a part of the write, so it must not be proposed.
+        if (error instanceof AssertionError) throw error;
         write.resolve(refusedFor(error));
       }
     }
@@ -330,15 +320,12 @@ export class RegionWrites {
 
   /** Adds it to the draft. @throws what it is refused with; then nothing was added */
   #decide(write: PendingWrite, draft: EntryDraft): Waiter {
-    const { row, writes, transactions, proposals } = this.#host;
+    const { row, db, locks, writes, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
     const { call, command } = request;
     if (call.kind !== 'settle') mustHoldAll(row, call as Write);
     if (call.kind === 'lock' || call.kind === 'settle') {
-      const result =
-        call.kind === 'lock'
-          ? transactions.lock(call, draft, row)
-          : transactions.settle(call, draft, row);
+      const result = evaluateTxnStep({ db, locks, writes, region: row, draft }, call);
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
     }
     if (call.kind !== 'write') throw new NokvError('NOKV_INVALID', 'Cannot do that: no command');
@@ -428,7 +415,7 @@ export class RegionWrites {
   ): void {
     const { proposals, order, row } = this.#host;
     // What would come behind a change of the range has no effect.
-    if (this.isSplitting || (row.tie !== undefined && more.merge === undefined)) return;
+    if (this.isChangingRange || (row.tie !== undefined && more.merge === undefined)) return;
     const { version, timeMs, commands, operations, changes } = draft;
     const { from, to } = order.refused;
     const isNew = from !== row.refused.from || to !== row.refused.to;
@@ -451,10 +438,11 @@ export class RegionWrites {
       }
       return;
     }
+    assert(version > order.lastOf(row), 'write-queue: assigned timestamps only grow');
     const proposal = { data, entry, waiters, changes, index: 0, term: 0 };
     proposals.add(proposal);
     this.#host.traffic.addWrites(operations.length, draft.bytes);
-    if (more.split !== undefined || more.merge !== undefined) this.#split = proposal;
+    if (more.split !== undefined || more.merge !== undefined) this.#rangeChange = proposal;
     order.proposed(operations.length > 0 ? version : (more.closed ?? 0), timeMs);
   }
 
@@ -514,6 +502,21 @@ export class RegionWrites {
     }
     this.#bytes = [...this.#all()].reduce((sum, { bytes }) => sum + bytes, 0);
     return over;
+  }
+}
+
+function evaluateTxnStep(context: TxnContext, call: LockCall | SettleCall): Result {
+  if (call.kind === 'lock') return prewrite(context, call);
+  mustHoldKey(context.region, call.key);
+  switch (call.step) {
+    case 'commit':
+      return commit(context, call);
+    case 'roll-back':
+      return rollback(context, call);
+    case 'ask':
+      return checkTxnStatus(context, call);
+    case 'extend':
+      return heartbeat(context, call);
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import type { Tie } from '../../../src/raftstore/region/metadata.js';
-import { Merges } from '../../../src/raftstore/admin/merge.js';
+import { Merges, proposeMergeStep } from '../../../src/raftstore/admin/merge.js';
 import { Destroyer } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { Regions } from '../../../src/raftstore/regions.js';
@@ -37,7 +37,7 @@ export const giveUpAlone = (): Undo => {
         original.call(this, peer);
         const count = (looks.get(peer) ?? 0) + 1;
         looks.set(peer, count);
-        if (count > 5) peer.merge({ kind: 'raise' });
+        if (count > 5) proposeMergeStep(peer, { kind: 'raise' });
       },
   );
 };
@@ -56,7 +56,6 @@ const takeAnyTie = (): Undo => {
           regionId,
           isLeader,
           row: { ...row, tie: latest },
-          merge: () => false,
           setMergeStalled: () => undefined,
         };
         if (isLeader) original.call(this, peer);
@@ -206,7 +205,7 @@ export const MERGE_RULES: readonly Rule[] = [
         isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
       // Somebody gives it up.
       const target = two.peerOn(await two.leaderOf(1), 1);
-      target?.merge({ kind: 'raise' });
+      proposeMergeStep(target as Peer, { kind: 'raise' });
       await group.until(() => {
         const leader = group.leader(2)?.store.options.storeId ?? 0;
         return two.peerOn(leader, 2)?.row.tie === undefined;

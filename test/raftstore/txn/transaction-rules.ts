@@ -10,7 +10,7 @@ import { RegionOrder } from '../../../src/raftstore/write/timestamp-assignment.j
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import { TransactionDecider } from '../../../src/raftstore/txn/transaction-decider.js';
+import { RegionWrites } from '../../../src/raftstore/write/write-queue.js';
 import { WriteDecider } from '../../../src/raftstore/write/write-decider.js';
 import { patch, type Undo } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
@@ -177,11 +177,12 @@ export const RULES: readonly Rule[] = [
     expected: ['open', 'committed'],
     switchOff: () =>
       patch(
-        TransactionDecider.prototype,
-        'settle',
+        RegionWrites.prototype,
+        'take',
         (original) =>
-          function (this: TransactionDecider, call, ...rest) {
-            return original.call(this, { ...call, isOverdue: true }, ...rest);
+          function (this: RegionWrites, pending) {
+            const call = { ...pending.request.call, isOverdue: true };
+            original.call(this, { ...pending, request: { ...pending.request, call } });
           },
       ),
   },

@@ -23,6 +23,16 @@ it('does not roll back a transaction whose heartbeat overtakes its prewrite', as
   await two.close();
 });
 
+it('rolls back a transaction whose commitTs is not above its startTs', async () => {
+  const two = await new TwoRegions(1).start();
+  await two.write('a', 'old');
+  const id = two.transaction(await two.timestamp(), 'a');
+  await two.lock(id, 'a', 'new');
+  expect(await two.settle(id, 'a', 'commit', id.start)).toBe('rolled-back');
+  expect(await two.read('a')).toBe('old');
+  await two.close();
+});
+
 it('does not report a rollback for a commit whose record is compacted away', async () => {
   const two = await new TwoRegions(2).start();
   const transaction = two.transaction(await two.timestamp(), 'a');

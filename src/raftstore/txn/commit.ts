@@ -1,0 +1,37 @@
+/** Commit, the second phase of a transaction across regions. See prewrite.ts for the whole protocol. */
+import { TimeoutError } from '../../base/errors.js';
+import type { SettleCall } from '../../rpc/messages/calls.js';
+import { holdsKey } from '../region/contains.js';
+import {
+  decide,
+  primaryLockOf,
+  readCommitRecord,
+  resolveLocks,
+  type TxnContext,
+  type TxnStatus,
+} from './resolve-lock.js';
+
+/**
+ * Commits the locks of a transaction in this region. In the region of the primary key the result may be a rollback.
+ * @throws TimeoutError with an unknown outcome if the commit record may have been garbage-collected
+ */
+export function commit(
+  context: TxnContext,
+  { transaction, version: commitTs }: SettleCall,
+): TxnStatus {
+  const { region } = context;
+  const { start: startTs, primary } = transaction;
+  // A client commits a secondary region only after the primary key has been committed.
+  if (!holdsKey(region, primary.key)) return resolveLocks(context, transaction, commitTs);
+  const record = readCommitRecord(context, transaction);
+  if (record !== undefined) return resolveLocks(context, transaction, record.version);
+  const isLocked = primaryLockOf(context, transaction) !== undefined;
+  if (!isLocked && startTs <= region.safePoint) {
+    // Compaction may have dropped a commit record this old, so its absence proves nothing to a client that repeats its commit.
+    const message = 'Cannot say whether the transaction is committed: it began too long ago';
+    throw new TimeoutError(message, { outcome: 'unknown', retryable: false });
+  }
+  // A commit below the safe point or below startTs would change snapshots that have already been read.
+  const canCommit = isLocked && commitTs > Math.max(region.safePoint, startTs);
+  return decide(context, transaction, canCommit ? commitTs : 0);
+}

@@ -1,0 +1,30 @@
+/** The heartbeat that keeps other clients from rolling back a slow transaction. See prewrite.ts for the whole protocol. */
+import type { SettleCall } from '../../rpc/messages/calls.js';
+import { mustHoldKey } from '../region-range.js';
+import { LOCK_MS, putLock } from './prewrite.js';
+import {
+  primaryLockOf,
+  readCommitRecord,
+  readLockRow,
+  resolveLocks,
+  type TxnContext,
+  type TxnStatus,
+  UNDECIDED,
+} from './resolve-lock.js';
+
+/**
+ * Renews the TTL of the primary lock. A heartbeat may overtake the prewrite of the primary key, so it never decides a transaction.
+ * @throws NokvError NOKV_EPOCH if the primary key is in another region
+ */
+export function heartbeat(context: TxnContext, { transaction }: SettleCall): TxnStatus {
+  const { region, draft } = context;
+  mustHoldKey(region, transaction.primary.key);
+  const record = readCommitRecord(context, transaction);
+  if (record !== undefined) return resolveLocks(context, transaction, record.version);
+  const lock = primaryLockOf(context, transaction);
+  const stored = lock && readLockRow(context, lock);
+  if (stored !== undefined) {
+    putLock(context, transaction.primary, { ...stored, untilMs: draft.timeMs + LOCK_MS });
+  }
+  return UNDECIDED;
+}

@@ -1,0 +1,79 @@
+/**
+ * Prewrite, the first phase of Percolator's two-phase commit. A transaction that writes in one region needs none of this: it commits as one
+ * conditional write (write/write-decider.ts). A transaction across regions goes through these steps, which its client coordinates:
+ *
+ * 1. The client gets startTs from PD and chooses one of its keys as the primary key.
+ * 2. Prewrite. Each region checks the conditions of the write and locks its keys. A lock holds the new value and names the primary key.
+ * 3. Heartbeat (heartbeat.ts). While a slow transaction is alive, the client extends the lock on the primary key.
+ * 4. Commit (commit.ts). The client gets commitTs from PD and commits the primary key. The primary's region writes a commit record, and
+ *    that single entry decides the transaction. The client then commits the other regions, or rolls all of them back (rollback.ts).
+ * 5. A client that runs into a lock checks the status of the transaction at the primary key (check-txn-status.ts), which rolls the
+ *    transaction back if its lock has expired. That client then commits or rolls back the lock that it met (resolve-lock.ts).
+ *
+ * The leader evaluates each step into plain row changes, and followers only apply those. Locks and commit records are rows in column
+ * families of their own, so they move with splits, merges and Raft snapshots. Every step is idempotent and may be retried.
+ */
+import { assert, INVARIANTS } from '../../base/assert.js';
+import { ConflictError } from '../../base/errors.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import { locksOf } from '../../engine/key.js';
+import type { LockCall, Result, RowKey } from '../../rpc/messages/calls.js';
+import { holdsKey } from '../region/contains.js';
+import { encodeLock, type LockRow } from '../region/transaction-rows.js';
+import { rowName } from '../row-name.js';
+import { expiryOf } from '../write/write-decider.js';
+import { readCommitRecord, type TxnContext } from './resolve-lock.js';
+
+/** The TTL of a lock. A commit takes milliseconds, so a client that has sent no heartbeat for this long is presumed dead. */
+export const LOCK_MS = 5_000;
+
+/**
+ * Locks the keys of a write, unless one of its conditions fails.
+ * @throws ConflictError if the transaction is already decided or began below the safe point; as WriteDecider.decide
+ */
+export function prewrite(context: TxnContext, call: LockCall): Result {
+  const { writes, draft, region } = context;
+  const { transaction } = call;
+  const { start: startTs, primary } = transaction;
+  const isDecided =
+    holdsKey(region, primary.key) && readCommitRecord(context, transaction) !== undefined;
+  if (isDecided || startTs <= region.safePoint) throw tooLate(startTs);
+  writes.mustBeFree(call, draft, startTs);
+  const unmet = writes.firstUnmet(call, draft, region);
+  if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
+  const untilMs = draft.timeMs + LOCK_MS;
+  const owner = { start: startTs, primaryFamily: primary.family, primaryKey: primary.key, untilMs };
+  for (const operation of writes.operationsOf(call, draft, region)) {
+    const isPut = operation.type === 'put';
+    putLock(context, operation, {
+      ...owner,
+      value: isPut ? operation.value : undefined,
+      expiresAt: isPut ? expiryOf(operation, draft.timeMs) : 0,
+    });
+  }
+  return { kind: 'lock', unmet, version: draft.version };
+}
+
+/** Adds a lock to the entry, or replaces a lock of the same transaction. */
+export function putLock(
+  { locks, draft }: TxnContext,
+  { family, key }: RowKey,
+  lock: LockRow,
+): void {
+  const { start, primaryFamily, primaryKey, untilMs } = lock;
+  if (INVARIANTS) {
+    const owner = locks.on({ family, key }, draft.changes)?.start ?? start;
+    assert(owner === start, 'prewrite: a lock never replaces the lock of another transaction');
+  }
+  const { version } = draft;
+  const value = encodeLock(lock);
+  draft.add({ kind: KIND_PUT, family: locksOf(family), key, value, expiresAt: 0, version });
+  const name = rowName(family, key);
+  draft.changes.lock(name, { family, key, start, primaryFamily, primaryKey, untilMs });
+  draft.lockRows.set(name, value);
+}
+
+/** The error for a timestamp that the region cannot serve. The transaction has to restart with a new startTs. */
+export function tooLate(startTs: number): ConflictError {
+  return new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 });
+}

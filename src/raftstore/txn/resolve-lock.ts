@@ -1,0 +1,139 @@
+/**
+ * Commit records, and the resolution of locks according to them. Commit, rollback and check-txn-status all end here.
+ *
+ * The commit record of a transaction is stored under its primary key at version startTs. It holds commitTs, or 0 for a rollback, and it is
+ * written only once. See prewrite.ts for the whole protocol.
+ */
+import { assert } from '../../base/assert.js';
+import { KIND_PUT } from '../../engine/entry.js';
+import { locksOf, outcomesOf } from '../../engine/key.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import type { Result, TransactionId } from '../../rpc/messages/calls.js';
+import type { RegionRow } from '../region/metadata.js';
+import { wallMsOf } from '../region/timestamp.js';
+import {
+  decodeLock,
+  decodeOutcome,
+  encodeOutcome,
+  type LockRow,
+  type OutcomeRow,
+} from '../region/transaction-rows.js';
+import { rowName } from '../row-name.js';
+import { deletion, type EntryDraft, type WriteDecider } from '../write/write-decider.js';
+import type { HeldLock } from './lock-table.js';
+import type { LockView } from './lock-view.js';
+
+/** The state on which the leader evaluates one step of a transaction. */
+export interface TxnContext {
+  readonly db: ClusterDb;
+  readonly locks: LockView;
+  readonly writes: WriteDecider;
+  readonly region: RegionRow;
+  /** The log entry to which the step adds its row changes. */
+  readonly draft: EntryDraft;
+}
+
+/** The response to every step except prewrite. `version` is the commitTs of a committed transaction. */
+export type TxnStatus = Extract<Result, { readonly kind: 'settle' }>;
+
+export const UNDECIDED: TxnStatus = { kind: 'settle', state: 'open', version: 0 };
+const ROLLED_BACK: TxnStatus = { kind: 'settle', state: 'rolled-back', version: 0 };
+
+/** Returns the commit record of a transaction, whether it is applied or only proposed. Requires that the region holds the primary key. */
+export function readCommitRecord(
+  { db, locks, draft }: TxnContext,
+  { start: startTs, primary }: TransactionId,
+): OutcomeRow | undefined {
+  const proposed = locks.outcome(startTs, draft.changes);
+  if (proposed !== undefined) return proposed;
+  // The expiry time of a record is meant only for compaction, so this read ignores it by passing a time of 1 ms.
+  const bytes = db.reader.get(outcomesOf(primary.family), primary.key, 1, startTs);
+  const stored = bytes === undefined ? undefined : decodeOutcome(bytes, 'an outcome');
+  return stored?.start === startTs ? stored : undefined;
+}
+
+/** Returns the lock on the primary key if it belongs to this transaction. */
+export function primaryLockOf(
+  { locks, draft }: TxnContext,
+  { start: startTs, primary }: TransactionId,
+): HeldLock | undefined {
+  const lock = locks.on(primary, draft.changes);
+  return lock?.start === startTs ? lock : undefined;
+}
+
+/** Reads the full row of a lock. The lock table in memory lacks the value that the transaction writes. */
+export function readLockRow({ db, locks, draft }: TxnContext, lock: HeldLock): LockRow | undefined {
+  const { family, key } = lock;
+  const bytes =
+    draft.lockRows.get(rowName(family, key)) ??
+    locks.pending(lock) ??
+    db.reader.get(locksOf(family), key, 1);
+  if (bytes === undefined) return undefined;
+  const row = decodeLock(bytes, 'a lock');
+  assert(row.start === lock.start, 'resolve-lock: a stored lock belongs to its transaction');
+  return row;
+}
+
+/** Decides a transaction: writes its commit record and resolves its locks in this region. A `commitTs` of 0 rolls it back. */
+export function decide(
+  context: TxnContext,
+  transaction: TransactionId,
+  commitTs: number,
+): TxnStatus {
+  const { draft } = context;
+  const { start: startTs, primary } = transaction;
+  assert(commitTs === 0 || commitTs > startTs, 'resolve-lock: commitTs is above startTs');
+  const record = { start: startTs, version: commitTs };
+  draft.changes.outcomes.set(startTs, record);
+  draft.add({
+    kind: KIND_PUT,
+    family: outcomesOf(primary.family),
+    key: primary.key,
+    value: encodeOutcome(record),
+    // Compaction drops the record with the MVCC history of its time. By then no region holds a lock of the transaction.
+    expiresAt: wallMsOf(startTs) + 1,
+    version: startTs,
+  });
+  return resolveLocks(context, transaction, commitTs, false);
+}
+
+/**
+ * Removes all locks of a transaction in this region, and writes their values at `commitTs` unless that is 0.
+ * `mayBeRepeated` is true if the region may have committed the transaction before.
+ */
+export function resolveLocks(
+  context: TxnContext,
+  { start: startTs }: TransactionId,
+  commitTs: number,
+  mayBeRepeated = true,
+): TxnStatus {
+  const { locks, draft } = context;
+  for (const lock of locks.of(startTs, draft.changes)) {
+    const { family, key } = lock;
+    const isWritten = commitTs > 0 && !(mayBeRepeated && isLateLock(context, lock, commitTs));
+    const stored = isWritten ? readLockRow(context, lock) : undefined;
+    if (stored?.value !== undefined) {
+      const { value, expiresAt } = stored;
+      draft.add({ kind: KIND_PUT, family, key, value, expiresAt, version: commitTs });
+    } else if (stored !== undefined) draft.add(deletion(family, key, commitTs));
+    draft.add(deletion(locksOf(family), key, draft.version));
+    draft.changes.locks.set(rowName(family, key), undefined);
+  }
+  return commitTs === 0 ? ROLLED_BACK : { kind: 'settle', state: 'committed', version: commitTs };
+}
+
+/**
+ * True for a lock that a delayed duplicate of a prewrite has set after the commit. A region without the primary key has no commit record
+ * by which it could refuse that prewrite. The key of a genuine lock has no version at or above commitTs.
+ */
+function isLateLock({ db, locks, draft }: TxnContext, lock: HeldLock, commitTs: number): boolean {
+  const { family, key } = lock;
+  const newest = Math.max(db.reader.newestVersion(family, key), locks.pendingVersion(lock));
+  if (newest >= commitTs) return true;
+  // The draft can hold a write of a locked key only if it also holds the lock.
+  const name = rowName(family, key);
+  if (!draft.lockRows.has(name)) return false;
+  return draft.operations.some(
+    (one) => one.version >= commitTs && rowName(one.family, one.key as Uint8Array) === name,
+  );
+}
