@@ -27,7 +27,7 @@ import { writeNotices } from './build/notices.mjs';
 import { buildPage, embedPage } from './build/page.mjs';
 import { buildTypes } from './build/types.mjs';
 import { buildWorker, embedWorker } from './build/worker.mjs';
-import { answerHelp } from './usage.mjs';
+import { answerHelp } from './lib/usage.mjs';
 
 answerHelp(import.meta.url);
 

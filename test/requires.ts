@@ -9,10 +9,18 @@ import { it } from 'vitest';
 
 /** Returns `isPresent`. If it is false, also adds a test that names the missing requirement. */
 export function has(requirement: string, isPresent: boolean): boolean {
+  if ((process.env['CI'] ?? '') === '' || isPresent) return hasOptional(requirement, isPresent);
+  it(`requires ${requirement}`, () => {
+    throw new Error(`${requirement} is not available, and CI must not skip tests`);
+  });
+  return false;
+}
+
+/** Like `has`, but skips in CI too. It is for inputs that CI cannot always provide, such as the git history. */
+export function hasOptional(requirement: string, isPresent: boolean): boolean {
   if (isPresent) return true;
   it(`requires ${requirement}`, ({ skip }) => {
     const reason = `${requirement} is not available`;
-    if ((process.env['CI'] ?? '') !== '') throw new Error(`${reason}, and CI must not skip tests`);
     console.warn(`Skipping tests: ${reason}`);
     skip(reason);
   });

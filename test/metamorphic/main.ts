@@ -1,5 +1,5 @@
 /**
- * `npm run test:meta`: random programs under many option sets, as long as wanted. Run by scripts/meta.mjs.
+ * `npm run test:meta`: random programs under many option sets, as long as wanted. Run by scripts/drivers/meta.mjs.
  *
  * A database that spins in microtasks stops this thread, and with it every timer: a second thread
  * watches the progress, and ends the process when there is none.

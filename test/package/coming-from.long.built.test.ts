@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ROOT } from '../cli/spawn.js';
+import { hasOptional } from '../requires.js';
 import { Project } from './project.js';
 
 const project = new Project();
@@ -44,10 +45,8 @@ describe.each([
     expect(outputOf(after.join('\n'), newDirectory())).toBe(block('text'));
   });
 
-  if (path === undefined) return;
-  symlinkSync(path, join(project.path, 'node_modules', name));
-
-  it('prints the same before the port, and moves its rows', () => {
+  it.runIf(hasOptional(name, path !== undefined))('prints the same before the port, and moves its rows', () => {
+    symlinkSync(path as string, join(project.path, 'node_modules', name));
     const directory = newDirectory();
     expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
     const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(block('js'))?.[1];

@@ -1,4 +1,4 @@
-/** `npm run test:recovery`: prints the recovery matrix, case by case; the status is 1 when one deviates. Run by scripts/recovery.mjs. */
+/** `npm run test:recovery`: prints the recovery matrix, case by case; the status is 1 when one deviates. Run by scripts/drivers/recovery.mjs. */
 import { recoveryCases } from './matrix.js';
 
 const NAME_WIDTH = 68;

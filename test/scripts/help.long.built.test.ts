@@ -3,13 +3,15 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
-const SCRIPTS = join(import.meta.dirname, '..', '..', 'scripts');
-/** What is imported only. */
-const PARTS = new Set(['usage.mjs']);
-const scripts = readdirSync(SCRIPTS).filter((name) => name.endsWith('.mjs') && !PARTS.has(name));
+const ROOT = join(import.meta.dirname, '..', '..');
+const scriptsIn = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder))
+    .filter((name) => name.endsWith('.mjs'))
+    .map((name) => `${folder}/${name}`);
+const scripts = ['scripts', 'scripts/bench', 'scripts/drivers'].flatMap(scriptsIn);
 
 function run(name: string, flag: string): ReturnType<typeof spawnSync> {
-  return spawnSync(process.execPath, [join(SCRIPTS, name), flag], { encoding: 'utf8' });
+  return spawnSync(process.execPath, [name, flag], { cwd: ROOT, encoding: 'utf8' });
 }
 
 describe('scripts', () => {
@@ -23,10 +25,10 @@ describe('scripts', () => {
   it.each(['crash.mjs', 'meta.mjs', 'raft-sim.mjs', 'redis-suite.mjs', 'soak.mjs'])(
     '%s refuses a flag that it does not know, without a trace',
     (name) => {
-      const { status, stderr } = run(name, '--progams');
+      const { status, stderr } = run(`scripts/drivers/${name}`, '--progams');
       expect(status).toBe(2);
       expect(stderr).toContain("Cannot run: Unknown option '--progams'");
-      expect(stderr).toContain(`node scripts/${name} --help`);
+      expect(stderr).toContain(`node scripts/drivers/${name} --help`);
       expect(stderr).not.toContain('    at ');
     },
   );

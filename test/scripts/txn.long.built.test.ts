@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 
-const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'txn.mjs');
+const SCRIPT = join(import.meta.dirname, '..', '..', 'scripts', 'drivers', 'txn.mjs');
 
 function run(...flags: string[]): { status: number | null; report: Record<string, unknown> } {
   const args = [

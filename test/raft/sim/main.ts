@@ -1,4 +1,4 @@
-/** `npm run test:raft`: random groups of replicas, as many as wanted. Run by scripts/raft-sim.mjs. */
+/** `npm run test:raft`: random groups of replicas, as many as wanted. Run by scripts/drivers/raft-sim.mjs. */
 import { parseArgs } from 'node:util';
 import {
   averages,

@@ -1,6 +1,6 @@
 /**
  * One seed of random commands over sockets, to nokv and to a real Redis: in RESP2 or RESP3, in two databases, plain, in MULTI
- * and in scripts. scripts/redis-fuzz.mjs runs it.
+ * and in scripts. scripts/drivers/redis-fuzz.mjs runs it.
  */
 import { Prng } from '../../../src/base/prng.js';
 import { quoted } from './command-runner.js';

@@ -1,4 +1,4 @@
-/** Messages, events and wake-ups between the gateways of a cluster. Leaders die in scripts/redis-relay.mjs. */
+/** Messages, events and wake-ups between the gateways of a cluster. Leaders die in scripts/drivers/redis-relay.mjs. */
 import { describe, expect, it, vi } from 'vitest';
 import { SILENT_LOG } from '../../../../src/base/env.js';
 import { NokvError } from '../../../../src/base/errors.js';

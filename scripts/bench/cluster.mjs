@@ -1,0 +1,250 @@
+/**
+ * Puts, gets and transactions of 1 KiB values through three nodes on this machine, every write synced on most of them, in turns with
+ * three members of etcd, which its own Go client loads in the same way:
+ *
+ *   npm run bench:cluster -- --clients 1,32,256 --seconds 10 --rounds 3
+ *
+ *   put, get         a row
+ *   transfer-0       a transaction that reads two rows of one region and writes them
+ *   transfer-100     the same with rows of two regions. etcd has no regions: its transaction is the same one again
+ *
+ * Needs `go`, and `etcd` on the PATH or where --etcd says. It comes as package etcd-server of Debian, as etcd of conda-forge, and from
+ * https://github.com/etcd-io/etcd/releases; --without-etcd measures nokv alone. CPU is that of all servers, the control plane included.
+ *
+ *   --operations LIST   of those above, default all
+ *   --regions N         3; 1: no control plane, and no transfer-100
+ *   --spread            each node leads as many regions; otherwise one leads all, as one member of etcd does
+ *   --connections N     that all clients share, as in a program that connects once; otherwise each has its own
+ *   --json              one line a measurement
+ */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { register } from 'tsx/esm/api';
+import { nokv } from '../lib/nokv.mjs';
+import { orUsage } from '../lib/usage.mjs';
+
+const OPERATIONS = ['put', 'get', 'transfer-0', 'transfer-100'];
+
+const flags = orUsage(import.meta.url, () => {
+  const { values } = parseArgs({
+    options: {
+      clients: { type: 'string', default: '1,32,256' },
+      operations: { type: 'string', default: OPERATIONS.join(',') },
+      regions: { type: 'string', default: '3' },
+      spread: { type: 'boolean', default: false },
+      connections: { type: 'string', default: '0' },
+      seconds: { type: 'string', default: '10' },
+      rounds: { type: 'string', default: '3' },
+      etcd: { type: 'string', default: 'etcd' },
+      'without-etcd': { type: 'boolean', default: false },
+      json: { type: 'boolean', default: false },
+    },
+  });
+  const unknown = values.operations.split(',').find((one) => !OPERATIONS.includes(one));
+  if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
+  return values;
+});
+const operations = flags.operations
+  .split(',')
+  .filter((one) => one !== 'transfer-100' || flags.regions !== '1');
+mustBeThere();
+register();
+const { Cluster } = await import('../lib/cluster.ts');
+const { freePorts } = await import('../../test/port-blocks.ts');
+const HERE = fileURLToPath(new URL('.', import.meta.url));
+const IDS = [1, 2, 3];
+const base = mkdtempSync(join(tmpdir(), 'nokv-bench-'));
+const regions = Number(flags.regions);
+const seconds = Number(flags.seconds);
+const pause = (ms) => new Promise((done) => setTimeout(done, ms));
+const children = [];
+let cluster;
+
+function start(program, args) {
+  const child = spawn(program, args.map(String), { stdio: 'ignore', cwd: base });
+  children.push(child);
+  return child.pid;
+}
+
+/** Milliseconds of CPU that processes have used. */
+function cpuOf(pids) {
+  const ticks = pids.map((pid) => {
+    const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
+    const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+    return Number(fields[11]) + Number(fields[12]);
+  });
+  return ticks.reduce((sum, one) => sum + one, 0) * 10;
+}
+
+/** What it prints. @throws Error with the end of what it complains of */
+function run(program, args) {
+  const { status, stdout, stderr } = spawnSync(program, args, { cwd: base, encoding: 'utf8' });
+  if (status === 0) return stdout;
+  throw new Error(`${program} ${args.join(' ')} failed:\n${stderr.slice(-500)}`);
+}
+
+/** Regions are cut at k1, k2 and so on. */
+async function startNokv() {
+  cluster = await Cluster.start(join(base, 'nokv'), {
+    splitKeys: Array.from({ length: regions - 1 }, (_, i) => `k${i + 1}`),
+    pdMembers: regions > 1 ? 1 : 0,
+    pdFlags: ['--no-balance'],
+  });
+  if (cluster.problem !== undefined) throw new Error(cluster.problem);
+  const pids = cluster.nodes.map((node) => node.process.pid);
+  const addresses = cluster.addresses.join(',');
+  const load = (operation, clients, seconds) => {
+    const connections = connectionsOf(clients);
+    const args = [addresses, operation, clients, seconds, connections, regions].map(String);
+    return run(process.execPath, [join(HERE, 'cluster/nokv-load.mjs'), ...args]);
+  };
+  await untilReady(load);
+  for (let region = 1; region <= regions; region++) {
+    const to = flags.spread ? IDS[(region - 1) % IDS.length] : 1;
+    await nokv(
+      'regions',
+      'transfer-leader',
+      '--cluster',
+      addresses,
+      '--region',
+      region,
+      '--to',
+      to,
+    );
+  }
+  return { name: 'nokv', pids, load };
+}
+
+async function startEtcd() {
+  const program = join(base, 'etcdload');
+  execFileSync('go', ['build', '-o', program, '.'], { cwd: join(HERE, 'cluster/etcd-load') });
+  const [ports, peerPorts] = [await freePorts(IDS.length), await freePorts(IDS.length)];
+  const url = (port) => `http://127.0.0.1:${port}`;
+  const members = IDS.map((id, i) => `m${id}=${url(peerPorts[i])}`).join(',');
+  const pids = IDS.map((id, i) => {
+    const [client, peer] = [url(ports[i]), url(peerPorts[i])];
+    const args = ['--name', `m${id}`, '--data-dir', `etcd${id}`, '--log-level', 'error'];
+    args.push('--listen-client-urls', client, '--advertise-client-urls', client);
+    args.push('--listen-peer-urls', peer, '--initial-advertise-peer-urls', peer);
+    return start(flags.etcd, [...args, '--initial-cluster', members]);
+  });
+  const endpoints = ports.map((port) => `127.0.0.1:${port}`).join(',');
+  const load = (operation, clients, seconds) => {
+    const own = operation.startsWith('transfer') ? 'transfer' : operation;
+    return run(program, [endpoints, own, clients, seconds, connectionsOf(clients)].map(String));
+  };
+  await untilReady(load);
+  return { name: 'etcd', pids, load };
+}
+
+const connectionsOf = (clients) => Math.min(clients, Number(flags.connections) || clients);
+
+/** A short run of each operation goes through. */
+async function untilReady(load) {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      for (const operation of operations) load(operation, 4, 1);
+      return;
+    } catch (error) {
+      if (attempt === 20) throw error;
+      await pause(500);
+    }
+  }
+}
+
+/** Of all rounds the one in the middle. */
+function measure(servers, operation, clients) {
+  const found = new Map(servers.map(({ name }) => [name, []]));
+  for (let round = 0; round < Number(flags.rounds); round++) {
+    for (const { name, pids, load } of servers) {
+      const before = cpuOf(pids);
+      const result = JSON.parse(load(operation, clients, seconds));
+      const cpu = ((cpuOf(pids) - before) * 1000) / (result.per_second * seconds);
+      found.get(name).push({ ...result, cpu_us: Math.round(cpu) });
+    }
+  }
+  const row = { operation, clients };
+  for (const [name, results] of found) {
+    results.sort((a, b) => a.per_second - b.per_second);
+    row[name] = results[Math.floor(results.length / 2)];
+  }
+  if (row.etcd !== undefined) row.ratio = +(row.nokv.per_second / row.etcd.per_second).toFixed(2);
+  return row;
+}
+
+/** Of the programs that it needs: undefined when one is not there. */
+function versionOf(program, ...args) {
+  try {
+    return execFileSync(program, args, { encoding: 'utf8' }).split('\n')[0];
+  } catch {
+    return undefined;
+  }
+}
+
+const COLUMNS = [
+  'operation',
+  'clients',
+  'store',
+  'a second',
+  'p50 ms',
+  'p99 ms',
+  'cpu us',
+  'conflicts',
+];
+
+function print(cells) {
+  const line = cells.map((cell, i) => {
+    const text = String(cell ?? '');
+    const width = Math.max(COLUMNS[i].length, i === 0 ? 12 : 0);
+    return i === 0 || i === 2 ? text.padEnd(width) : text.padStart(width);
+  });
+  console.log(line.join('  ').trimEnd());
+}
+
+function show(row) {
+  if (flags.json) {
+    console.log(JSON.stringify(row));
+    return;
+  }
+  for (const name of ['nokv', 'etcd']) {
+    if (row[name] === undefined) continue;
+    const { per_second, p50_ms, p99_ms, cpu_us, conflicts } = row[name];
+    print([row.operation, row.clients, name, per_second, p50_ms, p99_ms, cpu_us, conflicts]);
+  }
+}
+
+function mustBeThere() {
+  const problems = [];
+  if (!flags['without-etcd']) {
+    if (versionOf(flags.etcd, '--version') === undefined) problems.push(flags.etcd);
+    if (versionOf('go', 'version') === undefined) problems.push('go');
+  }
+  if (problems.length === 0) return;
+  console.error(
+    `Cannot run: there is no ${problems.join(' and no ')}. See --help, or give --without-etcd`,
+  );
+  process.exit(2);
+}
+
+try {
+  const servers = [await startNokv()];
+  if (!flags['without-etcd']) servers.push(await startEtcd());
+  if (!flags.json) {
+    if (servers.length > 1) console.log(`${versionOf(flags.etcd, '--version')}\n`);
+    print(COLUMNS);
+  }
+  for (const operation of operations) {
+    for (const clients of flags.clients.split(',')) {
+      show(measure(servers, operation, Number(clients)));
+    }
+  }
+} finally {
+  cluster?.kill();
+  for (const child of children) child.kill('SIGKILL');
+  await pause(300);
+  rmSync(base, { recursive: true, force: true });
+}

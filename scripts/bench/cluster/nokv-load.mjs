@@ -1,0 +1,53 @@
+/**
+ * Loads a cluster, as etcd-load does etcd: so many clients, over so many connections, work on 1 KiB values. One line of JSON.
+ *
+ *   put, get                    a row
+ *   transfer-0, transfer-100    a transaction that reads two rows and writes them: both in one region, or in two
+ *
+ * Keys are kREGION.CLIENT.N: the regions of the cluster are cut at k1, k2 and so on.
+ */
+import { connect } from '../../../dist/client/index.js';
+
+const [addresses, operation, clients, seconds, connections, regions] = process.argv.slice(2);
+const value = new Uint8Array(1024).fill(120);
+const times = [];
+let conflicts = 0;
+
+async function transact(db, keys) {
+  let attempts = 0;
+  await db.transaction(async (txn) => {
+    if (attempts++ > 0) conflicts++;
+    await txn.getMany(keys);
+    for (const key of keys) txn.put(key, value);
+  });
+}
+
+async function run(db, c) {
+  for (let i = 0; performance.now() < endMs; i++) {
+    const key = (region) => `k${region % Number(regions)}.${c}.${i % 1000}`;
+    const startMs = performance.now();
+    if (operation === 'put') await db.put(key(c + i), value);
+    else if (operation === 'get') await db.get(key(c + i));
+    else if (operation === 'transfer-0') await transact(db, [key(c + i), `${key(c + i)}+`]);
+    else await transact(db, [key(c + i), `${key(c + i + 1)}+`]);
+    // What is under way at the end is nobody's.
+    const nowMs = performance.now();
+    if (nowMs <= endMs) times.push(nowMs - startMs);
+  }
+}
+
+const dbs = await Promise.all(
+  Array.from({ length: Number(connections) }, async () => {
+    const db = await connect(addresses.split(','));
+    await db.get('k');
+    return db;
+  }),
+);
+const endMs = performance.now() + 1000 * Number(seconds);
+await Promise.all(Array.from({ length: Number(clients) }, (_, c) => run(dbs[c % dbs.length], c)));
+await Promise.all(dbs.map((db) => db.close()));
+times.sort((a, b) => a - b);
+const at = (share) => +(times[Math.floor(times.length * share)] ?? 0).toFixed(2);
+const perSecond = Math.round(times.length / Number(seconds));
+const found = { per_second: perSecond, p50_ms: at(0.5), p99_ms: at(0.99) };
+console.log(JSON.stringify(operation.startsWith('transfer') ? { ...found, conflicts } : found));

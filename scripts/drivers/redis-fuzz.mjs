@@ -1,0 +1,57 @@
+/**
+ * Random commands of all types to `nokv redis` and to redis-server 7.0, 400 for each seed. The answers must be equal. Needs a build.
+ *
+ *   npm run test:redis-fuzz -- [--seeds 10000] [--seed 1] [--regions N]
+ *
+ * With --regions, nokv serves a cluster of three nodes. Exit status 1 when an answer differs.
+ */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+import { startNokv, startRedis, stopServer, withBackend } from '../lib/redis-servers.mjs';
+import { flagsOf } from '../lib/usage.mjs';
+
+const flags = flagsOf(import.meta.url, {
+  seeds: { type: 'string', default: '1000' },
+  seed: { type: 'string', default: '1' },
+  regions: { type: 'string' },
+});
+
+const home = mkdtempSync(join(tmpdir(), 'nokv-redis-fuzz-'));
+
+async function compareAll(servers) {
+  const outfile = join(home, 'wire-fuzz.mjs');
+  const entryPoints = [join(import.meta.dirname, '../../test/redis/commands/wire-fuzz.ts')];
+  await build({ entryPoints, outfile, bundle: true, format: 'esm', platform: 'node' });
+  const { compareSeed, RespClient } = await import(pathToFileURL(outfile).href);
+  const [theirs, ours] = await Promise.all(
+    servers.map(({ port }) => RespClient.connect({ host: '127.0.0.1', port })),
+  );
+  let failed = 0;
+  for (let i = 0; i < Number(flags.seeds); i++) {
+    const difference = await compareSeed(Number(flags.seed) + i, ours, theirs);
+    if (difference === undefined) continue;
+    failed++;
+    console.log(difference);
+  }
+  ours.close();
+  theirs.close();
+  console.log(
+    `${Number(flags.seeds) - failed} seeds with equal answers, ${failed} with a difference`,
+  );
+  process.exitCode = failed === 0 ? 0 : 1;
+}
+
+await withBackend(join(home, 'nokv'), flags.regions, async (place) => {
+  const servers = [];
+  try {
+    servers.push(await startRedis(home));
+    servers.push(await startNokv(...place));
+    await compareAll(servers);
+  } finally {
+    for (const { server } of servers) await stopServer(server);
+    rmSync(home, { recursive: true, force: true });
+  }
+});

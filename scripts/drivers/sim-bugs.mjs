@@ -1,0 +1,81 @@
+/**
+ * Puts known bugs back into the source, one at a time, and requires that the simulator finds each (test/sim/known-bugs.ts):
+ *
+ *   npm run test:sim-bugs
+ *   npm run test:sim-bugs -- --only expired      the bugs whose names contain this text
+ *   npm run test:sim-bugs -- --seed 21           begin with another seed than 1
+ *   npm run test:sim-bugs -- --no-baseline       do not first check that the seeds pass without a bug
+ *
+ * The bugs go into a temporary bundle; the source stays as it is. Exit status 1 when a bug is not found within 20 seeds.
+ */
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { build } from 'esbuild';
+import { register } from 'tsx/esm/api';
+import { flagsOf, orUsage } from '../lib/usage.mjs';
+
+const SEEDS = 20;
+const STORM_MS = 20_000;
+const ENTRY = `export { runSeeds } from './src/sim/run-seeds.ts'; export { FAULT_KINDS } from './src/sim/plan.ts';`;
+
+const flags = flagsOf(import.meta.url, {
+  only: { type: 'string', default: '' },
+  seed: { type: 'string', default: '1' },
+  'no-baseline': { type: 'boolean', default: false },
+});
+const unregister = register();
+const { KNOWN_BUGS, withEdits } = await import('../../test/sim/known-bugs.ts');
+await unregister();
+const bugs = KNOWN_BUGS.filter(({ name }) => name.includes(flags.only));
+orUsage(import.meta.url, () => {
+  if (!/^\d{1,9}$/.test(flags.seed)) throw new RangeError('--seed must be a whole number');
+  if (bugs.length === 0) throw new RangeError(`no bug has "${flags.only}" in its name`);
+});
+
+const root = fileURLToPath(new URL('../..', import.meta.url));
+
+/** Runs the seeds on the source with these edits. Returns the first failure, or undefined. */
+async function firstFailure(edits) {
+  const withBug = {
+    name: 'with-bug',
+    setup(builder) {
+      builder.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        const own = edits.filter(({ file }) => join(root, file) === path);
+        return { contents: withEdits(readFileSync(path, 'utf8'), own), loader: 'ts' };
+      });
+    },
+  };
+  const dir = mkdtempSync(join(tmpdir(), 'nokv-sim-bugs-'));
+  try {
+    const outfile = join(dir, 'sim.mjs');
+    const stdin = { contents: ENTRY, resolveDir: root };
+    const format = { bundle: true, platform: 'node', format: 'esm', target: 'node20' };
+    await build({ stdin, outfile, ...format, plugins: [withBug], logLevel: 'error' });
+    const { runSeeds, FAULT_KINDS } = await import(pathToFileURL(outfile).href);
+    const settings = { seed: Number(flags.seed), seeds: SEEDS, stormMs: STORM_MS };
+    return (await runSeeds({ ...settings, faults: FAULT_KINDS })).failure;
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+const describe = ({ seed, promise, message }) =>
+  `seed ${seed} breaks "${promise}": ${message.split('\n')[0].slice(0, 200)}`;
+
+const baseline = flags['no-baseline'] ? undefined : await firstFailure([]);
+if (baseline !== undefined) {
+  console.error(`Cannot look for bugs: without any, ${describe(baseline)}`);
+  process.exit(1);
+}
+let found = 0;
+for (const { name, edits, breaks } of bugs) {
+  const failure = await firstFailure(edits);
+  const isFound = failure !== undefined && breaks.includes(failure.promise);
+  if (isFound) found++;
+  const result = failure === undefined ? `all ${SEEDS} seeds pass` : describe(failure);
+  console.log(`${isFound ? 'found ' : 'MISSED'} ${name}\n       ${result}`);
+}
+console.log(`${found} of ${bugs.length} bugs were found within ${SEEDS} seeds`);
+process.exitCode = found === bugs.length ? 0 : 1;

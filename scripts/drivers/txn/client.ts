@@ -1,0 +1,142 @@
+/**
+ * A process of clients that share one connection: most make recorded transactions, some move money. It ends when it is told "stop", or its
+ * parent is gone. Told "die", it kills itself soon after the next commit has begun: before its first lock, between locks and commit, or when
+ * others clean up.
+ */
+import { NokvError } from '../../../src/base/errors.js';
+import { Prng } from '../../../src/base/prng.js';
+import { connect, type ClusterClient } from '../../../src/client/index.js';
+import { useBank } from '../../../src/sim/workloads/bank.js';
+import { Counts } from '../../../src/sim/counts.js';
+import { nokvBank } from '../../../src/sim/nokv/bank.js';
+import { nokvTransactions } from '../../../src/sim/nokv/transactions.js';
+import type { SimBank } from '../../../src/sim/program.js';
+import { Transactor } from '../../../src/sim/workloads/transactor.js';
+import { Records } from './records.js';
+import { ACCOUNTS, ROWS } from './rows.js';
+
+export interface ClientTask {
+  /** Number of the process, from 1. */
+  readonly life: number;
+  readonly seed: number;
+  readonly addresses: readonly string[];
+  /** Where it writes down what it does. */
+  readonly file: string;
+  readonly isSerializable: boolean;
+  readonly clients: number;
+}
+
+/** What it tells: how much was done since it last did. */
+export interface ClientNews {
+  readonly transactions: number;
+  readonly transfers: number;
+  readonly looks: number;
+  /** What must not be. */
+  readonly problem?: string;
+}
+
+const NEWS_MS = 200;
+const CALL_MS = 10_000;
+/** So many clients make recorded transactions for each that moves money. */
+const TO_A_BANKER = 16;
+/** Between the begin of a commit and death, at most; one of them is drawn. */
+const DEATH_MS = [0, 2, 5, 10, 30, 100];
+
+const pause = (ms: number): Promise<void> => new Promise((done) => setTimeout(done, ms));
+const task = JSON.parse(process.argv[2] ?? '') as ClientTask;
+const random = new Prng(task.seed);
+const counts = new Counts();
+const records = new Records(task.file, task.life);
+let looks = 0;
+let isOver = false;
+let mustDie = false;
+let isDone = false;
+
+process.once('disconnect', () => process.exit(isDone ? 0 : 1));
+// It is gone already.
+if (!process.connected) process.exit(1);
+process.on('message', (word) => {
+  if (word === 'die') mustDie = true;
+  else isOver = true;
+});
+
+function tell(problem?: string): Promise<void> {
+  const { transactions, transfers } = counts;
+  const news = { transactions, transfers, looks, ...(problem === undefined ? {} : { problem }) };
+  [counts.transactions, counts.transfers, looks] = [0, 0, 0];
+  return new Promise((done) => process.send?.(news satisfies ClientNews, () => done()));
+}
+
+function onCommit(): void {
+  if (!mustDie) return;
+  mustDie = false;
+  const ms = random.below((DEATH_MS[random.below(DEATH_MS.length)] as number) + 1);
+  const die = (): void => void process.kill(process.pid, 'SIGKILL');
+  if (ms === 0) setImmediate(die);
+  else setTimeout(die, ms);
+}
+
+function countingLooks(bank: SimBank): SimBank {
+  const amounts: SimBank['amounts'] = async (accounts, look) => {
+    const found = await bank.amounts(accounts, look);
+    looks++;
+    return found;
+  };
+  return { ...bank, amounts };
+}
+
+async function reach(): Promise<ClusterClient | undefined> {
+  while (!isOver) {
+    try {
+      return await connect(task.addresses, { timeoutMs: CALL_MS });
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      await pause(100);
+    }
+  }
+  return undefined;
+}
+
+async function run(client: ClusterClient): Promise<void> {
+  const common = { counts, sleep: pause, isOver: () => isOver };
+  const transactors = Array.from({ length: task.clients }, (_, i) => {
+    const host = {
+      ...common,
+      client: `c${task.life}.${i}`,
+      pauseMs: 0,
+      isSerializable: task.isSerializable,
+      transactions: records,
+      rows: ROWS,
+      random: new Prng(random.u32()),
+      onCommit: (txn: Parameters<Records['save']>[0]) => {
+        records.save(txn, false);
+        onCommit();
+      },
+      onEnd: (txn: Parameters<Records['save']>[0], error?: NokvError) => {
+        records.save(txn, true, error);
+      },
+    };
+    return new Transactor(nokvTransactions(client), host).run();
+  });
+  const bank = countingLooks(nokvBank(client, true));
+  const bankers = Array.from({ length: Math.ceil(task.clients / TO_A_BANKER) }, () => {
+    const own = new Prng(random.u32());
+    const host = { ...common, random: own, isSplit: true, accounts: ACCOUNTS, onCommit };
+    return useBank(bank, host);
+  });
+  await Promise.all([...transactors, ...bankers]);
+  await client.close();
+}
+
+const timer = setInterval(() => void tell(), NEWS_MS);
+try {
+  const client = await reach();
+  if (client !== undefined) await run(client);
+  await tell();
+} catch (error) {
+  await tell(error instanceof Error ? (error.stack ?? error.message) : String(error));
+}
+clearInterval(timer);
+records.close();
+isDone = true;
+process.disconnect();

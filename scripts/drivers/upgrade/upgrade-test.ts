@@ -1,0 +1,266 @@
+/** The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by node under load. */
+import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import type { Settings, Table, Test } from '../chaos/harness.js';
+import { connectWith, type Db, Load } from '../chaos/load.js';
+import { RedisConnection } from '../chaos/redis.js';
+import { check, checkEqual, type Run } from '../chaos/run.js';
+import { Testbed } from '../chaos/testbed.js';
+import { CUTS, operationsTable, startWorkloads } from '../chaos/workloads.js';
+import { type Node, THIS_BUILD } from '../../lib/cluster-plan.js';
+import { abandonLocks, checkLocksResolve, LOCK_CUTS } from './abandoned-locks.js';
+import { defaultIsolation } from './isolation.js';
+import { DATA_CUT, OldData } from './old-data.js';
+import { checkRaisingIsRefused, operate } from './operator.js';
+
+const TIMEOUT_MS = 30_000;
+type Release = 'old' | 'new';
+
+export interface UpgradeSettings extends Settings {
+  /** A built checkout of the old release. */
+  readonly oldBuild: string;
+}
+
+export class UpgradeTest implements Test {
+  readonly #settings: UpgradeSettings;
+  readonly #builds: Readonly<Record<Release, string>>;
+  readonly #steps: [name: string, result: string][] = [];
+  #bed!: Testbed;
+  #data!: OldData;
+  #load: Load | undefined;
+
+  constructor(settings: UpgradeSettings) {
+    this.#settings = settings;
+    this.#builds = { old: settings.oldBuild, new: THIS_BUILD };
+  }
+
+  async run(run: Run, home: string): Promise<void> {
+    const step = async <T>(name: string, work: () => Promise<T>): Promise<T> => {
+      run.note(name);
+      const row: [string, string] = [name, 'FAILED'];
+      this.#steps.push(row);
+      const result = await work();
+      row[1] = 'passed';
+      return result;
+    };
+    await step('the old release writes rows, TTL rows, Redis data and locks', () =>
+      this.#createOldCluster(run, home),
+    );
+    await step('new nodes open the workdirs of a killed old cluster', () =>
+      this.#upgradeAllAtOnce(),
+    );
+    const finish = await step('old and new clients work with old nodes', () => this.#startLoad());
+    await step('nodes are upgraded one by one under load', () => this.#upgradeAllButOne());
+    await step('raising the version is refused while an old store runs', () =>
+      this.#upgradeLastStore(),
+    );
+    await step('a store and a PD member go back to the old release', () => this.#goBack());
+    await step('the version is raised, and old nodes are refused', () => this.#raiseVersion());
+    await step('snapshot isolation stays until the operator changes it', () =>
+      this.#changeIsolation(),
+    );
+    await step('no write was lost or repeated', finish);
+    await step('an old gateway can read collections, but not change them', () =>
+      this.#tryOldGateway(),
+    );
+    await step('the old data is whole', () => this.#verifyOldData());
+    const { cluster } = this.#bed;
+    await cluster.stop();
+    check(cluster.problem === undefined, () => cluster.problem!);
+  }
+
+  tables(): Table[] {
+    const steps = [['step', 'result'], ...this.#steps];
+    return this.#load === undefined ? [steps] : [operationsTable(this.#load), steps];
+  }
+
+  #connect(release: Release): Promise<Db> {
+    return connectWith(
+      this.#bed.run,
+      this.#builds[release],
+      this.#bed.cluster.addresses,
+      TIMEOUT_MS,
+    );
+  }
+
+  async #withClient<T>(release: Release, work: (db: Db) => Promise<T>): Promise<T> {
+    const db = await this.#connect(release);
+    const result = await work(db);
+    await db.close();
+    return result;
+  }
+
+  async #createOldCluster(run: Run, home: string): Promise<void> {
+    const cuts = [...CUTS, ...LOCK_CUTS, DATA_CUT];
+    this.#bed = await Testbed.start(run, home, this.#settings.port, cuts, this.#builds.old);
+    this.#data = new OldData(run, new RedisConnection(run, this.#bed.gateway.port));
+    await this.#withClient('old', (db) => this.#data.write(db));
+    await abandonLocks(this.#bed, this.#builds.old);
+  }
+
+  async #verifyOldData(): Promise<void> {
+    for (const release of ['new', 'old'] as const) {
+      await this.#withClient(release, async (db) => {
+        await checkLocksResolve(this.#bed.run, db);
+        await this.#data.verify(db);
+      });
+    }
+    await this.#data.verifyRedis();
+  }
+
+  /** Afterwards the workdirs are restored from a copy, so that the rolling upgrade also begins with what only the old release wrote. */
+  async #upgradeAllAtOnce(): Promise<void> {
+    const { cluster } = this.#bed;
+    const workdirs = cluster.nodes.map((node) => cluster.workdirOf(node));
+    const killAll = (): Promise<unknown> =>
+      Promise.all(cluster.all.map((node) => cluster.end(node, 'SIGKILL')));
+    await killAll();
+    for (const workdir of workdirs) cpSync(workdir, `${workdir}.old`, { recursive: true });
+    await this.#startAll('new');
+    await this.#verifyOldData();
+    await killAll();
+    for (const workdir of workdirs) {
+      rmSync(workdir, { recursive: true });
+      renameSync(`${workdir}.old`, workdir);
+    }
+    await this.#startAll('old');
+  }
+
+  async #startAll(release: Release): Promise<void> {
+    for (const node of this.#bed.cluster.all) {
+      node.build = this.#builds[release];
+      await this.#bed.start(node);
+    }
+    await this.#bed.untilReady();
+  }
+
+  async #startLoad(): Promise<() => Promise<void>> {
+    const clients = [];
+    for (const release of ['old', 'new'] as const) {
+      clients.push({
+        name: `${release} release`,
+        db: await this.#connect(release),
+        isHasty: false,
+      });
+    }
+    this.#load = new Load(this.#bed.run, clients, this.#settings.pauseMs);
+    // In the old release, a scan or count outside a transaction can miss a batch that was just acknowledged.
+    return startWorkloads(this.#load, clients[0]!.db, this.#bed.gateway.port, ['view']);
+  }
+
+  /** Restarts one process from the given release, and waits until old and new clients have made progress in every workload. */
+  async #replace(
+    node: Node,
+    release: Release,
+    signal: 'SIGTERM' | 'SIGKILL' = 'SIGTERM',
+  ): Promise<void> {
+    this.#bed.run.note(`  ${node.name}: ${signal}, then the ${release} release`);
+    await this.#bed.cluster.end(node, signal);
+    node.build = this.#builds[release];
+    await this.#bed.start(node);
+    await this.#bed.untilReady();
+    await this.#load!.untilProgress();
+  }
+
+  /** Old and new stores both lead regions on the way, and regions split and merge while the releases are mixed. */
+  async #upgradeAllButOne(): Promise<void> {
+    const { cluster, run, gateway } = this.#bed;
+    await this.#replace(cluster.stores[0]!, 'new');
+    await this.#splitAndMerge(1);
+    const others = run.random.shuffled([cluster.stores[1]!, ...cluster.pds]);
+    for (const [i, node] of others.entries())
+      await this.#replace(node, 'new', i % 2 === 0 ? 'SIGKILL' : 'SIGTERM');
+    await this.#splitAndMerge(3);
+    await this.#replace(gateway, 'new');
+  }
+
+  /** Makes a store the leader of the region with the primary keys of the counter pairs, splits that region, and merges it again. */
+  async #splitAndMerge(storeId: number): Promise<void> {
+    const bed = this.#bed;
+    const key = 'counter/a/18';
+    const isSplit = async (): Promise<boolean> => (await bed.regionOf(key)).start === key;
+    await bed.run.until(`store ${storeId} leads`, () => bed.moveLeader(key, storeId));
+    await bed.run.until('the region has split', async () => (await isSplit()) || bed.split(key));
+    await this.#load!.untilProgress();
+    await bed.run.until('the regions have merged', async () => {
+      return (
+        !(await isSplit()) || bed.merge(await bed.regionOf(key), await bed.regionOf('counter/a/17'))
+      );
+    });
+  }
+
+  async #upgradeLastStore(): Promise<void> {
+    const store = this.#bed.cluster.stores[2]!;
+    await checkRaisingIsRefused(this.#bed, store);
+    await this.#replace(store, 'new');
+    await this.#bed.run.until(
+      'the cluster has an identity',
+      async () => (await operate(this.#bed, 'info')).identity !== null,
+    );
+  }
+
+  /** The workdirs now hold everything that new nodes write before the version is raised, including the cluster identity. */
+  async #goBack(): Promise<void> {
+    const { cluster } = this.#bed;
+    const [store, pd] = [cluster.stores[0]!, await cluster.busiest(cluster.pds)];
+    await this.#replace(pd, 'old');
+    await checkRaisingIsRefused(this.#bed, pd);
+    await this.#replace(store, 'old');
+    await this.#splitAndMerge(1);
+    await this.#replace(store, 'new');
+    await this.#replace(pd, 'new');
+  }
+
+  async #raiseVersion(): Promise<void> {
+    const { cluster } = this.#bed;
+    const { version = 0 } = await operate(this.#bed, 'upgrade');
+    check(version > 1, () => `the cluster version is ${version} after the upgrade`);
+    await this.#load!.untilProgress();
+    await Promise.all(
+      [cluster.stores[1]!, cluster.pds[1]!].map((node) => this.#checkOldNodeExits(node)),
+    );
+    await this.#bed.untilReady();
+    await this.#load!.untilProgress();
+  }
+
+  /** The old release must refuse the workdir and leave it intact, so that the new release can open it again. */
+  async #checkOldNodeExits(node: Node): Promise<void> {
+    const { cluster, run } = this.#bed;
+    await cluster.end(node, 'SIGTERM');
+    const logBytes = statSync(cluster.logOf(node)).size;
+    node.build = this.#builds.old;
+    const child = cluster.run(node, ['--json'], true);
+    await run.until(
+      `the old release exits on the workdir of ${node.name}`,
+      () => node.process === undefined,
+    );
+    const log = readFileSync(cluster.logOf(node)).subarray(logBytes).toString();
+    check(
+      child.exitCode !== 0 && log.includes('NOKV_FORMAT'),
+      () => `${node.name} exited with status ${child.exitCode}: ${log}`,
+    );
+    node.build = this.#builds.new;
+    await this.#bed.start(node);
+  }
+
+  async #changeIsolation(): Promise<void> {
+    const { run } = this.#bed;
+    const isolationOf = (release: Release): Promise<string> =>
+      this.#withClient(release, (db) => defaultIsolation(run, db));
+    checkEqual(await isolationOf('new'), 'snapshot', 'the default isolation after the upgrade');
+    await operate(this.#bed, 'isolation', 'serializable');
+    await run.until(
+      'new clients default to serializable',
+      async () => (await isolationOf('new')) === 'serializable',
+    );
+    checkEqual(await isolationOf('old'), 'snapshot', 'the default isolation of an old client');
+    await this.#load!.untilProgress();
+  }
+
+  async #tryOldGateway(): Promise<void> {
+    const { cluster, gateway } = this.#bed;
+    await cluster.end(gateway, 'SIGTERM');
+    gateway.build = this.#builds.old;
+    await this.#bed.start(gateway);
+    await this.#data.checkCollectionsAreReadOnly();
+  }
+}
