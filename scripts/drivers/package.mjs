@@ -22,7 +22,10 @@ import { join } from 'node:path';
 import { ROOT } from '../lib/nokv.mjs';
 import { flagsOf } from '../lib/usage.mjs';
 
-const flags = flagsOf(import.meta.url, { keep: { type: 'boolean', default: false }, 'without-git': { type: 'boolean', default: false } });
+const flags = flagsOf(import.meta.url, {
+  keep: { type: 'boolean', default: false },
+  'without-git': { type: 'boolean', default: false },
+});
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-package-'));
 const TOOLS = [
@@ -95,9 +98,9 @@ run('tarball installed', project, 'npm', [...INSTALL, join(base, tarball)]);
 tryAlone('tarball', project);
 tryTools(project);
 if (!flags['without-git']) {
-const clone = newProject('from-git');
-run('git address installed', clone, 'npm', [...INSTALL, `git+file://${ROOT}`]);
-tryAlone('git', clone);
+  const clone = newProject('from-git');
+  run('git address installed', clone, 'npm', [...INSTALL, `git+file://${ROOT}`]);
+  tryAlone('git', clone);
 }
 
 if (flags.keep) console.log(base);

@@ -78,6 +78,7 @@ export async function planCluster(home: string, options: ClusterOptions): Promis
     name: `node-${id}`,
     storeId: id,
     redisPort: options.hasRedisPorts === true ? ports.pop() : undefined,
+    // Older builds know only this spelling of --store.
     command: ['serve', '--store-id', `${id}`, '--host', `host-${id}`, '--config', config],
   }));
   const pds = await numbered(pdMembers, async (id) => ({

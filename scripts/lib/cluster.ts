@@ -12,6 +12,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { askNode } from '../../src/client/admin/ask-node.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
+import { isPdStore, PD_REGION } from '../../src/rpc/pd-region.js';
 import { healthProblem } from '../../src/tools/playground/playground-health.js';
 import { type ClusterOptions, type ClusterPlan, type Node, planCluster } from './cluster-plan.js';
 import { addressOf, HOST } from './proxy.js';
@@ -129,7 +130,10 @@ export class Cluster {
   async statuses(nodes: readonly Node[] = this.nodes): Promise<Statuses> {
     const asking = { env: { ...createNodeEnv(), log: { write: () => undefined } } };
     const asked = nodes.map(async (node) => {
-      return [node.name, await askNode(addressOf(node), asking).catch(() => undefined)] as const;
+      // A PD member reports its own Raft group only if the request names it.
+      const question = isPdStore(node.storeId) ? { regionId: PD_REGION } : {};
+      const status = await askNode(addressOf(node), asking, question).catch(() => undefined);
+      return [node.name, status] as const;
     });
     return new Map(await Promise.all(asked));
   }

@@ -45,11 +45,14 @@ describe.each([
     expect(outputOf(after.join('\n'), newDirectory())).toBe(block('text'));
   });
 
-  it.runIf(hasOptional(name, path !== undefined))('prints the same before the port, and moves its rows', () => {
-    symlinkSync(path as string, join(project.path, 'node_modules', name));
-    const directory = newDirectory();
-    expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
-    const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(block('js'))?.[1];
-    if (moved !== undefined) expect(outputOf(block('js'), directory)).toBe(moved);
-  });
+  it.runIf(hasOptional(name, path !== undefined))(
+    'prints the same before the port, and moves its rows',
+    () => {
+      symlinkSync(path as string, join(project.path, 'node_modules', name));
+      const directory = newDirectory();
+      expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
+      const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(block('js'))?.[1];
+      if (moved !== undefined) expect(outputOf(block('js'), directory)).toBe(moved);
+    },
+  );
 });

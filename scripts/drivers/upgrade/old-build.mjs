@@ -52,6 +52,7 @@ function hasSamePackages(other) {
     JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')).packages;
   const own = packagesOf(ROOT);
   return Object.entries(packagesOf(other)).every(
-    ([path, { version }]) => !path.includes('node_modules/') || (path in own && own[path].version === version),
+    ([path, { version }]) =>
+      !path.includes('node_modules/') || (path in own && own[path].version === version),
   );
 }
