@@ -92,6 +92,14 @@ const isolationRules = [
     'The client shares only the checks of input with the engine.',
   ),
   only(
+    'client/admin/',
+    [
+      ...['base/', 'env/', 'rpc/', 'raftstore/region/', 'config/', 'client/'],
+      'engine/(digest/|(options|key)\\.ts$)',
+    ],
+    'Administration reaches stores only through RPCs.',
+  ),
+  only(
     'pd/',
     ['base/', 'engine/', 'raft/', 'rpc/', 'raftstore/'],
     'PD runs on the region of a store, and gets sockets through the RPC layer.',

@@ -9,7 +9,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { askNode } from '../../src/client/admin/ask-node.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Statuses } from '../../src/client/admin/cluster-status.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { isPdStore, PD_REGION } from '../../src/rpc/pd-region.js';
@@ -128,11 +128,13 @@ export class Cluster {
 
   /** The status of each node by its name, or undefined for a node that does not answer. The requests bypass proxies. */
   async statuses(nodes: readonly Node[] = this.nodes): Promise<Statuses> {
-    const asking = { env: { ...createNodeEnv(), log: { write: () => undefined } } };
+    const admin = new ClusterAdmin([], {
+      env: { ...createNodeEnv(), log: { write: () => undefined } },
+    });
     const asked = nodes.map(async (node) => {
       // A PD member reports its own Raft group only if the request names it.
-      const question = isPdStore(node.storeId) ? { regionId: PD_REGION } : {};
-      const status = await askNode(addressOf(node), asking, question).catch(() => undefined);
+      const options = isPdStore(node.storeId) ? { regionId: PD_REGION } : {};
+      const status = await admin.nodeStatus(addressOf(node), options).catch(() => undefined);
       return [node.name, status] as const;
     });
     return new Map(await Promise.all(asked));

@@ -4,13 +4,8 @@
  */
 import type { Db } from '../engine/db.js';
 import { digestEmptyKey } from '../engine/digest/empty-key.js';
-import { NO_ROWS, type RowTotals, sumOf } from '../engine/digest/row-digest.js';
-import type { FamilyName } from '../engine/options.js';
-
-export const FAMILIES = ['default', 'lock', 'write'] as const satisfies readonly FamilyName[];
-export type FamilyTotals = Readonly<Record<FamilyName, RowTotals>>;
-
-export const NOTHING: FamilyTotals = { default: NO_ROWS, lock: NO_ROWS, write: NO_ROWS };
+import { sumOf } from '../engine/digest/row-digest.js';
+import { FAMILIES, type FamilyTotals, NOTHING } from '../engine/digest/family-totals.js';
 
 /**
  * Of the rows that live at `atMs`, wall milliseconds. Requires that the database stands still: it is open read-only.
@@ -36,17 +31,4 @@ export async function digestDatabase(
     totals[columnFamily] = walk.digest;
   }
   return { ...totals, default: sumOf(totals.default, digestEmptyKey(reader, atMs)) };
-}
-
-/** Of both together; they have no row in common. */
-export function addFamilies(a: FamilyTotals, b: FamilyTotals): FamilyTotals {
-  return {
-    default: sumOf(a.default, b.default),
-    lock: sumOf(a.lock, b.lock),
-    write: sumOf(a.write, b.write),
-  };
-}
-
-export function sumOfFamilies(totals: FamilyTotals): RowTotals {
-  return FAMILIES.reduce((sum, family) => sumOf(sum, totals[family]), NO_ROWS);
 }

@@ -97,9 +97,9 @@ export default class Regions extends InspectingCommand<typeof Regions> {
   }
 
   async #ofCluster(): Promise<object> {
-    const [{ askCluster }, { reportRegions }, { chooseRegions, gapsIn }, connect] =
+    const [{ ClusterAdmin }, { reportRegions }, { chooseRegions, gapsIn }, connect] =
       await Promise.all([
-        import('../client/admin/ask-node.js'),
+        import('../client/admin/cluster-admin.js'),
         import('../tools/diagnose/region-report.js'),
         import('../tools/diagnose/choose-regions.js'),
         import('../client/connect-to.js'),
@@ -107,7 +107,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();
     const asked = connect.nodesOf(this.flags);
-    const statuses = await askCluster(asked, connect.credentialsOf(this.flags));
+    const statuses = await new ClusterAdmin(asked, connect.credentialsOf(this.flags)).statuses();
     const all = reportRegions(statuses);
     const regions = chooseRegions(all, { id, key, problems, top });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();

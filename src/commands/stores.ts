@@ -14,8 +14,8 @@ export default class Stores extends InspectingCommand<typeof Stores> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ stores: readonly object[] }> {
-    const { storesOf } = await import('../client/admin/stores.js');
-    const { stores } = await storesOf(this.flags);
+    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
+    const { stores } = await ClusterAdmin.fromFlags(this.flags).stores();
     await this.table(STORE_COLUMNS, stores.map(storeCells));
     return { stores: stores.map(storeJson) };
   }

@@ -4,10 +4,8 @@ import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type Progress, type Stage, writeProgress } from './progress-file.js';
 import type { RegionStatus } from '../rpc/messages/calls.js';
-import { askCluster, askNode } from '../client/admin/ask-node.js';
-import { changeMembers } from '../client/admin/conf-change.js';
-import { moveLeader } from '../client/admin/transfer-leader.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../client/connect-to.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
+import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
 
 export interface Target {
   readonly storeId: number;
@@ -97,7 +95,7 @@ export async function expandTo(
 }
 
 async function add(options: MembersOptions, { storeId, address, peerId }: Target): Promise<void> {
-  const { region, waitMs: wait } = options;
+  const { region, waitMs: wait, signal } = options;
   const addr = address === '' ? undefined : address;
   const found = await memberOn(options, storeId);
   if (peerId !== 0 && peerId !== found?.peerId) {
@@ -109,9 +107,9 @@ async function add(options: MembersOptions, { storeId, address, peerId }: Target
   const { clock } = createNodeEnv();
   const endMs = clock.monotonicMs() + Math.max(wait, LEADER_MS);
   for (;;) {
-    options.signal?.throwIfAborted();
+    signal?.throwIfAborted();
     try {
-      await changeMembers({ ...options, region, store: storeId, addr, wait }, true);
+      await ClusterAdmin.fromFlags(options).addPeer({ region, store: storeId, addr, wait, signal });
       return;
     } catch (error) {
       // It was asked for; nobody wants to know more.
@@ -130,25 +128,20 @@ async function memberOn(options: MembersOptions, storeId: number) {
 
 /** Of the region, as its leader sees it; waits for one. @throws NokvError NOKV_NOT_LEADER; as askCluster */
 async function leaderOf(options: MembersOptions): Promise<RegionStatus> {
-  const { clock } = createNodeEnv();
-  const endMs = clock.monotonicMs() + Math.max(options.waitMs, LEADER_MS);
-  for (;;) {
-    options.signal?.throwIfAborted();
-    const statuses = await askCluster(nodesOf(options), credentialsOf(options));
-    for (const status of statuses.values()) {
-      const region = status?.regions.find(({ regionId }) => regionId === options.region);
-      if (region?.role === 'leader') return region;
-    }
-    if (clock.monotonicMs() > endMs) break;
-    await clock.sleep(PAUSE_MS);
-  }
+  const wait = {
+    waitMs: Math.max(options.waitMs, LEADER_MS),
+    isUnconfirmed: true,
+    signal: options.signal,
+  };
+  const leader = await ClusterAdmin.fromFlags(options).leader(options.region, wait);
+  if (leader !== undefined) return leader;
   throw new NokvError('NOKV_NOT_LEADER', `No node leads region ${options.region}`, {
     hint: 'Look with "nokv regions --cluster HOST:PORT"',
   });
 }
 
 async function look(options: MembersOptions, target: Target): Promise<ExpandedTarget> {
-  const statuses = await askCluster(nodesOf(options), credentialsOf(options));
+  const statuses = await ClusterAdmin.fromFlags(options).statuses();
   const [address, status] = [...statuses].find(([, one]) => one?.storeId === target.storeId) ?? [
     target.address,
     undefined,
@@ -178,8 +171,7 @@ export async function leadElsewhere(
 ): Promise<{ from: number; to: number }> {
   const to = await storeOf(options, member);
   noteStage(options, { stage: 'transfer-leader-started', target_store_id: to });
-  const addresses = nodesOf(options);
-  const from = await moveLeader(addresses, credentialsOf(options), options.region, to);
+  const from = await ClusterAdmin.fromFlags(options).transferLeader(options.region, to);
   noteStage(options, { stage: 'transfer-leader-finished', target_store_id: to });
   return { from, to };
 }
@@ -191,15 +183,14 @@ export async function removeMember(
 ): Promise<{ store: number; voters: readonly number[] }> {
   const store = await storeOf(options, member);
   noteStage(options, { stage: 'remove-peer-started', target_store_id: store });
+  const admin = ClusterAdmin.fromFlags(options);
   const leader = await leaderOf(options);
   if (leader.leaderStore === store) {
     const next = leader.members.find(({ storeId, role }) => storeId !== store && role === 'voter');
-    if (next !== undefined) {
-      await moveLeader(nodesOf(options), credentialsOf(options), options.region, next.storeId);
-    }
+    if (next !== undefined) await admin.transferLeader(options.region, next.storeId);
   }
-  const { region, waitMs: wait } = options;
-  const { voters } = await changeMembers({ ...options, region, store, wait }, false);
+  const { region, waitMs: wait, signal } = options;
+  const { voters } = await admin.removePeer({ region, store, wait, signal });
   noteStage(options, { stage: 'remove-peer-finished', target_store_id: store });
   return { store, voters };
 }
@@ -230,7 +221,8 @@ export async function waitingNode(
   options: ClusterPlace,
   clusterId: string | undefined,
 ): Promise<Target> {
-  const status = await askNode(address, credentialsOf(options)).catch((cause: unknown) => {
+  const admin = new ClusterAdmin([address], credentialsOf(options));
+  const status = await admin.nodeStatus(address).catch((cause: unknown) => {
     const reason = cause instanceof Error ? cause.message : String(cause);
     const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} --join`;
     // One that runs says what it wants.

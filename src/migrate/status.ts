@@ -17,7 +17,7 @@ import { foreignOwner, writeObstacle } from '../env/write-access.js';
 import { type Plan, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
 import type { NodeStatus } from '../rpc/messages/calls.js';
-import { askNode } from '../client/admin/ask-node.js';
+import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { readRegions } from '../tools/inspect/stored-regions.js';
 import type { Credentials } from '../client/connect-to.js';
 
@@ -143,7 +143,9 @@ async function askRuntime(
 ): Promise<Pick<MigrationStatus, 'runtime' | 'runtime_error'>> {
   if (address === undefined) return { runtime: null, runtime_error: null };
   try {
-    const status = await askNode(address, credentials, { timeoutMs });
+    const status = await new ClusterAdmin([address], credentials).nodeStatus(address, {
+      timeoutMs,
+    });
     return { runtime: runtimeOf(address, status, region), runtime_error: null };
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;

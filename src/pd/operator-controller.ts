@@ -8,13 +8,7 @@
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
 import { hasCode, NokvError } from '../base/errors.js';
-import type {
-  ForgetCall,
-  JoinCall,
-  LeadCall,
-  MembersCall,
-  NodeStatus,
-} from '../rpc/messages/calls.js';
+import type { ForgetCall, LeadCall, MembersCall, NodeStatus } from '../rpc/messages/calls.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import { PastRegions, pictureOf } from './cluster-view.js';
 import type { Registry } from './registry.js';
@@ -28,9 +22,11 @@ export interface StoreCaller {
   /** @throws (rejects) NokvError */
   ask(
     address: string,
-    call: LeadCall | MembersCall | JoinCall | ForgetCall,
+    call: LeadCall | MembersCall | ForgetCall,
     regionId: number,
   ): Promise<NodeStatus>;
+  /** Creates an uninitialized peer of a region on a store, and returns its id. @throws (rejects) NokvError */
+  createPeer(address: string, regionId: number, clusterId: string): Promise<number>;
   /**
    * Resolves when `region` has been merged into `into`. `addresses` are the first stores to contact.
    * @throws (rejects) NokvError
@@ -221,9 +217,7 @@ export class Conductor {
     const { caller, clusterId } = this.#host;
     const address = this.#addressOf(to);
     // The target store creates an uninitialized peer and chooses its id. The peer then waits for a snapshot.
-    const { regions } = await caller.ask(address, { kind: 'join', clusterId }, regionId);
-    const found = regions.find((region) => region.regionId === regionId);
-    running.peerId = found?.peerId ?? 0;
+    running.peerId = await caller.createPeer(address, regionId, clusterId);
     const { peerId } = running;
     const added = { kind: 'members', isAdded: true, storeId: to, peerId, address } as const;
     return kind === 'move' ? { ...added, replaces: from } : added;

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { askNode } from '../../src/client/admin/ask-node.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { nokv } from './spawn.js';
 import { freePort, reserveDefaultPorts } from '../ports.js';
 
@@ -92,7 +92,9 @@ describe('a cluster with several regions', () => {
     const config = readFileSync(join(home, 'raft_config.json'), 'utf8');
     const { cluster_id: clusterId } = JSON.parse(config) as { cluster_id: string };
     const call = { kind: 'join', clusterId } as const;
-    const { regions } = await askNode(address, {}, { call, regionId: 77 });
+    const {
+      status: { regions },
+    } = await new ClusterAdmin([]).call('status', address, call, { regionId: 77 });
     expect(regions.find(({ regionId }) => regionId === 77)?.role).toBe('waiting');
     expect(nokv(['cluster', 'health', '--home', home])).toMatchObject({ status: 0, stderr: '' });
   });

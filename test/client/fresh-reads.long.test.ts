@@ -4,8 +4,7 @@ import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadMoment } from '../../src/rpc/messages/calls.js';
-import { mergeRegions } from '../../src/client/admin/merge.js';
-import { splitRegion } from '../../src/client/admin/split.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
@@ -17,7 +16,7 @@ const putAll = (db: ClusterClient, keys: readonly string[], ttlMs?: number): Pro
 
 /** Reads one key after the other at the snapshot of the first answer, as the Redis gateway does. */
 async function stepReader(world: SplitWorld) {
-  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses, {}));
+  const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
   let at: ReadMoment | undefined;
   return async (key: string): Promise<string | undefined> => {
     const keys = [Buffer.from(key)];
@@ -74,7 +73,9 @@ describe('after a change of ranges', () => {
     const [idle, other] = [await world.connect(), await world.connect()];
     await world.settled(putAll(idle, ['a', 'z']));
     await world.settled(idle.view((txn) => txn.get('a')));
-    await world.settled(splitRegion(world.addresses, { env: world.clientEnv() }, Buffer.from('m')));
+    await world.settled(
+      new ClusterAdmin(world.addresses, { env: world.clientEnv() }).split(Buffer.from('m')),
+    );
     await world.settled(other.put('z', 'new'));
     const reading = idle.view(async (txn) => [await txn.get('a'), await txn.get('z')]);
     expect((await world.settled(reading)).map(text)).toEqual(['v', 'new']);
@@ -87,7 +88,7 @@ describe('after a change of ranges', () => {
     await world.settled(db.put('z', 'v'));
     const read = await stepReader(world);
     expect(await read('a')).toBe('v');
-    await world.settled(mergeRegions(world.addresses, { env: world.clientEnv() }, 2, 1));
+    await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
     await expect(read('z')).rejects.toMatchObject({ code: 'NOKV_CHANGED' });
   });
 });

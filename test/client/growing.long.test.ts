@@ -1,7 +1,6 @@
 /** A cluster that begins with one region, and splits it as it grows, under clients that notice nothing. */
 import { expect, it } from 'vitest';
-import { askCluster } from '../../src/client/admin/ask-node.js';
-import { splitRegion } from '../../src/client/admin/split.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { whileMoneyMoves } from './money.js';
 import { SplitWorld } from './split-world.js';
 
@@ -14,7 +13,7 @@ it.each([103, 105, 106])('is split while clients scan and move money, seed %i', 
   await whileMoneyMoves(world, db, async () => {
     for (const cut of ['k100', 'k050', 'k150', 'k020']) {
       await world.world.run(500);
-      await world.settled(splitRegion(world.addresses, { env }, Buffer.from(cut)));
+      await world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(cut)));
     }
   });
   expect(world.regions()).toBe(5);
@@ -58,7 +57,9 @@ it('splits by itself what is busy, where its traffic is, and not a busy row', as
   expect(world.regions()).toBe(1);
   await read(keys);
   expect(world.regions()).toBeGreaterThan(1);
-  const statuses = await world.settled(askCluster(world.addresses, { env: world.clientEnv() }));
+  const statuses = await world.settled(
+    new ClusterAdmin(world.addresses, { env: world.clientEnv() }).statuses(),
+  );
   const starts = [...statuses.values()]
     .flatMap((one) => one?.regions ?? [])
     .map(({ start }) => start);
@@ -70,9 +71,9 @@ it('keeps nothing of a split that comes to nothing', async () => {
   const world = await new SplitWorld(31, [], { regionBytes: 200_000 }).start();
   const db = await world.connect();
   const env = world.clientEnv();
-  const split = (key: string) => splitRegion(world.addresses, { env }, Buffer.from(key));
+  const split = (key: string) => new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key));
   const known = async (): Promise<Set<number>> => {
-    const statuses = await world.settled(askCluster(world.addresses, { env }));
+    const statuses = await world.settled(new ClusterAdmin(world.addresses, { env }).statuses());
     return new Set(
       [...statuses.values()].flatMap((one) => one?.regions ?? []).map((one) => one.regionId),
     );
@@ -104,7 +105,7 @@ it('waits with a split until the region has a leader again', async () => {
   world.kill(leader);
   await world.settled(world.startStore(leader));
   expect([...world.nodes.values()].some(({ store }) => [...store.peers][0]?.isLeader)).toBe(false);
-  await world.settled(splitRegion(world.addresses, { env }, Buffer.from('m')));
+  await world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from('m')));
   expect(world.regions()).toBe(2);
   await world.settled(db.close());
 });

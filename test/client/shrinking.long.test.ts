@@ -1,8 +1,6 @@
 /** Regions become one while others are split, under clients that notice nothing. */
 import { expect, it } from 'vitest';
-import { mergeRegions } from '../../src/client/admin/merge.js';
-import { moveLeader } from '../../src/client/admin/transfer-leader.js';
-import { splitRegion } from '../../src/client/admin/split.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { expectAllMoney, whileMoneyMoves } from './money.js';
 import { SplitWorld } from './split-world.js';
 
@@ -11,9 +9,9 @@ it.each([203, 205])('merge while clients scan and move money, seed %i', async (s
   const db = await world.connect();
   const env = world.clientEnv();
   const merge = (region: number, into?: number) =>
-    world.settled(mergeRegions(world.addresses, { env }, region, into));
+    world.settled(new ClusterAdmin(world.addresses, { env }).merge(region, into));
   const split = (key: string) =>
-    world.settled(splitRegion(world.addresses, { env }, Buffer.from(key)));
+    world.settled(new ClusterAdmin(world.addresses, { env }).split(Buffer.from(key)));
   await whileMoneyMoves(world, db, async () => {
     await world.world.run(500);
     expect(await merge(2, 1)).toEqual({ region: 2, into: 1 });
@@ -29,9 +27,9 @@ it.each([203, 205])('merge while clients scan and move money, seed %i', async (s
   });
   expect(world.regions()).toBe(1);
   // Its number does not come again.
-  await expect(world.settled(moveLeader(world.addresses, { env }, 3, 2))).rejects.toThrow(
-    'There is no region 3',
-  );
+  await expect(
+    world.settled(new ClusterAdmin(world.addresses, { env }).transferLeader(3, 2)),
+  ).rejects.toThrow('There is no region 3');
   await split('k070');
   await world.settled(expectAllMoney(db));
   await world.settled(db.close());

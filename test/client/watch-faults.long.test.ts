@@ -1,9 +1,7 @@
 /** Watchers see every write once and in order, whatever becomes of the nodes and the regions. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { mergeRegions } from '../../src/client/admin/merge.js';
-import { moveLeader } from '../../src/client/admin/transfer-leader.js';
-import { splitRegion } from '../../src/client/admin/split.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { SplitWorld } from './split-world.js';
 import { END, Follower, rowsOf, writePairs, writeRows } from './watch-follower.js';
 
@@ -19,16 +17,18 @@ async function strike(world: SplitWorld, random: Prng): Promise<void> {
   switch (random.below(6)) {
     case 0:
       await world.settled(
-        splitRegion(world.addresses, { env }, Buffer.from(`${'cikqu'[random.below(5)]}`)).catch(
-          ignore,
-        ),
+        new ClusterAdmin(world.addresses, { env })
+          .split(Buffer.from(`${'cikqu'[random.below(5)]}`))
+          .catch(ignore),
       );
       return;
     case 1:
-      await world.settled(mergeRegions(world.addresses, { env }, region).catch(ignore));
+      await world.settled(new ClusterAdmin(world.addresses, { env }).merge(region).catch(ignore));
       return;
     case 2:
-      await world.settled(moveLeader(world.addresses, { env }, region, storeId).catch(ignore));
+      await world.settled(
+        new ClusterAdmin(world.addresses, { env }).transferLeader(region, storeId).catch(ignore),
+      );
       return;
     case 3:
       world.kill('pd');

@@ -2,8 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/change.js';
 import type { ClusterWatch } from '../../src/client/index.js';
-import { mergeRegions } from '../../src/client/admin/merge.js';
-import { moveLeader } from '../../src/client/admin/transfer-leader.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { intercept, refusal } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
@@ -127,9 +126,9 @@ describe('a watcher', () => {
       await world.world.run(100);
       if (state === 'down') await world.settled(world.startStore(2));
       await world.world.run(1_000);
-      const options = { env: world.clientEnv() };
-      await world.settled(moveLeader(world.addresses, options, 1, 2));
-      await world.settled(moveLeader(world.addresses, options, 2, 3));
+      const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+      await world.settled(admin.transferLeader(1, 2));
+      await world.settled(admin.transferLeader(2, 3));
       heal();
       await putPair('new');
       expect(await take(world, watch, 4)).toEqual(['a=old +', 'z=old', 'a=new +', 'z=new']);
@@ -148,7 +147,7 @@ describe('a watcher', () => {
       call.kind === 'changes' ? refusal('NOKV_BUSY', { isRetryable: true }) : handle(),
     );
     const watch = db.watch();
-    await world.settled(mergeRegions(world.addresses, { env: world.clientEnv() }, 2, 1));
+    await world.settled(new ClusterAdmin(world.addresses, { env: world.clientEnv() }).merge(2, 1));
     heal();
     await putPair('new');
     expect(await take(world, watch, 2)).toEqual(['h=new +', 'z=new']);

@@ -9,14 +9,7 @@ import type { FirstRegion } from '../../src/raftstore/region/first-region.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
-import { askFor } from '../../src/client/admin/ask-node.js';
-import { changeMembersOf } from '../../src/client/admin/conf-change.js';
-import {
-  raiseVersion,
-  readSettings,
-  setIsolation,
-} from '../../src/client/admin/cluster-settings.js';
-import { realignTime } from '../../src/client/admin/maintenance.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, SimulatedWorld } from '../simulated-world.js';
@@ -162,8 +155,10 @@ class Cluster {
   }
 
   /** Runs the function of a command against store 1. */
-  command<T>(run: (addresses: string[], asking: { env: ClientEnv }) => Promise<T>): Promise<T> {
-    return this.#world.settled(run([this.address(1)], { env: this.#world.clientEnv() }));
+  command<T>(run: (admin: ClusterAdmin) => Promise<T>): Promise<T> {
+    return this.#world.settled(
+      run(new ClusterAdmin([this.address(1)], { env: this.#world.clientEnv() })),
+    );
   }
 
   /** The stores as the PD leader knows them. */
@@ -172,8 +167,6 @@ class Cluster {
     return leader?.service.status().stores.map(({ address }) => address) ?? [];
   }
 }
-
-type ClientEnv = ReturnType<SimulatedWorld['clientEnv']>;
 
 /** Two transactions read the same two keys and write one each. Returns how many commit. */
 async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
@@ -272,7 +265,7 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
   const world = new SimulatedWorld(3);
   const cluster = await new Cluster(world, 1, 1, 3).start();
   await cluster.agreed();
-  await cluster.command((...at) => setIsolation(...at, 'snapshot'));
+  await cluster.command((admin) => admin.setIsolation('snapshot'));
   const record = await cluster.agreed();
   cluster.killPd();
   await world.settled(Promise.all(range(3).map((member) => cluster.startPd(member, '/new'))));
@@ -300,9 +293,7 @@ it('add-peer takes an empty store, and refuses one of another cluster', async ()
   const ours = await new Cluster(world, 1, 1, 0).start();
   const other = await new Cluster(world, 2, 2, 0).start();
   const add = (addr: string) =>
-    ours.command((...at) =>
-      changeMembersOf(...at, { region: 1, store: 2, addr, wait: 9000 }, true),
-    );
+    ours.command((admin) => admin.addPeer({ region: 1, store: 2, addr, wait: 9000 }));
   await expect(add(other.address(2))).rejects.toThrow('belongs to another cluster');
   const stores = [{ storeId: 2, address: ours.address(2) }];
   await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
@@ -345,12 +336,12 @@ describe('a client', () => {
     expect(await world.settled(writeSkew(db))).toBe(1);
     expect(await world.settled(writeSkew(db, { isolation: 'snapshot' }))).toBe(2);
     cluster.kill(3);
-    await cluster.command((...at) => setIsolation(...at, 'snapshot'));
+    await cluster.command((admin) => admin.setIsolation('snapshot'));
     await world.world.run(2000);
     expect(await world.settled(writeSkew(db))).toBe(2);
     expect(await world.settled(writeSkew(db, { isolation: 'serializable' }))).toBe(1);
     cluster.kill(2);
-    await expect(cluster.command((...at) => setIsolation(...at, 'serializable'))).rejects.toThrow(
+    await expect(cluster.command((admin) => admin.setIsolation('serializable'))).rejects.toThrow(
       /store 2 .* cannot be asked.*store 3 .* cannot be asked/,
     );
     await world.settled(cluster.startStore(3));
@@ -367,7 +358,7 @@ describe('the cluster version', () => {
     const world = new SimulatedWorld(9);
     const cluster = await new Cluster(world, 1, 3, 1).start();
     await world.until(() => cluster.registered.length === 3);
-    const raise = () => cluster.command(raiseVersion);
+    const raise = () => cluster.command((admin) => admin.raiseVersion());
     await expect(raise()).rejects.toThrow(/store 3 at \S+ runs an older version$/);
     past.oldStores.clear();
     cluster.kill(3);
@@ -384,7 +375,7 @@ describe('the cluster version', () => {
     await raise();
     expect(nodes().map(storeRowFormat)).toEqual([2, 2, 2, 2]);
     expect(nodes().every((node) => node.cluster.allows(2))).toBe(true);
-    const settings = await cluster.command(readSettings);
+    const settings = await cluster.command((admin) => admin.settings());
     expect(settings.record.isolation).toBe('snapshot');
     expect(settings.nodes.map((node) => node.nokvVersion)).toEqual(Array(4).fill(PACKAGE_VERSION));
     past.oldStores.add(3);
@@ -401,7 +392,7 @@ describe('the cluster version', () => {
     const cluster = await new Cluster(world, 1, 1, 0).start();
     await cluster.agreed();
     past.oldStores.add(0);
-    await expect(cluster.command(realignTime)).rejects.toMatchObject({
+    await expect(cluster.command((admin) => admin.realignTime())).rejects.toMatchObject({
       message: expect.stringContaining('its version is too old') as string,
       hint: expect.stringContaining('Upgrade that node') as string,
     });
@@ -417,7 +408,7 @@ describe('the cluster version', () => {
       { identity: 0, revision: 9 },
     ]) {
       const call = { kind: 'record', merge: { ...record, ...change } } as const;
-      const asked = cluster.command(([at], asking) => askFor('record', at!, asking, { call }));
+      const asked = cluster.command((admin) => admin.call('record', cluster.address(1), call));
       await expect(asked).rejects.toMatchObject({ code: 'NOKV_REFUSED' });
     }
     expect(cluster.records).toEqual([record]);
@@ -433,7 +424,7 @@ describe('the cluster version', () => {
     past.oldStores.clear();
     const head = encodeHead('hash', undefined, new Uint8Array(0), 0);
     await world.settled(old.put('h', head));
-    await cluster.command(raiseVersion);
+    await cluster.command((admin) => admin.raiseVersion());
 
     const refusal = { code: 'NOKV_REFUSED', message: expect.stringContaining('gateway') as string };
     await expect(world.settled(old.put('h', head))).rejects.toMatchObject(refusal);
@@ -441,7 +432,7 @@ describe('the cluster version', () => {
     past.oldStores.add(0);
     const clears = [{ family: FAMILY_DEFAULT, ...ELEMENT_ROWS }];
     const call = { kind: 'write', conditions: [], clears, operations: [] } as const;
-    const reaping = cluster.command(([at], asking) => askFor('write', at!, asking, { call }));
+    const reaping = cluster.command((admin) => admin.call('write', cluster.address(1), call));
     await expect(reaping).rejects.toMatchObject(refusal);
     await world.settled(current.put('h', head));
     await world.settled(old.put('plain', 'value').then(() => old.clear()));

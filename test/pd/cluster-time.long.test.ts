@@ -4,10 +4,7 @@ import type { TypedClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
-import { askCluster } from '../../src/client/admin/ask-node.js';
 import { clusterSurvey } from '../../src/tools/diagnose/cluster-survey.js';
-import { digestClusterOf } from '../../src/client/admin/digest-replicas.js';
-import { realignTime } from '../../src/client/admin/maintenance.js';
 import { TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;
@@ -32,7 +29,7 @@ async function expectWallTime(world: TimeWorld, db: Db, skewMs = 0): Promise<voi
 
 /** The ids of the doctor's findings about clocks. */
 async function clockFindings(world: TimeWorld): Promise<string[]> {
-  const statuses = await world.settled(askCluster(world.addresses, world.asking));
+  const statuses = await world.settled(world.admin.statuses());
   const { findings } = diagnoseCluster(clusterSurvey(statuses, undefined, world.nowMs), {});
   return findings.map(({ id }) => id).filter((id) => /time|clock/.test(id));
 }
@@ -95,7 +92,7 @@ describe.each([
 
     // A store that is down gets the offset from the others.
     world.kill([3]);
-    const { addedMs } = await world.settled(realignTime(world.addresses, world.asking));
+    const { addedMs } = await world.settled(world.admin.realignTime());
     expect(Math.abs(addedMs - 2 * DAY_MS)).toBeLessThan(1_000);
     await world.start([3]);
     await expectWallTime(world, db);
@@ -107,7 +104,7 @@ describe.each([
     await world.start(world.nodes);
     expect(await world.settled(db.getMany(['expired', 'lease']))).toEqual([undefined, undefined]);
     await expectWallTime(world, db);
-    const again = await world.settled(realignTime(world.addresses, world.asking));
+    const again = await world.settled(world.admin.realignTime());
     expect(again).toEqual({ offsetMs: addedMs, addedMs: 0 });
 
     const expiresAt = world.nowMs + 3_000;
@@ -134,14 +131,11 @@ describe.each([
     await world.settled(db.put('a', 'written meanwhile'));
     world.jumpClocks(world.nodes, -2 * DAY_MS);
     await world.pass(2_500);
-    await world.settled(realignTime(world.addresses, world.asking));
+    await world.settled(world.admin.realignTime());
     const expiresAt = world.nowMs + 60_000;
     await world.settled(db.put('ticket', '1', { expiresAt }));
-    const { signal } = new AbortController();
     const digest = async (given?: number) => {
-      const { asOf, families } = await world.settled(
-        digestClusterOf(world.addresses, world.asking, given, signal, () => undefined),
-      );
+      const { asOf, families } = await world.settled(world.admin.digest({ asOf: given }));
       return { asOf, rows: families?.default.rows };
     };
     expect(await digest(expiresAt - 1)).toEqual({ asOf: expiresAt - 1, rows: 2 });
@@ -167,7 +161,7 @@ describe.each([
     world.jumpClocks(world.nodes, -DAY_MS);
     await world.pass(2_500);
     expect(await redisLeadMs()).toBeGreaterThan(DAY_MS - 1_000);
-    await world.settled(realignTime(world.addresses, world.asking));
+    await world.settled(world.admin.realignTime());
     await world.pass(10_000);
     expect(Math.abs(await redisLeadMs())).toBeLessThan(1_000);
     const stale = () => world.settled(db.get('a', { staleMs: 5_000 }));

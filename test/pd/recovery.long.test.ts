@@ -1,8 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { Call } from '../../src/rpc/messages/calls.js';
-import { askFor } from '../../src/client/admin/ask-node.js';
-import { mergeRegions } from '../../src/client/admin/merge.js';
-import { splitRegion } from '../../src/client/admin/split.js';
 import { TimeWorld } from './time-world.js';
 
 const DAY_MS = 86_400_000;
@@ -14,7 +11,7 @@ const TIMESTAMP = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
 const ID = { kind: 'ids', count: 1 } as const;
 
 async function ask(world: TimeWorld, call: Call): Promise<number> {
-  const asked = askFor('numbers', world.addresses[0] ?? '', world.asking, { call });
+  const asked = world.admin.call('numbers', world.addresses[0] ?? '', call);
   return (await world.settled(asked)).first;
 }
 
@@ -22,7 +19,7 @@ describe('a PD that starts with empty disks', () => {
   it('gives out nothing until all keys are reported, and then only new ids', async () => {
     const world = new TimeWorld(1, [LOW, HIGH]);
     const db = await world.begin();
-    await world.settled(splitRegion(world.addresses, world.asking, Buffer.from('t')));
+    await world.settled(world.admin.split(Buffer.from('t')));
     const unused = await ask(world, ID);
     world.kill(['pd', ...HIGH]);
     await world.rebuildPd();
@@ -46,8 +43,8 @@ describe('a PD that starts with empty disks', () => {
     await world.begin();
     for (let rebuilds = 0; rebuilds < 2; rebuilds++) {
       const regionId = (await ask(world, ID)) + 1;
-      await world.settled(splitRegion(world.addresses, world.asking, Buffer.from('t')));
-      await world.settled(mergeRegions(world.addresses, world.asking, regionId, 2));
+      await world.settled(world.admin.split(Buffer.from('t')));
+      await world.settled(world.admin.merge(regionId, 2));
       world.kill(['pd']);
       await world.rebuildPd();
       await world.pass(3_000);

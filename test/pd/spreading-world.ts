@@ -2,7 +2,8 @@
 import { connectWithEnv, type ClusterClient } from '../../src/client/index.js';
 import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
 import type { StoresReport } from '../../src/rpc/messages/pd.js';
-import { askStores, LOOK } from '../../src/client/admin/stores.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
+import { LIST_STORES } from '../../src/client/admin/stores.js';
 import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { startPdMember } from '../../src/node/pd/member.js';
 import { ENGINE, regionsCutAt, SimulatedWorld } from '../simulated-world.js';
@@ -116,9 +117,9 @@ export class SpreadingWorld extends SimulatedWorld {
   }
 
   /** By way of a store. */
-  ask(call = LOOK): Promise<StoresReport> {
+  ask(call = LIST_STORES): Promise<StoresReport> {
     const addresses = [...this.nodes.keys()].map((id) => addressOf(hostOf(id)));
-    return this.settled(askStores(addresses, { env: this.clientEnv() }, call));
+    return this.settled(new ClusterAdmin(addresses, { env: this.clientEnv() }).stores(call));
   }
 
   /** Of each region: the stores that vote in it, as its leader has them. */

@@ -1,6 +1,6 @@
 /** A cluster on simulated machines whose clocks a test can set, and whose nodes it can restart in any order. */
 import { connectWithEnv, type TypedClient } from '../../src/client/index.js';
-import type { Asking } from '../../src/client/admin/ask-node.js';
+import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { startNode } from '../../src/node/store/node.js';
 import { startPdMember } from '../../src/node/pd/member.js';
 import type { Machine } from '../../src/sim/world/machine.js';
@@ -44,8 +44,8 @@ export class TimeWorld extends SimulatedWorld {
     return this.stores.map(addressOf);
   }
 
-  get asking(): Asking {
-    return { env: this.clientEnv() };
+  get admin(): ClusterAdmin {
+    return new ClusterAdmin(this.addresses, { env: this.clientEnv() });
   }
 
   machine(node: NodeName): Machine {

@@ -2,11 +2,8 @@
 import type { Env } from '../../../src/base/env.js';
 import { REGION_BYTES_MIN } from '../../../src/base/limits.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import type { Asking } from '../../../src/client/admin/ask-node.js';
-import { mergeRegions } from '../../../src/client/admin/merge.js';
-import { moveLeader } from '../../../src/client/admin/transfer-leader.js';
+import { type AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { seenRegions } from '../../../src/client/admin/cluster-status.js';
-import { splitRegion } from '../../../src/client/admin/split.js';
 import { Cluster, type Node } from '../../lib/cluster.js';
 import type { NodeProxy } from '../../lib/proxy.js';
 import { RedisConnection } from './redis.js';
@@ -40,13 +37,13 @@ export class Testbed {
   readonly cluster: Cluster;
   /** The proxy of store n has index n - 1. */
   readonly proxies: readonly NodeProxy[];
-  readonly #asking: Asking;
+  readonly #adminOptions: AdminOptions;
 
   private constructor(run: Run, cluster: Cluster, proxies: readonly NodeProxy[]) {
     this.run = run;
     this.cluster = cluster;
     this.proxies = proxies;
-    this.#asking = { env: envWithout(proxies) };
+    this.#adminOptions = { env: envWithout(proxies) };
     setInterval(() => {
       if (cluster.problem !== undefined) run.fail(new Violation(cluster.problem));
     }, 100).unref();
@@ -122,16 +119,22 @@ export class Testbed {
 
   /** The admin commands return false when the cluster refuses them. */
   split(key: string): Promise<boolean> {
-    return this.#admin(splitRegion(this.cluster.addresses, this.#asking, Buffer.from(key)));
+    return this.#admin(
+      new ClusterAdmin(this.cluster.addresses, this.#adminOptions).split(Buffer.from(key)),
+    );
   }
 
   merge(source: Region, target: Region): Promise<boolean> {
-    return this.#admin(mergeRegions(this.cluster.addresses, this.#asking, source.id, target.id));
+    return this.#admin(
+      new ClusterAdmin(this.cluster.addresses, this.#adminOptions).merge(source.id, target.id),
+    );
   }
 
   async moveLeader(key: string, storeId: number): Promise<boolean> {
     const { id } = await this.regionOf(key);
-    return this.#admin(moveLeader(this.cluster.addresses, this.#asking, id, storeId));
+    return this.#admin(
+      new ClusterAdmin(this.cluster.addresses, this.#adminOptions).transferLeader(id, storeId),
+    );
   }
 
   async #admin(command: Promise<unknown>): Promise<boolean> {

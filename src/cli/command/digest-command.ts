@@ -9,12 +9,8 @@ import { digestText } from '../../engine/digest/row-digest.js';
 import { openDb } from '../../engine/db.js';
 import { createNodeEnv } from '../../index.js';
 import type { KeySpan } from '../../client/admin/compare-replicas.js';
-import {
-  digestDatabase,
-  FAMILIES,
-  type FamilyTotals,
-  sumOfFamilies,
-} from '../../api/digest-database.js';
+import { digestDatabase } from '../../api/digest-database.js';
+import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
 import type { ClusterPlace } from '../../client/connect-to.js';
 import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
 
@@ -59,10 +55,12 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
   }
 
   async #digestCluster(flags: DigestFlags, progress: Progress): Promise<object> {
-    const { digestCluster } = await import('../../client/admin/digest-replicas.js');
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const asOf = flags['as-of'];
-    const found = await digestCluster(flags, asOf, this.signal, (bytes) => {
-      progress.update(bytes);
+    const found = await ClusterAdmin.fromFlags(flags).digest({
+      asOf,
+      signal: this.signal,
+      onProgress: (bytes) => progress.update(bytes),
     });
     progress.stop();
     if (!found.isOneMoment) {

@@ -1,7 +1,6 @@
 /** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade` and `isolation`. */
 import { hasCode, NokvError } from '../../base/errors.js';
-import type { ControlPlaneMember } from '../../base/survey.js';
-import { isPdStore, MEMBERS_VIEW, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
+import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/calls.js';
 import {
   BLANK_RECORD,
@@ -12,13 +11,12 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import { askCluster, askFor, type Asking, askNode, withinOneCluster } from './ask-node.js';
-import { askStores, LOOK } from './stores.js';
+import type { AdminSession } from './admin-session.js';
+import { callPd, LIST_STORES, pdMembers } from './stores.js';
 
 /** How long a change waits for the nodes of a cluster that was just upgraded to agree on its identity. */
-const IDENTITY_MS = 10_000;
-const PAUSE_MS = 200;
+const IDENTITY_TIMEOUT_MS = 10_000;
+const POLL_MS = 200;
 
 /** A store or a PD member, and its answer. */
 export interface NodeVersion extends StoreAddress {
@@ -44,44 +42,42 @@ export interface ClusterSettings {
   readonly pdProblem: string;
 }
 
-/** Asks every node that the stores or PD know. @throws as askCluster */
-export async function readSettings(
-  addresses: readonly string[],
-  given: Asking,
-): Promise<ClusterSettings> {
-  const asking = withinOneCluster(given);
-  const statuses = await askCluster(addresses, asking);
+export interface VersionChange {
+  readonly before: ClusterSettings;
+  readonly after: ClusterSettings;
+}
+
+/** Reads the record of every node that the stores or PD know. */
+export async function readSettings(session: AdminSession): Promise<ClusterSettings> {
+  const statuses = (await session.clusterStatus()).nodes;
   const answered = [...statuses].filter((one): one is [string, NodeStatus] => one[1] !== undefined);
-  const relays = [...addresses, ...answered.map(([address]) => address)];
-  const pd = await listOfPd(relays, asking);
-  const places = new Map<number, string>();
+  const relays = [...session.addresses, ...answered.map(([address]) => address)];
+  const pd = await nodesKnownToPd(relays, session);
+  const addressOfStore = new Map<number, string>();
   for (const [, { regions, stores }] of answered) {
     // A member counts even if no store knows its address.
     for (const { storeId } of regions.flatMap(({ members }) => members)) {
-      if (!places.has(storeId)) places.set(storeId, '');
+      if (!addressOfStore.has(storeId)) addressOfStore.set(storeId, '');
     }
-    for (const { storeId, address } of stores) places.set(storeId, address);
+    for (const { storeId, address } of stores) addressOfStore.set(storeId, address);
   }
-  for (const { storeId, address } of pd.nodes) places.set(storeId, address);
-  for (const [address, { storeId }] of answered) places.set(storeId, address);
-  const sorted = [...places].sort(([a], [b]) => a - b);
-  const asked = await Promise.all(
-    sorted.map(([storeId, address]) => askRecord({ storeId, address }, asking, undefined)),
+  for (const { storeId, address } of pd.nodes) addressOfStore.set(storeId, address);
+  for (const [address, { storeId }] of answered) addressOfStore.set(storeId, address);
+  const sorted = [...addressOfStore].sort(([a], [b]) => a - b);
+  const nodes = await Promise.all(
+    sorted.map(([storeId, address]) => exchangeRecord({ storeId, address }, session, undefined)),
   );
-  const { clusterId: name } = answered[0]?.[1] ?? (await askNode(relays[0] ?? '', asking));
-  return { name, ...merged(asked), pdProblem: pd.problem };
+  const { clusterId: name } = answered[0]?.[1] ?? (await session.nodeStatus(relays[0] ?? ''));
+  return { name, ...merged(nodes), pdProblem: pd.problem };
 }
 
 /**
  * Raises the cluster version to the newest one of this build. Returns the settings from before and after.
  * @throws NokvError NOKV_REFUSED while a known node is older or cannot be asked; as readSettings
  */
-export async function raiseVersion(
-  addresses: readonly string[],
-  asking: Asking,
-): Promise<{ readonly before: ClusterSettings; readonly after: ClusterSettings }> {
+export async function raiseVersion(session: AdminSession): Promise<VersionChange> {
   const what = 'raise the cluster version';
-  const before = await readWithIdentity(addresses, asking, ({ nodes, pdProblem }) => {
+  const before = await readWithIdentity(session, ({ nodes, pdProblem }) => {
     const blockers = nodes.filter(({ versionMax }) => versionMax < CLUSTER_VERSION_MAX);
     const reasons = blockers.map(reasonOf);
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
@@ -92,7 +88,7 @@ export async function raiseVersion(
     });
   });
   const record = mergeRecords(before.record, { ...before.record, version: CLUSTER_VERSION_MAX });
-  return { before, after: await write(what, before, record, asking) };
+  return { before, after: await write(what, before, record, session) };
 }
 
 /**
@@ -100,46 +96,43 @@ export async function raiseVersion(
  * learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is older; as readSettings
  */
 export async function setIsolation(
-  addresses: readonly string[],
-  asking: Asking,
+  session: AdminSession,
   isolation: DefaultIsolation,
 ): Promise<ClusterSettings> {
   const what = 'change the default isolation';
-  const before = await readWithIdentity(addresses, asking, ({ nodes }) => {
+  const before = await readWithIdentity(session, ({ nodes }) => {
     // The clients of an older node would not learn of the change.
     const older = nodes.filter(({ record, problem }) => record === undefined && problem === '');
-    const silent = hasMajority(nodes) ? [] : nodes.filter(({ problem }) => problem !== '');
-    if (older.length + silent.length === 0) return;
-    const reasons = [...older, ...silent].map(reasonOf).join('; ');
+    const unreachable = hasMajority(nodes) ? [] : nodes.filter(({ problem }) => problem !== '');
+    if (older.length + unreachable.length === 0) return;
+    const reasons = [...older, ...unreachable].map(reasonOf).join('; ');
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons}`, {
       hint: 'Upgrade and start these nodes first',
     });
   });
   const record = { ...before.record, isolation, revision: before.record.revision + 1 };
-  return write(what, before, record, asking);
+  return write(what, before, record, session);
 }
 
 /** Reads the settings until every node that answers knows the identity. `check` throws to stop. */
 async function readWithIdentity(
-  addresses: readonly string[],
-  asking: Asking,
+  session: AdminSession,
   check: (settings: ClusterSettings) => void,
 ): Promise<ClusterSettings> {
-  const { clock } = asking.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + IDENTITY_MS;
+  const pause = session.poll(IDENTITY_TIMEOUT_MS, POLL_MS);
   for (;;) {
-    const settings = await readSettings(addresses, asking);
+    const settings = await readSettings(session);
     check(settings);
     const waiting = settings.nodes.filter(({ record }) => record?.identity === 0);
     if (waiting.length === 0) return settings;
-    if (clock.monotonicMs() > endMs) {
+    if (pause.isOver) {
       // A store that waits to be added to its first region gets the record when it is added.
       if (settings.record.identity !== 0) return settings;
       throw new NokvError('NOKV_TIMEOUT', 'Cannot change the cluster: it has no identity yet', {
         hint: 'All members of the region with the first key must run, and reach each other',
       });
     }
-    await clock.sleep(PAUSE_MS);
+    await pause.sleep();
   }
 }
 
@@ -148,11 +141,11 @@ async function write(
   what: string,
   before: ClusterSettings,
   record: ClusterRecord,
-  asking: Asking,
+  session: AdminSession,
 ): Promise<ClusterSettings> {
   const writes = before.nodes.map((node) =>
     node.record?.identity === record.identity
-      ? askRecord(node, asking, record)
+      ? exchangeRecord(node, session, record)
       : Promise.resolve(node),
   );
   const after = { ...before, ...merged(await Promise.all(writes)) };
@@ -180,21 +173,19 @@ function merged(nodes: readonly NodeVersion[]): Pick<ClusterSettings, 'record' |
   return { record: records.reduce(mergeRecords, BLANK_RECORD), nodes };
 }
 
-/** Never rejects. */
-async function askRecord(
+/** Reads one node's record, after the node has merged `merge` into it. A failure is reported in `problem`. */
+async function exchangeRecord(
   { storeId, address }: StoreAddress,
-  asking: Asking,
+  session: AdminSession,
   merge: ClusterRecord | undefined,
 ): Promise<NodeVersion> {
   const name = isPdStore(storeId) ? `pd ${pdMemberOf(storeId)}` : `store ${storeId}`;
   const node = { storeId, address, name, versionMax: 0, record: undefined, problem: '' };
   if (address === '') return { ...node, problem: 'its address is not known' };
   try {
-    const question = {
-      call: { kind: 'record', merge },
-      wanted: { clusterId: '', storeId },
-    } as const;
-    const { record, versionMax, nokvVersion } = await askFor('record', address, asking, question);
+    const expected = { clusterId: '', storeId };
+    const result = await session.call('record', address, { kind: 'record', merge }, { expected });
+    const { record, versionMax, nokvVersion } = result;
     return { ...node, record, versionMax, nokvVersion };
   } catch (error) {
     const isOlder = error instanceof NokvError && error.details['protocol'] !== undefined;
@@ -205,20 +196,18 @@ async function askRecord(
 }
 
 /** The members of PD and the stores that it knows. A cluster without PD has none, and that is no problem. */
-async function listOfPd(
+async function nodesKnownToPd(
   relays: readonly string[],
-  asking: Asking,
+  session: AdminSession,
 ): Promise<{ readonly nodes: readonly StoreAddress[]; readonly problem: string }> {
-  const call = { kind: 'view', name: MEMBERS_VIEW } as const;
   let problem = '';
   for (const relay of new Set(relays)) {
     try {
-      const { json } = await askFor('view', relay, asking, { call });
-      const members = (JSON.parse(json) as ControlPlaneMember[]).map(({ id, address }) => ({
+      const members = (await pdMembers(session, relay)).map(({ id, address }) => ({
         storeId: pdStoreId(id),
         address,
       }));
-      const { stores } = await askStores([relay], asking, LOOK, 0);
+      const { stores } = await callPd(session, [relay], LIST_STORES, 0);
       return { nodes: [...members, ...stores], problem: '' };
     } catch (error) {
       // A store without PD answers NOKV_INVALID. A store that is down is reported by its own name.

@@ -1,50 +1,94 @@
-/** The regions of a cluster, put together from what its nodes say of their replicas. */
+/** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
 import { NokvError } from '../../base/errors.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
 import { compareStarts } from '../../config/topology.js';
+import { Routes } from '../routing/routes.js';
 
-/** By address; undefined for those that do not answer. */
+/** Node statuses by address. The value is undefined for a node that does not answer. */
 export type Statuses = ReadonlyMap<string, NodeStatus | undefined>;
 
+/** One replica, as its own store reports it. */
 export interface SeenReplica {
+  /** The key of its node in `Statuses`. */
   readonly node: string;
   readonly storeId: number;
   readonly status: RegionStatus;
 }
 
+/** One region, with the reports of its replicas. */
 export interface SeenRegion {
   readonly regionId: number;
-  /** The one that knows best which keys and members the region has: its leader, or who has applied most. */
+  /** The replica with the most recent range and configuration: the leader, or else the one with the highest applied index. */
   readonly best: SeenReplica;
-  /** All that answer, those that wait to be added included. */
+  /** All replicas whose nodes answer, including uninitialized ones. */
   readonly replicas: readonly SeenReplica[];
 }
 
-/** It may have become part of another one. @throws NokvError NOKV_NOT_FOUND when all nodes answer, and none has it */
-export function mustExist(statuses: Statuses, regionId: number): void {
-  const nodes = [...statuses.values()];
-  const isSeen = nodes.some(
-    (node) => node === undefined || node.regions.some((one) => one.regionId === regionId),
-  );
-  if (isSeen) return;
-  throw new NokvError('NOKV_NOT_FOUND', `There is no region ${regionId}`, {
-    hint: 'Look which there are with nokv regions, and name one with --region',
-  });
+/** The statuses of all nodes at one time. Leaders and ranges are resolved by the routing table of the key-value client. */
+export class ClusterStatus {
+  readonly nodes: Statuses;
+  readonly #routes: Routes;
+
+  constructor(nodes: Statuses) {
+    this.nodes = nodes;
+    this.#routes = new Routes();
+    for (const status of nodes.values()) if (status !== undefined) this.#routes.learn(status);
+  }
+
+  /** Returns the address and status of a store, or undefined if it does not answer. */
+  store(storeId: number): { readonly address: string; readonly status: NodeStatus } | undefined {
+    for (const [address, status] of this.nodes) {
+      if (status?.storeId === storeId) return { address, status };
+    }
+    return undefined;
+  }
+
+  /** Returns a store's own report of its replica of a region. */
+  replica(regionId: number, storeId: number): SeenReplica | undefined {
+    const store = this.store(storeId);
+    const status = store?.status.regions.find((one) => one.regionId === regionId);
+    return store && status && { node: store.address, storeId, status };
+  }
+
+  /** Returns the leader of the highest term that any replica knows, provided that it answers and still claims to lead. */
+  leader(regionId: number): SeenReplica | undefined {
+    const replica = this.replica(regionId, this.#routes.leadOf(regionId).store);
+    return replica?.status.role === 'leader' ? replica : undefined;
+  }
+
+  /** Returns the leader of the region that contains a key. */
+  leaderOfKey(key: Uint8Array): SeenReplica | undefined {
+    const route = this.#routes.find(key);
+    const leader = route && this.leader(route.regionId);
+    // The statuses were fetched at slightly different times, so the leader's may predate a change of the range.
+    return leader?.status.rangeVersion === route?.rangeVersion ? leader : undefined;
+  }
+
+  /** @throws NokvError NOKV_NOT_FOUND if all nodes answer and none has the region, for example after a merge */
+  checkRegionExists(regionId: number): void {
+    const mayExist = [...this.nodes.values()].some(
+      (node) => node === undefined || node.regions.some((one) => one.regionId === regionId),
+    );
+    if (mayExist) return;
+    throw new NokvError('NOKV_NOT_FOUND', `There is no region ${regionId}`, {
+      hint: 'List the regions with nokv regions, and name one with --region',
+    });
+  }
 }
 
-/** In the order of their keys. */
+/** Groups the reported replicas by region, in key order. */
 export function seenRegions(statuses: Statuses): readonly SeenRegion[] {
-  const found = new Map<number, SeenReplica[]>();
-  for (const [node, answer] of statuses) {
-    for (const status of answer?.regions ?? []) {
-      const replica = { node, storeId: answer?.storeId ?? 0, status };
-      const others = found.get(status.regionId);
-      if (others === undefined) found.set(status.regionId, [replica]);
+  const byRegion = new Map<number, SeenReplica[]>();
+  for (const [node, nodeStatus] of statuses) {
+    for (const status of nodeStatus?.regions ?? []) {
+      const replica = { node, storeId: nodeStatus?.storeId ?? 0, status };
+      const others = byRegion.get(status.regionId);
+      if (others === undefined) byRegion.set(status.regionId, [replica]);
       else others.push(replica);
     }
   }
-  const regions = [...found].map(([regionId, replicas]): SeenRegion => {
-    const best = replicas.reduce((a, b) => (knowsMore(b.status, a.status) ? b : a));
+  const regions = [...byRegion].map(([regionId, replicas]): SeenRegion => {
+    const best = replicas.reduce((a, b) => (isMoreRecent(b.status, a.status) ? b : a));
     return { regionId, best, replicas };
   });
   return regions.sort(
@@ -52,8 +96,8 @@ export function seenRegions(statuses: Statuses): readonly SeenRegion[] {
   );
 }
 
-/** A leader that was overruled does not know it: the later term counts. */
-function knowsMore(a: RegionStatus, b: RegionStatus): boolean {
+/** A deposed leader may still report that it leads, so the higher term wins between two leaders. */
+function isMoreRecent(a: RegionStatus, b: RegionStatus): boolean {
   if (a.role === 'leader' && b.role === 'leader') return a.term > b.term;
   if (a.role === 'leader' || b.role === 'leader') return a.role === 'leader';
   return a.applied > b.applied;

@@ -6,7 +6,7 @@ import { NokvError } from '../../base/errors.js';
 import { digestText, NO_ROWS, type RowTotals, sumOf } from '../../engine/digest/row-digest.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import { FAMILIES, type FamilyTotals, NOTHING } from '../../api/digest-database.js';
+import { FAMILIES, type FamilyTotals, NOTHING } from '../../engine/digest/family-totals.js';
 
 /** User keys: the first one, and the first one behind. undefined: no bound. */
 export interface KeySpan {

@@ -1,163 +1,139 @@
-/** `nokv regions add-peer`, `remove-peer` and `replace-peer`: asks the leader, and waits until the members are so. */
+/**
+ * Adds, removes or replaces a replica of a region. To add one, the operation creates an uninitialized peer on the new store and sends
+ * the configuration change to the leader. The leader adds the peer as a learner, sends it a Raft snapshot and promotes it, even if
+ * the caller goes away. The operation polls the leader until the configuration is the requested one.
+ */
 import { NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import type { Member, MembersCall, NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
-import { askCluster, askNode, type Asking, withinOneCluster } from './ask-node.js';
-import { mustExist, type Statuses } from './cluster-status.js';
+import type { Member, MembersCall, RegionStatus } from '../../rpc/messages/calls.js';
+import type { AdminSession } from './admin-session.js';
+import type { ClusterStatus } from './cluster-status.js';
 
-const PAUSE_MS = 500;
-/** For a leader that takes the order, and a node that knows that it is no member. */
-const ASKING_MS = 10_000;
+const POLL_MS = 500;
+/** The operation tries for at least this long to submit the change, even if the caller does not want to wait for its completion. */
+const SUBMIT_TIMEOUT_MS = 10_000;
 
-/** As the flags of the commands say it. */
-export interface MemberChange {
+/** The field names are those of the command-line flags. */
+export interface PeerChange {
   readonly region: number;
   readonly store: number;
+  /** How long to wait for the change to complete, in milliseconds. */
   readonly wait: number;
-  /** Of a store that is added: where it is reached; absent: as the nodes know it. */
+  /** The address of the added store. Default: the address that the cluster knows. */
   readonly addr?: string | undefined;
-  /** Of a store that is added: the one whose place it takes. */
+  /** The store whose replica the added one replaces. */
   readonly replaces?: number | undefined;
-  /** Ends the waiting. */
+  /** Stops the waiting, but not the change. */
   readonly signal?: AbortSignal | undefined;
 }
 
-export interface ChangedMembers {
+export interface PeerChangeResult {
   readonly region: number;
   readonly store: number;
-  /** Store ids of those that vote. */
+  /** The ids of the stores that hold a voter after the change. */
   readonly voters: readonly number[];
 }
 
-const REMOVAL = { kind: 'members', isAdded: false, peerId: 0, address: '' } as const;
+/** Whether a leader has accepted the change. It is `maybe` after a retryable failure, such as a lost response. */
+type Submitted = 'no' | 'maybe' | 'yes';
 
-/** Whether the order was given: `maybe` when its answer was lost. */
-type Asked = 'no' | 'maybe' | 'yes';
-
-/** @throws as askCluster; NokvError NOKV_INVALID, NOKV_TIMEOUT when it takes longer; the reason of `signal` */
-export const changeMembers = (
-  change: MemberChange & ClusterPlace,
+/**
+ * The request may be sent several times. That is harmless: it names the desired state of one store, and it is sent only while a
+ * confirmed leader reports a different state. @throws NokvError NOKV_INVALID, NOKV_NOT_FOUND, NOKV_TIMEOUT; the reason of `signal`
+ */
+export async function changePeers(
+  session: AdminSession,
+  change: PeerChange,
   isAdded: boolean,
-): Promise<ChangedMembers> =>
-  changeMembersOf(nodesOf(change), credentialsOf(change), change, isAdded);
-
-/** The same, of a cluster that is asked in another way. */
-export async function changeMembersOf(
-  addresses: readonly string[],
-  asking: Asking,
-  change: MemberChange,
-  isAdded: boolean,
-): Promise<ChangedMembers> {
-  const credentials = withinOneCluster(asking);
-  const { clock } = credentials.env ?? createNodeEnv();
-  const { region, store, replaces, wait: waitMs, signal } = change;
-  const startMs = clock.monotonicMs();
-  let reason = 'no store leads';
-  for (let asked: Asked = 'no'; ;) {
+): Promise<PeerChangeResult> {
+  const { region: regionId, store, replaces, wait: waitMs, signal } = change;
+  const completion = session.poll(waitMs, POLL_MS);
+  const submission = session.poll(Math.max(waitMs, SUBMIT_TIMEOUT_MS), POLL_MS);
+  let failure = 'no store leads';
+  for (let submitted: Submitted = 'no'; ;) {
     signal?.throwIfAborted();
-    const statuses = await askCluster(addresses, credentials, region);
-    mustExist(statuses, region);
-    const [address, leader] = (await findLeader(statuses, region, credentials)) ?? ['', undefined];
-    const member = leader?.members.find((one) => one.storeId === store);
-    const move = leader === undefined ? 'wait' : nextMove(isAdded, member?.role, asked);
-    const isReplaced = !leader?.members.some(({ storeId }) => storeId === replaces);
-    if (leader !== undefined && move === 'done' && isReplaced) return changedOf(leader, store);
-    if (move === 'ask') {
-      const calling = isAdded
-        ? addition(change, statuses, credentials)
-        : Promise.resolve({ ...REMOVAL, storeId: store });
+    const cluster = await session.clusterStatus(regionId);
+    cluster.checkRegionExists(regionId);
+    const leader = await session.confirmLeader(cluster, regionId);
+    if (leader !== undefined) {
+      const { members } = leader.status;
+      const step = nextStep(isAdded, members.find((one) => one.storeId === store)?.role, submitted);
+      const isReplaced = members.every(({ storeId }) => storeId !== replaces);
+      if (step === 'done' && isReplaced) return resultOf(leader.status, store);
       try {
-        await calling.then((call) => askNode(address, credentials, { call, regionId: region }));
-        asked = 'yes';
-      } catch (error) {
-        if (asked !== 'yes') {
-          if (!(error instanceof NokvError && error.retryable)) throw error;
-          asked = 'maybe';
+        if (step === 'send') {
+          const call = isAdded ? await prepareAddition(session, cluster, change) : removalOf(store);
+          await session.command(leader.node, call, { regionId });
         }
-        reason = error instanceof Error ? error.message : '';
+        submitted = 'yes';
+      } catch (error) {
+        // Once a leader has accepted the change, the failure of a repetition says nothing about the change itself.
+        if (submitted !== 'yes') {
+          if (!(error instanceof NokvError && error.retryable)) throw error;
+          submitted = 'maybe';
+        }
+        failure = error instanceof Error ? error.message : '';
       }
-    } else if (leader !== undefined) asked = 'yes';
-    // Who does not want to wait for the end wants it to begin.
-    if (clock.monotonicMs() - startMs > (asked === 'yes' ? waitMs : Math.max(waitMs, ASKING_MS))) {
-      const what = asked === 'yes' ? problemOn(statuses, change) || 'it is not done yet' : reason;
-      throw new NokvError('NOKV_TIMEOUT', `Cannot say that the members have changed: ${what}`, {
-        hint: 'Look with nokv regions',
+    }
+    const pause = submitted === 'yes' ? completion : submission;
+    if (pause.isOver) {
+      const why = submitted === 'yes' ? replicaProblem(cluster, change) : failure;
+      throw new NokvError('NOKV_TIMEOUT', `Cannot say that the members have changed: ${why}`, {
+        hint: 'Check the region with nokv regions',
       });
     }
-    await clock.sleep(PAUSE_MS);
+    await pause.sleep();
   }
 }
 
-/** What a store says of its own replica. */
-function problemOn(statuses: Statuses, { region, store }: MemberChange): string {
-  const status = [...statuses.values()].find((one) => one?.storeId === store);
-  const found = status?.regions.find(({ regionId }) => regionId === region)?.problem ?? '';
-  return found === '' ? '' : `store ${store}: ${found}`;
-}
-
-/** `role`: of the store, as its leader sees it; undefined: it is no member. */
-export function nextMove(
+/** Decides what to do next. `role` is the store's role according to the leader, or undefined if the store has no peer there. */
+export function nextStep(
   isAdded: boolean,
   role: Member['role'] | undefined,
-  asked: Asked,
-): 'ask' | 'wait' | 'done' {
-  // The leader says of an order that makes no sense why.
-  if (role === (isAdded ? 'voter' : undefined)) return asked === 'no' ? 'ask' : 'done';
-  // It gets its copy, maybe since somebody asked who was interrupted.
+  submitted: Submitted,
+): 'send' | 'wait' | 'done' {
+  // If the state was the desired one from the start, the request is still sent, so that the leader explains why it is pointless.
+  if (role === (isAdded ? 'voter' : undefined)) return submitted === 'no' ? 'send' : 'done';
+  // The learner is catching up. An earlier, interrupted command may have added it.
   if (isAdded && role === 'learner') return 'wait';
-  // Also again: a change that comes while another one is under way is passed over.
-  return 'ask';
+  // An accepted change is sent again, because Raft drops a configuration change while another one is pending.
+  return 'send';
 }
 
-function changedOf({ regionId: region, members }: RegionStatus, store: number): ChangedMembers {
+/** Returns the problem that the store reports for its own replica, if there is one. */
+function replicaProblem(cluster: ClusterStatus, { region, store }: PeerChange): string {
+  const problem = cluster.replica(region, store)?.status.problem ?? '';
+  return problem === '' ? 'it is not done yet' : `store ${store}: ${problem}`;
+}
+
+function resultOf({ regionId: region, members }: RegionStatus, store: number): PeerChangeResult {
   const voters = members.filter(({ role }) => role === 'voter').map(({ storeId }) => storeId);
   return { region, store, voters: voters.sort((a, b) => a - b) };
 }
 
-/** Address and status of who leads, for sure: one that was overruled shows the members of then. */
-export async function findLeader(
-  statuses: Statuses,
-  regionId: number,
-  credentials: Asking,
-): Promise<[string, RegionStatus] | undefined> {
-  const regionOf = (status: NodeStatus | undefined): RegionStatus | undefined =>
-    status?.regions.find((one) => one.regionId === regionId);
-  for (const [address, status] of statuses) {
-    const region = regionOf(status);
-    if (status === undefined || region?.role !== 'leader') continue;
-    const wanted = { ...status, term: region.term };
-    const asked = askNode(address, credentials, { wanted, regionId });
-    const sure = regionOf(await asked.catch(() => undefined));
-    if (sure !== undefined) return [address, sure];
-  }
-  return undefined;
+function removalOf(storeId: number): MembersCall {
+  return { kind: 'members', isAdded: false, storeId, peerId: 0, address: '' };
 }
 
-/** The new member says which peer id it has, once it knows to which cluster it belongs. @throws NokvError NOKV_INVALID, as askNode */
-async function addition(
-  change: MemberChange,
-  statuses: Statuses,
-  credentials: Asking,
+/** Creates the peer on the new store, and returns the request that adds it. @throws NokvError NOKV_INVALID; as `createPeer` */
+async function prepareAddition(
+  session: AdminSession,
+  cluster: ClusterStatus,
+  { region: regionId, store: storeId, addr = '', replaces }: PeerChange,
 ): Promise<MembersCall> {
-  const { region, store: storeId, addr = '', replaces } = change;
-  const known = [...statuses].find(([, status]) => status?.storeId === storeId)?.[0];
-  const address = addr === '' ? known : addr;
+  const address = addr === '' ? cluster.store(storeId)?.address : addr;
   if (address === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: its node does not answer`, {
-      hint: 'Start it with serve --join, and say where it is with --addr HOST:PORT',
+      hint: 'Start it with serve --join, and give its address with --addr HOST:PORT',
     });
   }
-  // Of those that wait here, some belong to none yet.
-  const ids = [...statuses.values()].map((status) => status?.clusterId ?? '');
+  // A store that has not joined yet reports an empty cluster id.
+  const ids = [...cluster.nodes.values()].map((status) => status?.clusterId ?? '');
   const clusterId = ids.find((id) => id !== '') ?? '';
-  const wanted = { clusterId: '', storeId };
-  const call = { kind: 'join', clusterId } as const;
-  const status = await askNode(address, credentials, { wanted, call, regionId: region });
-  const peerId = status.regions.find((one) => one.regionId === region)?.peerId;
-  if (peerId !== undefined) {
-    const added = { kind: 'members', isAdded: true, storeId, peerId, address: addr } as const;
-    return replaces === undefined ? added : { ...added, replaces };
+  const expected = { clusterId: '', storeId };
+  const peerId = await session.createPeer(address, { clusterId }, { regionId, expected });
+  if (peerId === 0) {
+    throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: it has not created a peer`);
   }
-  throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: it has no replica that waits`);
+  const addition = { kind: 'members', isAdded: true, storeId, peerId, address: addr } as const;
+  return replaces === undefined ? addition : { ...addition, replaces };
 }

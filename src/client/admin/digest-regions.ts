@@ -1,11 +1,14 @@
 /**
- * Digests of all replicas of a cluster, as of one moment that lies behind everything that was acknowledged. Rows stay where they are.
+ * Computes and compares the digests of all replicas of a cluster, for `nokv regions verify`. Each region is read at a snapshot that
+ * includes every acknowledged write. Each store hashes its own rows, so no rows cross the network.
  *
- * Old versions are kept for ten minutes. What takes longer goes on at a later moment: replicas are still compared, since each page is of
- * one moment, but their digests are no longer those of one state.
+ * Stores keep old versions for ten minutes. A region that takes longer continues at a newer snapshot. Its replicas are still
+ * comparable, because all of them read each page at the same snapshot, but the digests no longer describe one state of the data.
  */
+import { unlessAborted } from '../../base/aborted.js';
 import type { Clock } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import { addFamilies, type FamilyTotals, NOTHING } from '../../engine/digest/family-totals.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { timestampOf } from '../../raftstore/region/timestamp.js';
 import type {
@@ -15,101 +18,140 @@ import type {
   ReadMoment,
   RegionStatus,
 } from '../../rpc/messages/calls.js';
+import { RetryPause } from '../routing/retry-pause.js';
+import type { AdminSession, RequestOptions } from './admin-session.js';
+import { ClusterStatus } from './cluster-status.js';
 import { type AskPage, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
-import { addFamilies, type FamilyTotals, NOTHING } from '../../api/digest-database.js';
 
-/** The nodes of a cluster, by address. */
-export interface ClusterNodes {
-  readonly reachable: Iterable<string>;
-  /** undefined: it does not answer. `regionId` 0: of no region. */
-  ask(node: string, call: Call, regionId?: number): Promise<Answer | undefined>;
-  /** As `ask`; again while the node is away, or refuses for now. With another range version the region refuses it: NOKV_EPOCH. */
-  askPatiently(
-    node: string,
-    call: Call,
-    regionId: number,
-    rangeVersion: number,
-  ): Promise<Answer | undefined>;
+export interface DigestOptions {
+  /** The wall time in milliseconds at which expiry is evaluated. Default: now. */
+  readonly asOf?: number | undefined;
+  readonly signal?: AbortSignal;
+  /** Called with the bytes hashed so far, counting one replica of each region. */
+  readonly onProgress?: (bytes: number) => void;
+}
+
+/** The nodes that answered when the comparison began. */
+export interface DigestNodes {
+  readonly reachable: readonly string[];
+  /** Returns undefined if the node does not answer. */
+  send(node: string, call: Call, options?: RequestOptions): Promise<Answer | undefined>;
 }
 
 export interface NodeDigest extends ReplicaDigest {
   readonly region: number;
   readonly storeId: number;
-  /** Its address. */
+  /** The address of the store. */
   readonly node: string;
 }
 
 export interface ClusterDigest {
-  /** Rows count that live at this time, wall milliseconds. */
+  /** The digests cover the rows that have not expired at this wall time, in milliseconds. */
   readonly asOf: number;
-  /** Else there was no time for that. */
+  /** False if a region took so long that it had to continue at a newer snapshot. */
   readonly isOneMoment: boolean;
-  /** Of a sound replica of each region, all together; undefined when one has none. */
+  /** The sum over one healthy replica of each region. Undefined if some region has no healthy replica. */
   readonly families: FamilyTotals | undefined;
-  /** Of each region the leader first. */
+  /** Grouped by region, with the leader first. */
   readonly replicas: readonly NodeDigest[];
 }
 
-/** A moment, and who has to know it. */
-interface RegionMoment {
+/** A read snapshot of one region, with the status of the leader that provided it. */
+interface RegionSnapshot {
   readonly at: ReadMoment;
-  /** Monotonic milliseconds. */
+  /** When it was taken, on the monotonic clock. */
   readonly takenMs: number;
   readonly region: RegionStatus;
   readonly leader: NodeStatus;
 }
 
-/** A leader is waited for so long. */
+const FIRST_REGION = 1;
+/** A split or merge invalidates the comparison, which then starts over, up to this many times in all. */
+const ATTEMPTS = 10;
+/** How long to wait for an election, or for a replica that lags or restarts. */
 const WAIT_MS = 30_000;
-const PAUSE_MS = 100;
-/** A moment serves for so long: less than old versions are kept, by the time that a page may take. */
-const MOMENT_MS = 420_000;
-/** Answered with the present moment. */
-const NO_KEYS: Call = {
+const POLL_MS = 100;
+/** A snapshot is renewed at this age. That leaves time for one more page before the stores discard its versions. */
+const SNAPSHOT_AGE_MS_MAX = 420_000;
+/** A read of no keys. The leader answers it with its current snapshot. */
+const EMPTY_READ: Call = {
   kind: 'get',
   family: FAMILY_DEFAULT,
   keys: [],
   bytesMax: 0,
   at: undefined,
 };
-const SILENT = { code: 'NOKV_UNHEALTHY', message: 'does not answer', hint: '' } as const;
+const NO_ANSWER = { code: 'NOKV_UNHEALTHY', message: 'does not answer', hint: '' } as const;
+
+/** @throws as `digestRegions`; the reason of `signal` */
+export async function digestCluster(
+  session: AdminSession,
+  options: DigestOptions,
+): Promise<ClusterDigest> {
+  const { signal = new AbortController().signal } = options;
+  const send: DigestNodes['send'] = (node, call, request) =>
+    unlessAborted(session.send(node, call, request), signal).catch((error: unknown) => {
+      if (error instanceof NokvError) return undefined;
+      throw error;
+    });
+  for (let attempt = 1; ; attempt++) {
+    const { nodes } = await unlessAborted(session.clusterStatus(), signal);
+    const reachable = [...nodes.keys()].filter((node) => nodes.get(node) !== undefined);
+    const replicas = [...nodes.values()].flatMap((status) => status?.regions ?? []);
+    // An uninitialized peer may belong to a split that never happens.
+    const ids = new Set(
+      replicas.filter(({ role }) => role !== 'waiting').map((one) => one.regionId),
+    );
+    // A cluster that is still bootstrapping reports no region, so the comparison waits for the first one.
+    if (ids.size === 0) ids.add(FIRST_REGION);
+    try {
+      return await digestRegions(session.env.clock, { reachable, send }, [...ids], options);
+    } catch (error) {
+      if (attempt === ATTEMPTS || !hasCode(error, 'NOKV_EPOCH')) throw error;
+    }
+  }
+}
 
 /**
- * `given`: the time of ClusterDigest.asOf; undefined: now. `onProgress`: bytes so far, of one replica of each region.
- * @throws NokvError NOKV_TIMEOUT when a region has no leader, NOKV_CHANGED for a time that is too long ago, NOKV_EPOCH when a region was
- * split or merged meanwhile
+ * @throws NokvError NOKV_TIMEOUT if a region has no leader; NOKV_CHANGED if `asOf` is older than the versions that the stores keep;
+ * NOKV_EPOCH if a region was split or merged meanwhile
  */
 export async function digestRegions(
   clock: Clock,
-  nodes: ClusterNodes,
+  nodes: DigestNodes,
   regionIds: readonly number[],
-  given: number | undefined,
-  onProgress: (bytes: number) => void,
+  options: DigestOptions,
 ): Promise<ClusterDigest> {
-  const moments: RegionMoment[] = [];
-  for (const id of regionIds) moments.push(await momentOf(clock, nodes, id));
+  const reader = new RegionReader(clock, nodes);
+  const snapshots: RegionSnapshot[] = [];
+  for (const id of regionIds) snapshots.push(await reader.snapshot(id));
   // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not received the offset yet.
-  const offsetMs = Math.max(0, ...moments.map(({ leader }) => leader.clock?.offsetMs ?? 0));
-  const asOf = given ?? Math.max(clock.nowMs(), ...moments.map(({ at }) => at.timeMs - offsetMs));
+  const offsetMs = Math.max(0, ...snapshots.map(({ leader }) => leader.clock?.offsetMs ?? 0));
+  const asOf =
+    options.asOf ?? Math.max(clock.nowMs(), ...snapshots.map(({ at }) => at.timeMs - offsetMs));
   const clusterMs = Math.min(asOf + offsetMs, Number.MAX_SAFE_INTEGER);
   const replicas: NodeDigest[] = [];
   let isOneMoment = true;
-  let before = 0;
-  for (const first of moments) {
-    const members = membersOf(first);
-    let [moment, timeMs, bytes] = [first, clusterMs, 0];
-    const pages = members.map(({ node }) => pagesOf(nodes, node, () => callAt(moment, timeMs)));
-    const digests = await compareReplicas(pages, async (count) => {
-      bytes = count;
-      onProgress(before + bytes);
-      if (clock.monotonicMs() - moment.takenMs < MOMENT_MS) return;
-      moment = await momentOf(clock, nodes, first.region.regionId);
-      timeMs = Math.max(clusterMs, moment.at.timeMs);
+  let earlierBytes = 0;
+  for (const first of snapshots) {
+    const stores = replicasOf(first);
+    let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
+    const readers = stores.map(
+      ({ node }): AskPage =>
+        (...page) =>
+          reader.page(node, snapshot, timeMs, ...page),
+    );
+    const digests = await compareReplicas(readers, async (bytes) => {
+      regionBytes = bytes;
+      options.onProgress?.(earlierBytes + bytes);
+      if (clock.monotonicMs() - snapshot.takenMs < SNAPSHOT_AGE_MS_MAX) return;
+      snapshot = await reader.snapshot(first.region.regionId);
+      timeMs = Math.max(clusterMs, snapshot.at.timeMs);
       isOneMoment = false;
     });
-    before += bytes;
-    for (const [i, member] of members.entries()) {
-      replicas.push({ ...(digests[i] as ReplicaDigest), ...member });
+    earlierBytes += regionBytes;
+    for (const [i, store] of stores.entries()) {
+      replicas.push({ ...(digests[i] as ReplicaDigest), ...store });
     }
   }
   return { asOf, isOneMoment, families: totalsOf(replicas), replicas };
@@ -118,42 +160,20 @@ export async function digestRegions(
 function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {
   let sum: FamilyTotals = NOTHING;
   for (const region of new Set(replicas.map((one) => one.region))) {
-    const sound = replicas.find(
+    const healthy = replicas.find(
       (one) => one.region === region && one.difference === undefined && one.problem === '',
     );
-    if (sound === undefined) return undefined;
-    sum = addFamilies(sum, sound.families);
+    if (healthy === undefined) return undefined;
+    sum = addFamilies(sum, healthy.families);
   }
   return sum;
 }
 
-async function momentOf(
-  clock: Clock,
-  nodes: ClusterNodes,
-  regionId: number,
-): Promise<RegionMoment> {
-  for (const endMs = clock.monotonicMs() + WAIT_MS; clock.monotonicMs() < endMs;) {
-    for (const node of nodes.reachable) {
-      const takenMs = clock.monotonicMs();
-      const answer = await nodes.ask(node, NO_KEYS, regionId);
-      if (answer?.result?.kind !== 'get') continue;
-      // What it has applied by now has all that the moment has.
-      const asked = await nodes.ask(node, { kind: 'status' });
-      const leader = asked?.result?.kind === 'status' ? asked.result.status : undefined;
-      const region = leader?.regions.find((one) => one.regionId === regionId);
-      if (leader !== undefined && region?.role === 'leader' && region.term === answer.term) {
-        return { at: answer.result.at, takenMs, region, leader };
-      }
-    }
-    await clock.sleep(PAUSE_MS);
-  }
-  throw new NokvError('NOKV_TIMEOUT', `Cannot compare: no store leads region ${regionId}`, {
-    hint: 'Look with nokv regions',
-  });
-}
-
-/** The leader first. */
-function membersOf({ region, leader }: RegionMoment) {
+/** Lists the replicas of a region, with the leader first. */
+function replicasOf({
+  region,
+  leader,
+}: RegionSnapshot): readonly Pick<NodeDigest, 'region' | 'storeId' | 'node'>[] {
   const addresses = new Map(leader.stores.map((store) => [store.storeId, store.address]));
   const ids = region.members.map(({ storeId }) => storeId).sort((a, b) => a - b);
   return [leader.storeId, ...ids.filter((id) => id !== leader.storeId)].map((storeId) => {
@@ -162,25 +182,80 @@ function membersOf({ region, leader }: RegionMoment) {
   });
 }
 
-/** What the calls of one page have in common. */
-function callAt({ region, at }: RegionMoment, timeMs: number) {
-  // Rows of a former database are numbered, some behind its last version; what the cluster writes from now on is above all of them.
-  const version = Math.max(at.version, timestampOf(at.timeMs) - 1);
-  const { regionId, rangeVersion, applied } = region;
-  return { regionId, rangeVersion, applied, at: { version, timeMs, regionId: 0 } };
-}
+/** Takes snapshots from leaders, and reads digest pages from replicas. */
+class RegionReader {
+  readonly #clock: Clock;
+  readonly #nodes: DigestNodes;
+  /** Reused for all regions, and fetched again when it names the wrong leader. */
+  #cluster: ClusterStatus | undefined;
 
-function pagesOf(
-  nodes: ClusterNodes,
-  node: string,
-  common: () => ReturnType<typeof callAt>,
-): AskPage {
-  return async (family, { start, end }, rowsMax) => {
-    const { regionId, rangeVersion, applied, at } = common();
+  constructor(clock: Clock, nodes: DigestNodes) {
+    this.#clock = clock;
+    this.#nodes = nodes;
+    this.#cluster = undefined;
+  }
+
+  /** @throws NokvError NOKV_TIMEOUT if the region has no leader */
+  async snapshot(regionId: number): Promise<RegionSnapshot> {
+    for (const pause = this.#pause(); !pause.isOver; await pause.sleep()) {
+      this.#cluster ??= await this.#clusterStatus();
+      const leader = this.#cluster.leader(regionId);
+      const snapshot = leader && (await this.#snapshotFrom(leader.node, regionId));
+      if (snapshot !== undefined) return snapshot;
+      this.#cluster = undefined;
+    }
+    throw new NokvError('NOKV_TIMEOUT', `Cannot compare: no store leads region ${regionId}`, {
+      hint: 'Check the region with nokv regions',
+    });
+  }
+
+  async #snapshotFrom(node: string, regionId: number): Promise<RegionSnapshot | undefined> {
+    const takenMs = this.#clock.monotonicMs();
+    const response = await this.#nodes.send(node, EMPTY_READ, { regionId });
+    if (response?.result?.kind !== 'get') return undefined;
+    // The status is fetched after the read, so its applied index covers every write in the snapshot.
+    const leader = await this.#nodeStatus(node);
+    const region = leader?.regions.find((one) => one.regionId === regionId);
+    const isSameLeader = region?.role === 'leader' && region.term === response.term;
+    return leader && isSameLeader ? { at: response.result.at, takenMs, region, leader } : undefined;
+  }
+
+  async #clusterStatus(): Promise<ClusterStatus> {
+    const statuses = new Map<string, NodeStatus | undefined>();
+    for (const node of this.#nodes.reachable) statuses.set(node, await this.#nodeStatus(node));
+    return new ClusterStatus(statuses);
+  }
+
+  async #nodeStatus(node: string): Promise<NodeStatus | undefined> {
+    const response = await this.#nodes.send(node, { kind: 'status' });
+    return response?.result?.kind === 'status' ? response.result.status : undefined;
+  }
+
+  /** Reads one page from a replica, and waits if the replica lags or restarts. `timeMs` is the cluster time for expiry. */
+  async page(
+    node: string,
+    { region: { regionId, rangeVersion, applied }, at: snapshot }: RegionSnapshot,
+    timeMs: number,
+    ...[family, { start, end }, rowsMax]: Parameters<AskPage>
+  ): ReturnType<AskPage> {
+    // Migrated rows keep the versions of the embedded database, and some of those exceed the snapshot's version. Every write of the
+    // cluster from now on has a timestamp above all of them, so the read may use the highest version below the current time.
+    const version = Math.max(snapshot.version, timestampOf(snapshot.timeMs) - 1);
+    const at = { version, timeMs, regionId: 0 };
     const call = { kind: 'digest', family, start, end, rowsMax, applied, at } as const;
-    const answer = await nodes.askPatiently(node, call, regionId, rangeVersion);
-    if (answer?.result?.kind === 'digest') return answer.result;
-    const { code, message, hint } = answer?.failure ?? SILENT;
+    let response: Answer | undefined;
+    for (const pause = this.#pause(); this.#nodes.reachable.includes(node); await pause.sleep()) {
+      response = await this.#nodes.send(node, call, { regionId, rangeVersion });
+      if (response?.result?.kind === 'digest') return response.result;
+      if (response?.outcome === 'done' || response?.failure?.isRetryable === false) break;
+      if (pause.isOver) break;
+    }
+    const { code, message, hint } = response?.failure ?? NO_ANSWER;
     throw new NokvError(code, message, { hint });
-  };
+  }
+
+  #pause(): RetryPause {
+    const clock = this.#clock;
+    return new RetryPause({ clock }, 'compare', clock.monotonicMs() + WAIT_MS, POLL_MS);
+  }
 }

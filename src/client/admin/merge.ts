@@ -1,140 +1,154 @@
-/** Makes one of two neighbouring regions: `nokv regions merge`, and whoever finds that they have become small. */
+/**
+ * Merges a source region into an adjacent target region, for `nokv regions merge` and for PD's scheduler. The operation only starts
+ * the merge and watches it. The stores commit it or roll it back by themselves, whatever happens to the caller.
+ */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
-import { askCluster, askNode, type Asking, whileRegionsChange } from './ask-node.js';
-import { type SeenRegion, seenRegions, type Statuses } from './cluster-status.js';
+import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
+import {
+  type ClusterStatus,
+  type SeenRegion,
+  seenRegions,
+  type SeenReplica,
+} from './cluster-status.js';
 
-export interface MergeRegions {
-  /** It is no more. */
+export interface MergeResult {
+  /** The source, which no longer exists. */
   readonly region: number;
-  /** The one that has its keys now. */
+  /** The target, which now holds the keys of both. */
   readonly into: number;
 }
 
-const WAIT_MS = 15_000;
-const PAUSE_MS = 50;
+/** The leaders of both regions, as they were before the merge. */
+interface MergePair {
+  readonly source: SeenReplica;
+  readonly target: SeenReplica;
+}
 
-/** Of one region, from what its leader says. */
-type Led = RegionStatus & { readonly node: string };
+const TIMEOUT_MS = 15_000;
+const POLL_MS = 50;
 
 /**
- * `into` 0: a neighbour on the same stores. Once ordered the stores bring it to an end by themselves, whatever becomes of the caller.
- * @throws as askCluster; NokvError NOKV_NOT_FOUND, NOKV_REFUSED for regions that cannot be one, NOKV_IO when a member does not answer,
- * NOKV_BUSY when the stores have given it up, NOKV_TIMEOUT when nobody can say how it ended
+ * If `into` is 0, the target is a neighbour on the same stores. A merge whose response is lost is not sent again.
+ * @throws NokvError NOKV_NOT_FOUND; NOKV_REFUSED if the regions cannot be merged; NOKV_IO if one of their stores is down; NOKV_BUSY if
+ * the stores rolled the merge back; NOKV_TIMEOUT if its outcome is still unknown
  */
 export async function mergeRegions(
-  addresses: readonly string[],
-  credentials: Asking,
+  session: AdminSession,
   region: number,
-  into = 0,
-): Promise<MergeRegions> {
-  const { clock } = credentials.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + WAIT_MS;
-  const [source, target] = await whileRegionsChange(clock, endMs, async () => {
-    const pair = pairOf(await askCluster(addresses, credentials), region, into);
-    await order(pair, credentials);
-    return pair;
+  into: number,
+): Promise<MergeResult> {
+  const pause = session.poll(TIMEOUT_MS, POLL_MS);
+  const pair = await retryOnStaleRoute(pause, async () => {
+    const cluster = await session.clusterStatus();
+    const chosen = choosePair(cluster, region, into);
+    await submitMerge(session, cluster, chosen);
+    return chosen;
   });
+  const targetId = pair.target.status.regionId;
   for (;;) {
-    const statuses = await askCluster(addresses, credentials);
-    const end = endOf(seenRegions(statuses), source, target);
-    if (end === 'one') return { region, into: target.regionId };
-    if (end === 'two') {
+    const outcome = outcomeOf(await session.clusterStatus(), pair);
+    if (outcome === 'committed') return { region, into: targetId };
+    if (outcome === 'rolled-back') {
       throw new NokvError('NOKV_BUSY', `Cannot merge region ${region} now: the stores gave it up`, {
         retryable: true,
-        hint: 'Each node that has the regions must answer within seconds: look with nokv regions',
+        hint: 'All stores of both regions must answer within seconds: check them with nokv regions',
       });
     }
-    if (clock.monotonicMs() > endMs) {
-      const message = `Cannot say yet whether region ${region} is part of region ${target.regionId}`;
-      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Look with nokv regions' });
+    if (pause.isOver) {
+      const message = `Cannot say yet whether region ${region} is part of region ${targetId}`;
+      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
     }
-    await clock.sleep(PAUSE_MS);
+    await pause.sleep();
   }
 }
 
-/** The tie gives the source another version; the next one sets it free. */
-function endOf(
-  regions: readonly SeenRegion[],
-  source: Led,
-  { regionId }: Led,
-): 'one' | 'two' | undefined {
-  const into = regions.find((one) => one.regionId === regionId)?.best.status;
-  if (into?.role === 'leader' && hasAll(into, source)) return 'one';
-  const from = regions.find((one) => one.regionId === source.regionId)?.best.status;
-  const isFree = from?.role === 'leader' && from.rangeVersion > source.rangeVersion + 1;
-  return isFree ? 'two' : undefined;
+function outcomeOf(
+  cluster: ClusterStatus,
+  pair: MergePair,
+): 'committed' | 'rolled-back' | 'pending' {
+  const before = pair.source.status;
+  const target = cluster.leader(pair.target.status.regionId);
+  if (target !== undefined && covers(target.status, before)) return 'committed';
+  // The prepare-merge entry raises the version of the source's epoch once, and a rollback raises it again.
+  const version = cluster.leader(before.regionId)?.status.rangeVersion ?? 0;
+  return version > before.rangeVersion + 1 ? 'rolled-back' : 'pending';
 }
 
-function hasAll(one: RegionStatus, { start, end }: RegionStatus): boolean {
-  const isBefore =
-    one.start === undefined || (start !== undefined && compareArrays(one.start, start) <= 0);
-  const isBehind = one.end === undefined || (end !== undefined && compareArrays(end, one.end) <= 0);
-  return isBefore && isBehind;
+function covers(outer: RegionStatus, { start, end }: RegionStatus): boolean {
+  const coversStart =
+    outer.start === undefined || (start !== undefined && compareArrays(outer.start, start) <= 0);
+  const coversEnd =
+    outer.end === undefined || (end !== undefined && compareArrays(end, outer.end) <= 0);
+  return coversStart && coversEnd;
 }
 
-/** The region, and the one that is to take it in. */
-function pairOf(statuses: Statuses, region: number, into: number): readonly [Led, Led] {
-  const regions = seenRegions(statuses).filter(({ best }) => best.status.rangeVersion > 0);
-  const at = regions.findIndex(({ regionId }) => regionId === region);
-  if (at < 0) throw new NokvError('NOKV_NOT_FOUND', `Cannot merge: there is no region ${region}`);
-  const source = ledOf(regions[at] as SeenRegion);
-  const neighbours = [regions[at - 1], regions[at + 1]].filter((one) => one !== undefined);
-  if (into === 0) {
-    const found = neighbours.find(({ best }) => storesOf(best.status) === storesOf(source));
-    if (found !== undefined) return [source, ledOf(found)];
-  }
-  const wanted = neighbours.filter(({ regionId }) => into === 0 || regionId === into);
-  const [other] = wanted;
-  if (other === undefined) {
+/** @throws NokvError NOKV_NOT_FOUND, NOKV_REFUSED, NOKV_NOT_LEADER */
+function choosePair(cluster: ClusterStatus, region: number, into: number): MergePair {
+  const regions = seenRegions(cluster.nodes).filter(({ best }) => best.status.rangeVersion > 0);
+  const index = regions.findIndex(({ regionId }) => regionId === region);
+  if (index < 0)
+    throw new NokvError('NOKV_NOT_FOUND', `Cannot merge: there is no region ${region}`);
+  const source = requireLeader(cluster, region);
+  const sourceStores = storeList(source);
+  const neighbours = [regions[index - 1], regions[index + 1]].filter((one) => one !== undefined);
+  const neighbour: SeenRegion | undefined =
+    into === 0
+      ? (neighbours.find(({ best }) => storeList(best) === sourceStores) ?? neighbours[0])
+      : neighbours.find(({ regionId }) => regionId === into);
+  if (neighbour === undefined) {
     const what = into === 0 ? 'a neighbour' : `region ${into} beside it`;
     throw new NokvError('NOKV_REFUSED', `Cannot merge region ${region}: it does not have ${what}`, {
       hint: `Its neighbours are ${neighbours.map(({ regionId }) => regionId).join(', ') || 'none'}`,
     });
   }
-  const target = ledOf(other);
-  if (storesOf(source) === storesOf(target)) return [source, target];
-  const [ours, theirs] = [storesOf(source), storesOf(target)];
-  const message = `Cannot merge: region ${region} is on stores ${ours}, region ${target.regionId} on ${theirs}`;
+  const target = requireLeader(cluster, neighbour.regionId);
+  if (storeList(target) === sourceStores) return { source, target };
+  const message = `Cannot merge: region ${region} is on stores ${sourceStores}, region ${neighbour.regionId} on ${storeList(target)}`;
   throw new NokvError('NOKV_REFUSED', message, {
-    hint: `First bring them together: nokv regions replace-peer --region ${region}`,
+    hint: `First move them to the same stores: nokv regions replace-peer --region ${region}`,
   });
 }
 
-/** @throws NokvError NOKV_NOT_LEADER */
-function ledOf({ regionId, best }: SeenRegion): Led {
-  if (best.status.role === 'leader') return { ...best.status, node: best.node };
+function requireLeader(cluster: ClusterStatus, regionId: number): SeenReplica {
+  const leader = cluster.leader(regionId);
+  if (leader !== undefined) return leader;
   throw new NokvError('NOKV_NOT_LEADER', `Cannot merge: nobody leads region ${regionId}`, {
     retryable: true,
   });
 }
 
-const storesOf = ({ members }: RegionStatus): string =>
-  members
+/** The region's store ids as text, such as "1, 2, 3". */
+const storeList = ({ status }: SeenReplica): string =>
+  status.members
     .map(({ storeId }) => storeId)
     .sort((a, b) => a - b)
     .join(', ');
 
-/** Its stores must all know what comes into their logs: one of an older version would stop there. */
-async function order([source, target]: readonly [Led, Led], credentials: Asking): Promise<void> {
-  const { regionId, rangeVersion, node } = source;
-  const statuses = await askCluster([node], credentials);
-  const asking = source.members.map(async ({ storeId }) => {
-    const [address] = [...statuses].find(([, status]) => status?.storeId === storeId) ?? [];
+/**
+ * Probes every store of the regions, and then sends the merge to the source's leader. The probe is a merge without a target, which
+ * does nothing. A store that is too old for merges rejects it; such a store would halt at the first merge entry in its Raft log.
+ */
+async function submitMerge(
+  session: AdminSession,
+  cluster: ClusterStatus,
+  { source, target }: MergePair,
+): Promise<void> {
+  const { regionId, rangeVersion, members } = source.status;
+  const probes = members.map(async ({ storeId }) => {
     try {
-      if (address === undefined) throw new Error('it is silent');
-      const call = { kind: 'merge', into: 0 } as const;
-      await askNode(address, credentials, { call, regionId });
+      const store = cluster.store(storeId);
+      if (store === undefined) throw new Error('it does not answer');
+      await session.command(store.address, { kind: 'merge', into: 0 }, { regionId });
     } catch (cause) {
       throw new NokvError('NOKV_IO', `Cannot merge: store ${storeId} does not take part`, {
         cause,
-        hint: 'Each node that has the regions must run, in a version that knows merges',
+        hint: 'All stores of both regions must run a version that supports merges',
       });
     }
   });
-  await Promise.all(asking);
-  const call = { kind: 'merge', into: target.regionId } as const;
-  await askNode(node, credentials, { call, regionId, rangeVersion });
+  await Promise.all(probes);
+  const call = { kind: 'merge', into: target.status.regionId } as const;
+  await session.command(source.node, call, { regionId, rangeVersion });
 }

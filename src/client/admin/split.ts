@@ -1,143 +1,93 @@
-/** Makes two of a region: `nokv regions split`, and a store whose region has grown. */
+/**
+ * A manual split, for `nokv regions split`. The operation gets a region id from PD through the leader, creates an uninitialized peer
+ * of the new region on each store of the old one, and sends the split with those peer ids to the leader.
+ */
 import { compareArrays } from '../../base/bytes.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import type { JoinCall, NodeStatus, RegionStatus, SplitCall } from '../../rpc/messages/calls.js';
-import { askCluster, askFor, askNode, type Asking, whileRegionsChange } from './ask-node.js';
-import type { Statuses } from './cluster-status.js';
+import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
+import type { ClusterStatus } from './cluster-status.js';
 
-export interface SplitRegion {
-  /** The one that keeps what lies below the key. */
+export interface SplitResult {
+  /** The old region, which keeps the keys below the split key. */
   readonly region: number;
   readonly newRegion: number;
 }
 
 const FIRST_KEY = new Uint8Array(0);
-const WAIT_MS = 10_000;
-const PAUSE_MS = 50;
+const TIMEOUT_MS = 10_000;
+const POLL_MS = 50;
+/** After one of these errors, the leader has certainly not proposed the split. */
+const REFUSALS = ['NOKV_EPOCH', 'NOKV_BUSY', 'NOKV_INVALID', 'NOKV_NOT_LEADER'] as const;
 
-/** @throws as askCluster; NokvError NOKV_INVALID, NOKV_TIMEOUT when the new region has no leader in time */
-export async function splitRegion(
-  addresses: readonly string[],
-  credentials: Asking,
-  key: Uint8Array,
-): Promise<SplitRegion> {
-  const { clock } = credentials.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + WAIT_MS;
-  const split = await whileRegionsChange(clock, endMs, async () =>
-    beginSplit(await askCluster(addresses, credentials), credentials, key),
-  );
-  for (;;) {
-    const statuses = await askCluster(addresses, credentials);
-    const isLed = [...statuses.values()].some((status) =>
-      status?.regions.some(
-        ({ regionId, role }) => regionId === split.newRegion && role === 'leader',
-      ),
-    );
-    if (isLed) return split;
-    if (clock.monotonicMs() > endMs) {
+/**
+ * Resolves when the new region has a leader. A split whose response is lost is not sent again.
+ * @throws NokvError NOKV_INVALID if a region starts at the key, NOKV_IO if a store of the region is down, NOKV_TIMEOUT
+ */
+export async function splitRegion(session: AdminSession, key: Uint8Array): Promise<SplitResult> {
+  const pause = session.poll(TIMEOUT_MS, POLL_MS);
+  const split = await retryOnStaleRoute(pause, () => submitSplit(session, key));
+  while ((await session.clusterStatus()).leader(split.newRegion) === undefined) {
+    if (pause.isOver) {
       const message = 'Cannot say that the region is split: nobody leads the new one';
-      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Look with nokv regions' });
+      throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
     }
-    await clock.sleep(PAUSE_MS);
+    await pause.sleep();
   }
+  return split;
 }
 
-/** The leader has taken it. */
-async function beginSplit(
-  statuses: Statuses,
-  credentials: Asking,
-  key: Uint8Array,
-): Promise<SplitRegion> {
-  const [address, leader] = leaderAt(statuses, key);
-  const { regionId: region, rangeVersion, start } = leader;
+/** Resolves when the leader has accepted the split. */
+async function submitSplit(session: AdminSession, key: Uint8Array): Promise<SplitResult> {
+  const cluster = await session.clusterStatus();
+  const leader = cluster.leaderOfKey(key);
+  if (leader === undefined) {
+    throw new NokvError('NOKV_NOT_LEADER', 'Cannot split: nobody leads the region of the key', {
+      retryable: true,
+    });
+  }
+  const { regionId: region, rangeVersion, start, members } = leader.status;
   if (compareArrays(start ?? FIRST_KEY, key) === 0) {
     throw new NokvError('NOKV_INVALID', `Cannot split: region ${region} begins with the key`);
   }
-  const places = placesOf(statuses, leader);
-  const ids = { call: { kind: 'ids', count: 1 } } as const;
-  const { first: newRegion } = await askFor('numbers', address, credentials, ids);
-  // Behind this version of its range nobody splits the region any more, whatever becomes of us.
-  const from = { regionId: region, rangeVersion };
-  const drawn = await Promise.allSettled(
-    places.map((place) => drawPeer(place, newRegion, from, credentials)),
+  const stores = members.map(({ storeId }) => requireStore(cluster, storeId));
+  const { first: regionId } = await session.call('numbers', leader.node, { kind: 'ids', count: 1 });
+  // The new peers are tied to this epoch of the parent. Once the parent has another epoch, this split can no longer apply, and the
+  // stores destroy the unused peers even if this process has died.
+  const parent = { regionId: region, rangeVersion };
+  const joins = await Promise.allSettled(
+    stores.map(async ({ address, status: { clusterId, storeId } }) => {
+      const peerId = await session.createPeer(address, { clusterId, from: parent }, { regionId });
+      return { address, storeId, peerId };
+    }),
   );
-  const peers = drawn.flatMap((end) => (end.status === 'fulfilled' ? [end.value] : []));
-  const failure = drawn.find((end) => end.status === 'rejected');
+  const created = joins.flatMap((join) => (join.status === 'fulfilled' ? [join.value] : []));
+  const failedJoin = joins.find((join) => join.status === 'rejected');
   try {
-    if (failure !== undefined) throw failure.reason;
-    const call = { kind: 'split', key, regionId: newRegion, peers } as const;
-    await askNode(address, credentials, { call, ...from });
+    if (failedJoin !== undefined) throw failedJoin.reason;
+    const peers = created.map(({ storeId, peerId }) => ({ storeId, peerId }));
+    await session.command(leader.node, { kind: 'split', key, regionId, peers }, parent);
   } catch (error) {
-    // Without an answer it may be done.
-    if (failure !== undefined || isRefusal(error)) {
-      await forgetPeers(places, newRegion, peers, credentials);
+    // After a lost response the split may still apply, so the peers must stay. The cleanup is best effort: a store that misses it
+    // finds the unused peer by itself a minute later.
+    if (failedJoin !== undefined || REFUSALS.some((code) => hasCode(error, code))) {
+      await Promise.allSettled(
+        created.map(({ address, peerId }) =>
+          session.command(address, { kind: 'forget', peerId }, { regionId }),
+        ),
+      );
     }
     throw error;
   }
-  return { region, newRegion };
+  return { region, newRegion: regionId };
 }
 
-const isRefusal = (error: unknown): boolean => REFUSALS.some((code) => hasCode(error, code));
-
-/** What a leader says of a split that it does not take, and who does not lead. */
-const REFUSALS = ['NOKV_EPOCH', 'NOKV_BUSY', 'NOKV_INVALID', 'NOKV_NOT_LEADER'] as const;
-
-function leaderAt(statuses: Statuses, key: Uint8Array): [string, RegionStatus] {
-  for (const [address, status] of statuses) {
-    const found = status?.regions.find(
-      ({ role, start, end }) =>
-        role === 'leader' &&
-        (start === undefined || compareArrays(start, key) <= 0) &&
-        (end === undefined || compareArrays(key, end) < 0),
-    );
-    if (found !== undefined) return [address, found];
-  }
-  throw new NokvError('NOKV_NOT_LEADER', 'Cannot split: nobody leads the region of the key', {
-    retryable: true,
+function requireStore(
+  cluster: ClusterStatus,
+  storeId: number,
+): NonNullable<ReturnType<ClusterStatus['store']>> {
+  const store = cluster.store(storeId);
+  if (store !== undefined) return store;
+  throw new NokvError('NOKV_IO', `Cannot split: store ${storeId} does not answer`, {
+    hint: 'All stores of the region must run: start this one, or remove its replica',
   });
-}
-
-interface Place {
-  readonly address: string;
-  readonly status: NodeStatus;
-}
-
-/** Of the stores of all members. @throws NokvError NOKV_IO when one does not answer */
-function placesOf(statuses: Statuses, { members }: RegionStatus): readonly Place[] {
-  return members.map(({ storeId }) => {
-    const [address, status] = [...statuses].find(([, one]) => one?.storeId === storeId) ?? [];
-    if (address !== undefined && status !== undefined) return { address, status };
-    throw new NokvError('NOKV_IO', `Cannot split: store ${storeId} does not answer`, {
-      hint: 'All nodes that have the region must run: start it, or remove it from the members',
-    });
-  });
-}
-
-/** The store draws the id of its new replica, which waits from then on. */
-async function drawPeer(
-  { address, status: { clusterId, storeId } }: Place,
-  newRegion: number,
-  from: JoinCall['from'],
-  credentials: Asking,
-): Promise<SplitCall['peers'][number]> {
-  const call = { kind: 'join', clusterId, from } as const;
-  const { regions } = await askNode(address, credentials, { call, regionId: newRegion });
-  const peerId = regions.find(({ regionId }) => regionId === newRegion)?.peerId ?? 0;
-  return { storeId, peerId };
-}
-
-/** The new region is not born. A store that does not hear it finds out a minute later. */
-async function forgetPeers(
-  places: readonly Place[],
-  newRegion: number,
-  peers: SplitCall['peers'],
-  credentials: Asking,
-): Promise<void> {
-  const telling = peers.map(async ({ storeId, peerId }) => {
-    const place = places.find(({ status }) => status.storeId === storeId) as Place;
-    const call = { kind: 'forget', peerId } as const;
-    await askNode(place.address, credentials, { call, regionId: newRegion });
-  });
-  await Promise.allSettled(telling);
 }

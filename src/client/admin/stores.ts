@@ -1,90 +1,92 @@
-/** Asks the control plane about stores, or to empty one: by a store, or by any of its own members. */
+/** Requests to PD about stores: list, drain and remove. They can be sent to a PD member, or to any store, which relays them. */
 import { hasCode, NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import { PD_REGION } from '../../rpc/pd-region.js';
+import type { ControlPlaneMember } from '../../base/survey.js';
 import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
-import { askCluster, askFor, type Asking } from './ask-node.js';
+import { MEMBERS_VIEW, PD_REGION } from '../../rpc/pd-region.js';
+import type { AdminSession } from './admin-session.js';
 
-/** An election may be under way. */
-const WAIT_MS = 10_000;
-const PAUSE_MS = 200;
-const DRAIN_PAUSE_MS = 500;
+/** How long a request waits for PD to elect a leader. */
+const ELECTION_TIMEOUT_MS = 10_000;
+const ELECTION_POLL_MS = 200;
+const DRAIN_POLL_MS = 500;
 
-/** How are they, and what is under way? */
-export const LOOK: StoresCall = { kind: 'stores', step: 'look', storeId: 0 };
+/** Lists the stores and the running operators, and changes nothing. */
+export const LIST_STORES: StoresCall = { kind: 'stores', step: 'look', storeId: 0 };
 
-/** What a command asks of its cluster. @throws as askStores */
-export const storesOf = (place: ClusterPlace, call = LOOK): Promise<StoresReport> =>
-  askStores(nodesOf(place), credentialsOf(place), call);
-
-/** @throws NokvError as the control plane says it; what the last address failed with, when none answers */
-export async function askStores(
+/**
+ * Tries each address until PD's leader answers. Repeating a request is harmless, because each one sets a store to a given state.
+ * @throws PD's refusal; the last failure if no address answers within `waitMs`
+ */
+export async function callPd(
+  session: AdminSession,
   addresses: readonly string[],
-  asking: Asking,
   call: StoresCall,
-  waitMs = WAIT_MS,
+  waitMs = ELECTION_TIMEOUT_MS,
 ): Promise<StoresReport> {
-  const { clock } = asking.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + waitMs;
-  let known = addresses;
-  for (;;) {
-    let reason: unknown;
-    for (const address of known) {
+  const pause = session.poll(waitMs, ELECTION_POLL_MS);
+  for (let candidates = addresses; ;) {
+    let failure: unknown;
+    for (const address of candidates) {
       try {
-        return await askFor('stores', address, asking, { call });
+        return await session.call('stores', address, call);
       } catch (error) {
         if (!(error instanceof NokvError)) throw error;
         if (!error.retryable && !hasCode(error, 'NOKV_IO')) throw error;
-        reason = error;
+        failure = error;
       }
     }
-    // A member that does not lead knows the others.
-    if (hasCode(reason, 'NOKV_NOT_LEADER')) {
-      known = [...(await askCluster(addresses, asking, PD_REGION)).keys()];
+    // A PD follower does not relay the request, but it knows the other members.
+    if (hasCode(failure, 'NOKV_NOT_LEADER')) {
+      candidates = [...(await session.clusterStatus(PD_REGION, addresses)).nodes.keys()];
     }
-    if (clock.monotonicMs() > endMs) throw reason;
-    await clock.sleep(PAUSE_MS);
+    if (pause.isOver) throw failure;
+    await pause.sleep();
   }
+}
+
+/** Lists PD's members through one node. @throws NokvError NOKV_INVALID if the cluster has no PD; as `AdminSession.call` */
+export async function pdMembers(
+  session: AdminSession,
+  relay: string,
+): Promise<readonly ControlPlaneMember[]> {
+  const { json } = await session.call('view', relay, { kind: 'view', name: MEMBERS_VIEW });
+  return JSON.parse(json) as ControlPlaneMember[];
 }
 
 export interface DrainWait {
   readonly storeId: number;
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** Hears how many replicas are left. */
+  /** Called after each poll with the number of replicas that are left. */
   readonly onProgress: (replicas: number) => void;
 }
 
-/** Until the store has nothing any more. @throws as askStores; NokvError NOKV_TIMEOUT; the reason of `signal` */
-export async function untilDrained(
-  place: ClusterPlace,
+/** Polls PD until the store holds no replica. @throws NokvError NOKV_TIMEOUT; the reason of `signal`; as `callPd` */
+export async function waitUntilDrained(
+  session: AdminSession,
   { storeId, waitMs, signal, onProgress }: DrainWait,
 ): Promise<ReportedStore> {
-  const { clock } = createNodeEnv();
-  const endMs = clock.monotonicMs() + waitMs;
+  const pause = session.poll(waitMs, DRAIN_POLL_MS);
   for (;;) {
     signal.throwIfAborted();
-    const report = await storesOf(place);
-    const store = report.stores.find((one) => one.storeId === storeId);
-    if (store === undefined || store.replicas === 0) return store ?? gone(storeId);
+    const { stores, operators } = await callPd(session, session.addresses, LIST_STORES);
+    const store = stores.find((one) => one.storeId === storeId) ?? removedStore(storeId);
+    if (store.replicas === 0) return store;
     onProgress(store.replicas);
-    if (clock.monotonicMs() > endMs) {
-      const refused = report.operators.find(
-        (one) => one.state === 'refused' && one.from === storeId,
-      );
+    if (pause.isOver) {
+      const refused = operators.find((one) => one.state === 'refused' && one.from === storeId);
       const why = refused === undefined ? '' : `: ${refused.reason}`;
       const left = store.replicas === 1 ? '1 replica' : `${store.replicas} replicas`;
       throw new NokvError('NOKV_TIMEOUT', `Store ${storeId} still has ${left}${why}`, {
-        hint: 'It goes on without you: see nokv pd operators',
+        hint: 'The drain continues in the background: see nokv pd operators',
       });
     }
-    await clock.sleep(DRAIN_PAUSE_MS);
+    await pause.sleep();
   }
 }
 
-/** Somebody has removed it meanwhile. */
-const gone = (storeId: number): ReportedStore => ({
+/** Stands in for a store that another command has removed from PD during the wait. */
+const removedStore = (storeId: number): ReportedStore => ({
   storeId,
   address: '',
   host: '',

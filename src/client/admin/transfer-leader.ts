@@ -1,45 +1,63 @@
-/** `nokv regions transfer-leader`: asks the leader to make way for another store, and waits until that one leads. */
+/** Operations on the leadership of a region: waiting for a leader, and transferring the leadership to another store. */
 import { NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
-import type { NodeStatus } from '../../rpc/messages/calls.js';
-import { askCluster, askNode, type Asking } from './ask-node.js';
-import { mustExist } from './cluster-status.js';
+import type { RegionStatus } from '../../rpc/messages/calls.js';
+import type { AdminSession } from './admin-session.js';
 
-const WAIT_MS = 5000;
-const PAUSE_MS = 100;
+const ELECTION_POLL_MS = 200;
+const TRANSFER_TIMEOUT_MS = 5000;
+const TRANSFER_POLL_MS = 100;
 
-/**
- * Returns the store that led before.
- * @throws as askCluster; NokvError NOKV_INVALID for no member, NOKV_TIMEOUT when it does not lead in time
- */
-export async function moveLeader(
-  addresses: readonly string[],
-  credentials: Asking,
+export interface LeaderWait {
+  /** How long to wait for an election. Default: not at all. */
+  readonly waitMs?: number;
+  /** Accepts a leader that no quorum has confirmed. */
+  readonly isUnconfirmed?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns the region as its leader reports it, or undefined if no leader is found in time. @throws the reason of `signal` */
+export async function waitForLeader(
+  session: AdminSession,
   regionId: number,
-  storeId: number,
-): Promise<number> {
-  const { clock } = credentials.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + WAIT_MS;
-  let before = 0;
+  { waitMs = 0, isUnconfirmed = false, signal }: LeaderWait,
+): Promise<RegionStatus | undefined> {
+  const pause = session.poll(waitMs, ELECTION_POLL_MS);
   for (;;) {
-    const statuses = await askCluster(addresses, credentials);
-    mustExist(statuses, regionId);
-    const leader = [...statuses].find(([, status]) => leads(status, regionId));
-    const led = leader?.[1]?.storeId ?? 0;
-    if (before === 0) before = led;
-    if (led === storeId) return before;
-    if (clock.monotonicMs() > endMs) {
-      throw new NokvError('NOKV_TIMEOUT', `Cannot move the lead: store ${storeId} does not lead`, {
-        hint: 'Look at it with nokv regions: it may be silent, or far behind',
-      });
-    }
-    if (leader !== undefined) {
-      await askNode(leader[0], credentials, { call: { kind: 'lead', storeId }, regionId });
-    }
-    await clock.sleep(PAUSE_MS);
+    signal?.throwIfAborted();
+    const cluster = await session.clusterStatus(regionId);
+    const leader = isUnconfirmed
+      ? cluster.leader(regionId)
+      : await session.confirmLeader(cluster, regionId);
+    if (leader !== undefined || pause.isOver) return leader?.status;
+    await pause.sleep();
   }
 }
 
-function leads(status: NodeStatus | undefined, regionId: number): boolean {
-  return status?.regions.some((one) => one.regionId === regionId && one.role === 'leader') === true;
+/**
+ * Sends the transfer to the current leader until `storeId` leads. Repeating it is harmless, because it names its target. Returns the
+ * store that led before. @throws NokvError NOKV_INVALID if the store is no voter of the region, NOKV_NOT_FOUND, NOKV_TIMEOUT
+ */
+export async function transferLeader(
+  session: AdminSession,
+  regionId: number,
+  storeId: number,
+): Promise<number> {
+  const pause = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);
+  let firstLeader: number | undefined;
+  for (;;) {
+    const cluster = await session.clusterStatus();
+    cluster.checkRegionExists(regionId);
+    const leader = cluster.leader(regionId);
+    firstLeader ??= leader?.storeId;
+    if (leader?.storeId === storeId) return firstLeader ?? storeId;
+    if (pause.isOver) {
+      throw new NokvError('NOKV_TIMEOUT', `Cannot move the lead: store ${storeId} does not lead`, {
+        hint: 'Check the store with nokv regions: it may be down, or far behind',
+      });
+    }
+    if (leader !== undefined) {
+      await session.command(leader.node, { kind: 'lead', storeId }, { regionId });
+    }
+    await pause.sleep();
+  }
 }

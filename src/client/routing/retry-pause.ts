@@ -11,14 +11,31 @@ export class RetryPause {
   readonly #env: RetryEnv;
   readonly #name: string;
   readonly #endMs: number;
+  readonly #waitMsMax: number;
   #waitMs: number;
 
-  /** `name`: the call, as errors name it. `endMs`: its deadline, by the monotonic clock. */
-  constructor(env: RetryEnv, name: string, endMs: number) {
+  /**
+   * `name` is the call as errors name it, and `endMs` its deadline on the monotonic clock. The pauses back off exponentially, unless
+   * `intervalMs` gives them a fixed length.
+   */
+  constructor(env: RetryEnv, name: string, endMs: number, intervalMs?: number) {
     this.#env = env;
     this.#name = name;
     this.#endMs = endMs;
-    this.#waitMs = WAIT_MS_MIN;
+    this.#waitMsMax = intervalMs ?? WAIT_MS_MAX;
+    this.#waitMs = intervalMs ?? WAIT_MS_MIN;
+  }
+
+  /** True once the deadline has passed. A loop that reports its own timeout error uses this and `sleep`. */
+  get isOver(): boolean {
+    return this.#env.clock.monotonicMs() >= this.#endMs;
+  }
+
+  /** Pauses without checking the deadline. */
+  sleep(): Promise<void> {
+    const waitMs = this.#waitMs;
+    this.#waitMs = Math.min(2 * waitMs, this.#waitMsMax);
+    return this.#env.clock.sleep(waitMs);
   }
 
   /**
@@ -26,17 +43,14 @@ export class RetryPause {
    * @throws TimeoutError with outcome `none`; a caller that has sent a write adds its own doubt
    */
   mustHaveTime(cause: Error): void {
-    const { clock, simulation } = this.#env;
-    const isOver = clock.monotonicMs() >= this.#endMs;
-    if (!isOver && simulation?.buggify('deadline at retry') !== true) return;
+    if (!this.isOver && this.#env.simulation?.buggify('deadline at retry') !== true) return;
     const message = `Cannot ${this.#name} in time: ${cause.message}`;
     throw new TimeoutError(message, { outcome: 'none', cause });
   }
 
   /** Waits twice as long as the last time. @throws (rejects) as `mustHaveTime` */
   async wait(cause: Error): Promise<void> {
-    await this.#env.clock.sleep(this.#waitMs);
-    this.#waitMs = Math.min(2 * this.#waitMs, WAIT_MS_MAX);
+    await this.sleep();
     this.mustHaveTime(cause);
   }
 }

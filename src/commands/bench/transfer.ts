@@ -15,9 +15,9 @@ import {
   MeasuringCommand,
   readText,
 } from '../../cli/command/measuring-command.js';
-import { askCluster } from '../../client/admin/ask-node.js';
+import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { reportRegions } from '../../tools/diagnose/region-report.js';
-import { connectTo, credentialsOf, nodesOf } from '../../client/connect-to.js';
+import { connectTo } from '../../client/connect-to.js';
 import { loadOptions } from '../../api/open-workdir.js';
 
 const RUN = 'RUN';
@@ -129,7 +129,7 @@ export default class BenchTransfer extends MeasuringCommand<typeof BenchTransfer
     const { flags } = this;
     return {
       connect: () => connectTo(flags),
-      regions: async () => reportRegions(await askCluster(nodesOf(flags), credentialsOf(flags))),
+      regions: async () => reportRegions(await ClusterAdmin.fromFlags(flags).statuses()),
     };
   }
 }

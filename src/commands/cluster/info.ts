@@ -13,12 +13,11 @@ export default class ClusterInfo extends InspectingCommand<typeof ClusterInfo> {
   static override flags = clusterFlags;
 
   override async run(): Promise<object> {
-    const [{ readSettings }, { credentialsOf, nodesOf }, { identityText }] = await Promise.all([
-      import('../../client/admin/cluster-settings.js'),
-      import('../../client/connect-to.js'),
+    const [{ ClusterAdmin }, { identityText }] = await Promise.all([
+      import('../../client/admin/cluster-admin.js'),
       import('../../rpc/messages/cluster-record.js'),
     ]);
-    const settings = await readSettings(nodesOf(this.flags), credentialsOf(this.flags));
+    const settings = await ClusterAdmin.fromFlags(this.flags).settings();
     const { name, record, nodes, pdProblem } = settings;
     const identity = record.identity === 0 ? null : identityText(record.identity);
     await this.text(`cluster id  ${name}`);

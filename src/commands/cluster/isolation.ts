@@ -20,15 +20,12 @@ export default class ClusterIsolation extends InspectingCommand<typeof ClusterIs
   static override flags = clusterFlags;
 
   override async run(): Promise<{ isolation: string }> {
-    const [{ readSettings, setIsolation }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/cluster-settings.js'),
-      import('../../client/connect-to.js'),
-    ]);
-    const [addresses, credentials] = [nodesOf(this.flags), credentialsOf(this.flags)];
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const admin = ClusterAdmin.fromFlags(this.flags);
     const { level } = this.args;
     const { record } = await (level === 'serializable' || level === 'snapshot'
-      ? setIsolation(addresses, credentials, level)
-      : readSettings(addresses, credentials));
+      ? admin.setIsolation(level)
+      : admin.settings());
     await this.text(`the default isolation is ${record.isolation}`);
     return { isolation: record.isolation };
   }

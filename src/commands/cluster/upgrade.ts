@@ -13,11 +13,8 @@ export default class ClusterUpgrade extends InspectingCommand<typeof ClusterUpgr
   static override flags = clusterFlags;
 
   override async run(): Promise<{ version: number; changed: boolean }> {
-    const [{ raiseVersion }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/cluster-settings.js'),
-      import('../../client/connect-to.js'),
-    ]);
-    const { before, after } = await raiseVersion(nodesOf(this.flags), credentialsOf(this.flags));
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { before, after } = await ClusterAdmin.fromFlags(this.flags).raiseVersion();
     const { version } = after.record;
     const changed = version !== before.record.version;
     await this.text(`the cluster version is ${changed ? 'now' : 'already'} ${version}`);

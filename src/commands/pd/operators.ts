@@ -16,8 +16,8 @@ export default class PdOperators extends InspectingCommand<typeof PdOperators> {
   static override flags = clusterFlags;
 
   override async run(): Promise<{ operators: readonly object[] }> {
-    const { storesOf } = await import('../../client/admin/stores.js');
-    const { operators } = await storesOf(this.flags);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { operators } = await ClusterAdmin.fromFlags(this.flags).stores();
     if (operators.length === 0) await this.text('nothing to do');
     else {
       await this.table(

@@ -22,8 +22,8 @@ export default class RegionsAddPeer extends InspectingCommand<typeof RegionsAddP
   };
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/conf-change.js');
-    const changed = await changeMembers(this.flags, true);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const changed = await ClusterAdmin.fromFlags(this.flags).addPeer(this.flags);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;
   }

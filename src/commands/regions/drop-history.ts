@@ -17,12 +17,9 @@ export default class RegionsDropHistory extends InspectingCommand<typeof Regions
   };
 
   override async run(): Promise<{ region: number; changed: boolean }> {
-    const [{ dropHistory }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/drop-history.js'),
-      import('../../client/connect-to.js'),
-    ]);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { region } = this.flags;
-    const changed = await dropHistory(nodesOf(this.flags), credentialsOf(this.flags), region);
+    const changed = await ClusterAdmin.fromFlags(this.flags).dropHistory(region);
     await this.text(`region ${region} keeps no old versions${changed ? ' any more' : ''}`);
     return { region, changed };
   }

@@ -29,14 +29,8 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
   };
 
   override async run(): Promise<{ region: number; into: number }> {
-    const [{ mergeRegions }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/merge.js'),
-      import('../../client/connect-to.js'),
-    ]);
-    const asking = credentialsOf(this.flags);
-    const merged = await mergeRegions(
-      nodesOf(this.flags),
-      asking,
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const merged = await ClusterAdmin.fromFlags(this.flags).merge(
       this.args.region,
       this.flags.into,
     );

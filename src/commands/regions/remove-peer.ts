@@ -13,8 +13,8 @@ export default class RegionsRemovePeer extends InspectingCommand<typeof RegionsR
   static override flags = confChangeFlags;
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/conf-change.js');
-    const changed = await changeMembers(this.flags, false);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const changed = await ClusterAdmin.fromFlags(this.flags).removePeer(this.flags);
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return changed;
   }

@@ -29,9 +29,13 @@ export default class RegionsReplacePeer extends InspectingCommand<typeof Regions
   };
 
   override async run(): Promise<object> {
-    const { changeMembers } = await import('../../client/admin/conf-change.js');
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: replaces, 'new-store': store } = this.flags;
-    const changed = await changeMembers({ ...this.flags, store, replaces }, true);
+    const changed = await ClusterAdmin.fromFlags(this.flags).addPeer({
+      ...this.flags,
+      store,
+      replaces,
+    });
     await this.text(`members of region ${changed.region}: stores ${changed.voters.join(', ')}`);
     return { ...changed, replaced: replaces };
   }

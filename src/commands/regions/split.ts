@@ -18,16 +18,9 @@ export default class RegionsSplit extends InspectingCommand<typeof RegionsSplit>
   static override flags = { 'key-format': keyFormatFlag(), ...clusterFlags };
 
   override async run(): Promise<{ region: number; new_region: number }> {
-    const [{ splitRegion }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/split.js'),
-      import('../../client/connect-to.js'),
-    ]);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const key = parseKey(this.args.key, this.flags['key-format']);
-    const { region, newRegion } = await splitRegion(
-      nodesOf(this.flags),
-      credentialsOf(this.flags),
-      key,
-    );
+    const { region, newRegion } = await ClusterAdmin.fromFlags(this.flags).split(key);
     await this.text(`region ${newRegion} begins there, region ${region} ends`);
     return { region, new_region: newRegion };
   }

@@ -23,12 +23,9 @@ export default class RegionsTransferLeader extends InspectingCommand<typeof Regi
   };
 
   override async run(): Promise<{ region: number; from: number; to: number }> {
-    const [{ moveLeader }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/transfer-leader.js'),
-      import('../../client/connect-to.js'),
-    ]);
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: to, region } = this.flags;
-    const from = await moveLeader(nodesOf(this.flags), credentialsOf(this.flags), region, to);
+    const from = await ClusterAdmin.fromFlags(this.flags).transferLeader(region, to);
     const said =
       from === to ? `store ${to} leads already` : `store ${to} leads, not ${from} any more`;
     await this.text(said);

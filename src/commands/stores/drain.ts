@@ -32,11 +32,12 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   };
 
   override async run(): Promise<object> {
-    const { storesOf, untilDrained } = await import('../../client/admin/stores.js');
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: storeId } = this.args;
     const { undo, wait: waitMs } = this.flags;
     const step = undo ? 'return' : 'drain';
-    const { stores } = await storesOf(this.flags, { kind: 'stores', step, storeId });
+    const admin = ClusterAdmin.fromFlags(this.flags);
+    const { stores } = await admin.stores({ kind: 'stores', step, storeId });
     const store = stores.find((one) => one.storeId === storeId);
     if (undo) await this.text(`store ${storeId} takes replicas again`);
     else if (waitMs === undefined) {
@@ -50,7 +51,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
       };
       const { signal } = this;
       const wait = { storeId, waitMs, signal, onProgress };
-      const drained = await untilDrained(this.flags, wait);
+      const drained = await admin.waitUntilDrained(wait);
       await this.text(`store ${storeId} is empty: stop its node`);
       return storeJson(drained);
     }

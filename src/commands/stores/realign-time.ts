@@ -15,11 +15,8 @@ export default class StoresRealignTime extends InspectingCommand<typeof StoresRe
   static override flags = clusterFlags;
 
   override async run(): Promise<{ offset_ms: number; added_ms: number }> {
-    const [{ realignTime }, { credentialsOf, nodesOf }] = await Promise.all([
-      import('../../client/admin/maintenance.js'),
-      import('../../client/connect-to.js'),
-    ]);
-    const { offsetMs, addedMs } = await realignTime(nodesOf(this.flags), credentialsOf(this.flags));
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { offsetMs, addedMs } = await ClusterAdmin.fromFlags(this.flags).realignTime();
     await this.text(
       addedMs === 0
         ? 'the cluster time agrees with the clocks: nothing changed'

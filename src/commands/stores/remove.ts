@@ -17,9 +17,9 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
   static override flags = clusterFlags;
 
   override async run(): Promise<{ removed: number }> {
-    const { storesOf } = await import('../../client/admin/stores.js');
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
     const { store: storeId } = this.args;
-    await storesOf(this.flags, { kind: 'stores', step: 'remove', storeId });
+    await ClusterAdmin.fromFlags(this.flags).stores({ kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);
     return { removed: storeId };
   }

@@ -1,49 +1,38 @@
 /**
- * A member with an empty workdir takes part in a control plane that is there: its disk was lost, or one member becomes three. The others
- * take it in as they do with the replicas of any region.
+ * Adds a PD member with an empty workdir to a running PD, to replace a lost disk or to grow from one member to three. PD's state is a
+ * region, so this is an ordinary configuration change.
  */
 import { NokvError } from '../../base/errors.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
-import type { RegionStatus } from '../../rpc/messages/calls.js';
-import { askCluster, type Asking } from '../../client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../client/admin/conf-change.js';
 import type { PdMember } from './member.js';
 
-const WAIT_MS = 30_000;
-const ELECTION_MS = 10_000;
-const PAUSE_MS = 200;
+const CHANGE_TIMEOUT_MS = 30_000;
+const ELECTION_TIMEOUT_MS = 10_000;
 
-/** `addresses`: of all members, by their numbers. @throws as changeMembersOf; NokvError NOKV_NOT_LEADER when none of the others leads */
+/**
+ * Does nothing if the member has joined before. `addresses` maps the id of every member to its address.
+ * @throws NokvError NOKV_NOT_LEADER if the other members have no leader; as `ClusterAdmin.addPeer`
+ */
 export async function joinPd(
   { store }: PdMember,
   member: number,
   addresses: ReadonlyMap<number, string>,
-  asking: Asking,
+  options: AdminOptions,
 ): Promise<void> {
-  // It has joined before.
   if ([...store.peers].some(({ row }) => row.state === 'live')) return;
   const others = [...addresses].filter(([id]) => id !== member).map(([, address]) => address);
-  const leader = await leaderOf(others, asking);
-  const own = { region: PD_REGION, store: pdStoreId(member), wait: WAIT_MS };
-  const isKnown = leader.members.some(({ storeId }) => storeId === own.store);
-  if (isKnown) await changeMembersOf(others, asking, own, false);
-  await changeMembersOf(others, asking, { ...own, addr: addresses.get(member) }, true);
-}
-
-/** An election may be under way. */
-async function leaderOf(others: readonly string[], asking: Asking): Promise<RegionStatus> {
-  const { clock } = asking.env ?? createNodeEnv();
-  const endMs = clock.monotonicMs() + ELECTION_MS;
-  for (;;) {
-    const statuses = await askCluster(others, asking, PD_REGION);
-    const [, leader] = (await findLeader(statuses, PD_REGION, asking)) ?? [];
-    if (leader !== undefined) return leader;
-    if (clock.monotonicMs() > endMs) break;
-    await clock.sleep(PAUSE_MS);
+  const admin = new ClusterAdmin(others, options);
+  const leader = await admin.leader(PD_REGION, { waitMs: ELECTION_TIMEOUT_MS });
+  if (leader === undefined) {
+    throw new NokvError('NOKV_NOT_LEADER', 'Cannot join: no member of the control plane leads', {
+      hint: 'Start the others first, or use --init for a new control plane',
+      retryable: true,
+    });
   }
-  throw new NokvError('NOKV_NOT_LEADER', 'Cannot join: no member of the control plane leads', {
-    hint: 'Start the others first, or use --init for a new control plane',
-    retryable: true,
-  });
+  const change = { region: PD_REGION, store: pdStoreId(member), wait: CHANGE_TIMEOUT_MS };
+  // After a lost disk, the configuration still lists the member's former peer.
+  if (leader.members.some(({ storeId }) => storeId === change.store))
+    await admin.removePeer(change);
+  await admin.addPeer({ ...change, addr: addresses.get(member) });
 }

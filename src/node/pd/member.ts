@@ -1,7 +1,9 @@
 /** A member of the control plane: a store with the one region that holds what it knows, and the port at which it is asked. */
 import type { ClientTls, Env, ListenAddress, SharedSecret, TlsMaterial } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { OpenOptions } from '../../engine/options.js';
+import type { StoreCaller } from '../../pd/operator-controller.js';
 import { pdRegion } from '../../pd/own-region.js';
 import { pdStoreId } from '../../rpc/pd-region.js';
 import { PdService } from '../../pd/pd-service.js';
@@ -12,7 +14,6 @@ import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
 import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
-import { storeCaller } from './store-caller.js';
 
 export interface PdMemberOptions {
   readonly workdir: string;
@@ -48,6 +49,8 @@ const ENGINE: OpenOptions = {
 };
 const RAFT_LOG = { segmentBytes: 8 * MIB, cacheBytes: 4 * MIB };
 const LIMITS = { keptBytes: MIB, keptBytesMax: 16 * MIB };
+/** PD waits this long for a busy store, because a request that times out may still be executed. */
+const STORE_TIMEOUT_MS = 10_000;
 
 export interface PdMember extends ClusterNode {
   readonly service: PdService;
@@ -97,11 +100,15 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
       },
       transport,
     );
-    const own = { sharedSecret: secret, ...(peerTls === undefined ? {} : { tls: peerTls }) };
     const { schedule: wanted } = options;
     const scheduling = wanted && {
       options: { ...DEFAULT_SCHEDULE, ...wanted },
-      caller: storeCaller({ env, ...own, records: pinnedTo(opened.cluster) }),
+      caller: storeCaller({
+        env,
+        sharedSecret: secret,
+        tls: peerTls,
+        records: pinnedTo(opened.cluster),
+      }),
     };
     const { servesWithoutReports } = options;
     service = new PdService(env, opened, { scheduling, servesWithoutReports });
@@ -114,4 +121,18 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     await opened?.close().catch(() => undefined);
     throw error;
   }
+}
+
+/** PD moves regions with the same admin commands as an operator, using the member's own credentials. */
+function storeCaller(options: AdminOptions): StoreCaller {
+  const admin = new ClusterAdmin([], options);
+  return {
+    ask: async (address, call, regionId) =>
+      (await admin.call('status', address, call, { regionId, timeoutMs: STORE_TIMEOUT_MS })).status,
+    createPeer: (address, regionId, clusterId) =>
+      admin.createPeer(address, regionId, clusterId, STORE_TIMEOUT_MS),
+    merge: async (addresses, regionId, into) => {
+      await new ClusterAdmin(addresses, options).merge(regionId, into);
+    },
+  };
 }

@@ -69,7 +69,11 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
         });
   try {
     if (options.isJoining) {
-      await joinPd(member, options.member, addresses, { env, ...credentialsOf(options, tls) });
+      await joinPd(member, options.member, addresses, {
+        env,
+        sharedSecret: secret,
+        tls: tls.peerTls,
+      });
     }
     // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
     const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
@@ -89,13 +93,6 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     await member.close();
     throw error;
   }
-}
-
-function credentialsOf({ secret }: ServePdOptions, { peerTls }: ReturnType<typeof tlsOf>) {
-  return {
-    ...(secret === undefined ? {} : { secret }),
-    ...(peerTls === undefined ? {} : { tls: peerTls }),
-  };
 }
 
 function sourceOf(member: PdMember, link: PdLink | undefined): StatsSource {

@@ -1,12 +1,7 @@
 /** What an operator does to the product in a simulated cluster: by the code of `nokv regions` and `nokv regions verify`. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { askCluster, askNode, type Asking } from '../../client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../client/admin/conf-change.js';
-import { digestClusterOf } from '../../client/admin/digest-replicas.js';
-import { mergeRegions } from '../../client/admin/merge.js';
-import { moveLeader } from '../../client/admin/transfer-leader.js';
-import { splitRegion } from '../../client/admin/split.js';
+import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { SimMember, SimOperator } from '../program.js';
 import { Violation } from '../violation.js';
 
@@ -14,47 +9,44 @@ import { Violation } from '../violation.js';
 const CHANGE_MS = 10_000;
 
 export function operate(env: Env, addresses: readonly string[]): SimOperator {
-  const asking = { env };
+  const admin = new ClusterAdmin(addresses, { env });
   const members = async (region: number): Promise<readonly SimMember[]> => {
-    const statuses = await askCluster(addresses, asking);
-    const [, leader] = (await findLeader(statuses, region, asking)) ?? [];
+    const leader = await admin.leader(region);
     return (leader?.members ?? []).map(({ peerId, storeId, role }) => {
       return { peerId, storeId, isVoter: role === 'voter' };
     });
   };
-  const change = (what: { region: number; store: number; addr?: string; replaces?: number }) =>
-    changeMembersOf(addresses, asking, { wait: CHANGE_MS, ...what }, what.addr !== undefined);
   return {
     regions: async () => {
-      const statuses = [...(await askCluster(addresses, asking)).values()];
+      const statuses = [...(await admin.statuses()).values()];
       const all = statuses.flatMap((status) => status?.regions ?? []);
       const ids = all.filter(({ rangeVersion }) => rangeVersion > 0).map((one) => one.regionId);
       return [...new Set(ids)].sort((a, b) => a - b);
     },
     members,
     add: async (region, store, addr, replaces) => {
-      await change({ region, store, addr, ...(replaces === undefined ? {} : { replaces }) });
-      await mustHaveCopy(addr, region, asking);
+      await admin.addPeer({ region, store, addr, replaces, wait: CHANGE_MS });
+      await mustHaveCopy(addr, region, admin);
       return members(region);
     },
     remove: async (region, store) => {
-      await change({ region, store });
+      await admin.removePeer({ region, store, wait: CHANGE_MS });
       return members(region);
     },
     split: async (key) => {
-      await splitRegion(addresses, asking, Buffer.from(key));
+      await admin.split(Buffer.from(key));
     },
     merge: async (region) => {
-      await mergeRegions(addresses, asking, region);
+      await admin.merge(region);
     },
-    lead: (region, storeId) => moveLeader(addresses, asking, region, storeId),
-    compare: () => compareReplicas(addresses, asking),
+    lead: (region, storeId) => admin.transferLeader(region, storeId),
+    compare: () => compareReplicas(admin),
   };
 }
 
 /** A store that was added holds the rows; it may be down by now. @throws Violation */
-async function mustHaveCopy(address: string, region: number, asking: Asking): Promise<void> {
-  const status = await askNode(address, asking).catch(() => undefined);
+async function mustHaveCopy(address: string, region: number, admin: ClusterAdmin): Promise<void> {
+  const status = await admin.nodeStatus(address).catch(() => undefined);
   const isThere = status?.regions.some(
     ({ regionId, applied }) => regionId === region && applied > 0,
   );
@@ -63,10 +55,8 @@ async function mustHaveCopy(address: string, region: number, asking: Asking): Pr
 }
 
 /** As `nokv regions verify`. */
-async function compareReplicas(addresses: readonly string[], asking: Asking): Promise<string> {
-  const { signal } = new AbortController();
-  const digest = await digestClusterOf(addresses, asking, undefined, signal, () => undefined);
-  const { replicas } = digest;
+async function compareReplicas(admin: ClusterAdmin): Promise<string> {
+  const { replicas } = await admin.digest();
   const unread = replicas.find(({ problem }) => problem !== '');
   if (unread !== undefined) throw new NokvError('NOKV_TIMEOUT', unread.problem);
   const other = replicas.find(({ difference }) => difference !== undefined);
@@ -75,7 +65,7 @@ async function compareReplicas(addresses: readonly string[], asking: Asking): Pr
 
 /** Of transactions over several regions: what leaders still hold. */
 export async function findLocks(env: Env, addresses: readonly string[]): Promise<string> {
-  const statuses = [...(await askCluster(addresses, { env })).values()];
+  const statuses = [...(await new ClusterAdmin(addresses, { env }).statuses()).values()];
   const held = statuses.flatMap((status) =>
     (status?.regions ?? [])
       .filter(({ role, oldestLock }) => role === 'leader' && oldestLock > 0)

@@ -3,10 +3,9 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { ClusterSurvey, ControlPlaneMember } from '../../base/survey.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { MEMBERS_VIEW } from '../../rpc/pd-region.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
-import { askCluster, askFor, type Asking, askNode } from '../../client/admin/ask-node.js';
-import { askStores, LOOK } from '../../client/admin/stores.js';
+import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
+import { LIST_STORES } from '../../client/admin/stores.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
 /** Through how many nodes the control plane is asked: one of them may be cut off from it. */
@@ -14,7 +13,7 @@ const RELAYS = 2;
 
 export class ClusterSurveyor {
   readonly #env: Env;
-  readonly #asking: Asking;
+  readonly #options: AdminOptions;
   /** Those that answered last come first. */
   #addresses: readonly string[];
 
@@ -22,40 +21,39 @@ export class ClusterSurveyor {
   constructor(place: ClusterPlace, env: Env = createNodeEnv()) {
     this.#env = env;
     this.#addresses = nodesOf(place);
-    this.#asking = { env: this.#env, ...credentialsOf(place) };
+    this.#options = { env: this.#env, ...credentialsOf(place) };
   }
 
   /** @throws (rejects) as askCluster, when no node answers */
   async survey(): Promise<ClusterSurvey> {
-    const statuses = new Map(await askCluster(this.#addresses, this.#asking));
+    const admin = new ClusterAdmin(this.#addresses, this.#options);
+    const statuses = new Map(await admin.statuses());
     const answering = [...statuses.keys()].filter((address) => statuses.get(address) !== undefined);
     this.#addresses = [...new Set([...answering, ...this.#addresses])];
-    const [answer, members] = await Promise.all([this.#askControlPlane(), this.#askMembers()]);
+    const [answer, members] = await Promise.all([this.#pdReport(), this.#pdMembers(admin)]);
     // A store that shares no region with the others is known only to the control plane.
     const reported = answer instanceof Error ? [] : (answer?.stores ?? []);
     const others = reported.filter(({ address }) => !statuses.has(address));
     await Promise.all(
       others.map(async ({ address }) => {
-        statuses.set(address, await askNode(address, this.#asking).catch(() => undefined));
+        statuses.set(address, await admin.nodeStatus(address).catch(() => undefined));
       }),
     );
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
   }
 
-  /** Empty when nobody can tell. `#askControlPlane` reports a control plane that is down. */
-  #askMembers(): Promise<readonly ControlPlaneMember[]> {
-    const call = { kind: 'view', name: MEMBERS_VIEW } as const;
-    const answers = this.#addresses.slice(0, RELAYS).map(async (relay) => {
-      const { json } = await askFor('view', relay, this.#asking, { call });
-      return JSON.parse(json) as ControlPlaneMember[];
-    });
+  /** Empty when nobody can tell. `#pdReport` reports a control plane that is down. */
+  #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[]> {
+    const answers = this.#addresses.slice(0, RELAYS).map((relay) => admin.pdMembers(relay));
     return Promise.any(answers).catch(() => []);
   }
 
-  async #askControlPlane(): Promise<ControlPlaneAnswer> {
+  async #pdReport(): Promise<ControlPlaneAnswer> {
     const relays = this.#addresses.slice(0, RELAYS);
     try {
-      return await Promise.any(relays.map((relay) => askStores([relay], this.#asking, LOOK, 0)));
+      return await Promise.any(
+        relays.map((relay) => new ClusterAdmin([relay], this.#options).stores(LIST_STORES, 0)),
+      );
     } catch (all) {
       const error: unknown = (all as AggregateError).errors[0];
       if (!(error instanceof NokvError)) throw error;

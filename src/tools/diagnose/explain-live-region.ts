@@ -3,17 +3,17 @@ import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
 import { REGION_BYTES } from '../../raftstore/admin/split.js';
-import { askCluster } from '../../client/admin/ask-node.js';
-import { askStores, LOOK } from '../../client/admin/stores.js';
+import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
+import { LIST_STORES } from '../../client/admin/stores.js';
 import { type Explanation, explainRegion } from './explain-region.js';
 
 /** @throws (rejects) as askCluster; NokvError NOKV_NOT_FOUND */
 export async function askWhy(place: ClusterPlace, regionId: number): Promise<Explanation> {
   const env = createNodeEnv();
   const nodes = nodesOf(place);
-  const asking = { env, ...credentialsOf(place) };
-  const statuses = await askCluster(nodes, asking);
-  const { operators } = await askStores(nodes, asking, LOOK, 0).catch(() => ({ operators: [] }));
+  const admin = new ClusterAdmin(nodes, { env, ...credentialsOf(place) });
+  const statuses = await admin.statuses();
+  const { operators } = await admin.stores(LIST_STORES, 0).catch(() => ({ operators: [] }));
   const [nowMs, cluster] = [env.clock.nowMs(), nodes.join(',')];
   const asked = { regionId, cluster, nowMs, regionBytes: REGION_BYTES, operators };
   const explained = explainRegion(statuses, asked);

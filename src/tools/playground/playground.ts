@@ -26,7 +26,7 @@ import {
 } from '../../env/node-processes.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { isPdStore, PD_REGION, pdStoreId } from '../../rpc/pd-region.js';
-import { askNode } from '../../client/admin/ask-node.js';
+import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
 import {
   mustMatch,
@@ -338,13 +338,14 @@ export class Playground {
   /** By name; undefined for those that do not answer. */
   async statuses(): Promise<Statuses> {
     const { cluster_id: clusterId } = this.topology;
+    const admin = new ClusterAdmin([]);
     const asked = this.#known.map(async ({ name, address, storeId }) => {
       if (!this.#isRunning(name)) return [name, undefined] as const;
       // Another cluster may have the port.
-      const wanted = { clusterId, storeId };
+      const expected = { clusterId, storeId };
       // Of the control plane its own region: else it tells of those of the stores.
-      const question = { wanted, regionId: isPdStore(storeId) ? PD_REGION : 0 };
-      return [name, await askNode(address, {}, question).catch(() => undefined)] as const;
+      const options = { expected, regionId: isPdStore(storeId) ? PD_REGION : 0 };
+      return [name, await admin.nodeStatus(address, options).catch(() => undefined)] as const;
     });
     return new Map(await Promise.all(asked));
   }

@@ -9,7 +9,7 @@ import {
   type ReplicaDigest,
 } from '../../../src/client/admin/compare-replicas.js';
 import { digestText } from '../../../src/engine/digest/row-digest.js';
-import { sumOfFamilies } from '../../../src/api/digest-database.js';
+import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { ReadMoment } from '../../../src/rpc/messages/calls.js';
 import { IDS, StoreGroup } from '../../raftstore/store-group.js';

@@ -1,20 +1,17 @@
 import { describe, expect, it } from 'vitest';
 import { digestText } from '../../../src/engine/digest/row-digest.js';
 import type { Db } from '../../../src/engine/db.js';
-import {
-  digestDatabase,
-  type FamilyTotals,
-  sumOfFamilies,
-} from '../../../src/api/digest-database.js';
-import { type ClusterNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
+import { digestDatabase } from '../../../src/api/digest-database.js';
+import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
+import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
 import type { Answer, Call } from '../../../src/rpc/messages/calls.js';
 import { addressOf, IDS, StoreGroup } from '../../raftstore/store-group.js';
 
 const LONG = 'x'.repeat(30_000);
 
 /** `onDigest` comes before each call for a page. */
-function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): ClusterNodes {
-  const ask = async (node: string, call: Call): Promise<Answer | undefined> => {
+function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): DigestNodes {
+  const send = async (node: string, call: Call): Promise<Answer | undefined> => {
     if (call.kind === 'digest') await onDigest();
     const opened = group.stores.get(IDS.find((id) => addressOf(id) === node) ?? 0);
     if (opened === undefined) return undefined;
@@ -23,7 +20,7 @@ function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): ClusterNodes
     await group.until(() => answer !== undefined);
     return answer;
   };
-  return { reachable: IDS.map(addressOf), ask, askPatiently: ask };
+  return { reachable: IDS.map(addressOf), send };
 }
 
 async function started(seed: number): Promise<StoreGroup> {
@@ -37,7 +34,7 @@ const textOf = (families: FamilyTotals | undefined): string =>
   families === undefined ? '-' : digestText(sumOfFamilies(families));
 
 const compare = (group: StoreGroup, asOf?: number, onDigest = () => Promise.resolve()) =>
-  digestRegions(group.clock, nodesOf(group, onDigest), [1], asOf, () => undefined);
+  digestRegions(group.clock, nodesOf(group, onDigest), [1], { asOf });
 
 describe('digests of a cluster', () => {
   it('are those of the databases beneath, as of a moment before later writes', async () => {

@@ -7,11 +7,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import type { RegionStatus } from '../../../src/rpc/messages/calls.js';
 import { type ClusterNode, startNode } from '../../../src/node/store/node.js';
-import { askCluster, askNode } from '../../../src/client/admin/ask-node.js';
-import { changeMembersOf, findLeader } from '../../../src/client/admin/conf-change.js';
-import { digestClusterOf } from '../../../src/client/admin/digest-replicas.js';
-import { dropHistory } from '../../../src/client/admin/drop-history.js';
-import { moveLeader } from '../../../src/client/admin/transfer-leader.js';
+import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { freePort, freePorts } from '../../ports.js';
 
 const base = mkdtempSync(join(tmpdir(), 'nokv-several-'));
@@ -46,11 +42,13 @@ afterAll(async () => {
   rmSync(base, { recursive: true, force: true });
 });
 
-/** As its leader sees it. */
+const admin = (): ClusterAdmin => new ClusterAdmin(addresses);
+
+/** Waits for the region's leader, and returns its view of the region. */
 async function leaderOf(regionId: number): Promise<RegionStatus> {
   for (;;) {
-    const found = await findLeader(await askCluster(addresses), regionId, {});
-    if (found !== undefined) return found[1];
+    const found = await admin().leader(regionId);
+    if (found !== undefined) return found;
   }
 }
 
@@ -65,9 +63,9 @@ describe('a cluster with several regions', () => {
       [3, 1],
     ] as const) {
       await leaderOf(1);
-      await moveLeader(addresses, {}, 1, first);
+      await admin().transferLeader(1, first);
       await leaderOf(7);
-      await moveLeader(addresses, {}, 7, second);
+      await admin().transferLeader(7, second);
       expect((await leaderOf(1)).leaderStore).toBe(first);
       expect((await leaderOf(7)).leaderStore).toBe(second);
     }
@@ -75,14 +73,14 @@ describe('a cluster with several regions', () => {
 
   it('changes the members of the region that is meant', async () => {
     const change = { region: 7, store: 3, wait: 30_000 };
-    const { voters } = await changeMembersOf(addresses, {}, change, true);
+    const { voters } = await admin().addPeer(change);
     expect(voters).toEqual([1, 2, 3]);
-    await moveLeader(addresses, {}, 7, 1);
-    await changeMembersOf(addresses, {}, { ...change, store: 2 }, false);
+    await admin().transferLeader(7, 1);
+    await admin().removePeer({ ...change, store: 2 });
     expect(storesOf(await leaderOf(7))).toEqual([1, 3]);
     expect(storesOf(await leaderOf(1))).toEqual([1, 2, 3]);
     const exchange = { ...change, store: 2, replaces: 3 };
-    await changeMembersOf(addresses, {}, exchange, true);
+    await admin().addPeer(exchange);
     expect(storesOf(await leaderOf(7))).toEqual([1, 2]);
   });
 
@@ -100,9 +98,9 @@ describe('a cluster with several regions', () => {
     };
     nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
     const change = { region: 7, store: 4, addr: address, wait: 30_000 };
-    await changeMembersOf(addresses, {}, change, true);
+    await admin().addPeer(change);
     // The third one has no replica of that region.
-    const statuses = await askCluster(addresses.slice(2));
+    const statuses = await new ClusterAdmin(addresses.slice(2)).statuses();
     expect(statuses.get(address)?.storeId).toBe(4);
     expect([...statuses.values()].map((status) => status?.storeId)).toEqual([1, 2, 3, 4]);
   });
@@ -110,15 +108,14 @@ describe('a cluster with several regions', () => {
   it('compares its replicas, whatever a store waits for', async () => {
     // Drawn for a split that was never taken.
     const call = { kind: 'join', clusterId: 'c' } as const;
-    await askNode(addresses[0] ?? '', {}, { call, regionId: 99 });
-    const { signal } = new AbortController();
-    const { replicas } = await digestClusterOf(addresses, {}, undefined, signal, () => undefined);
+    await admin().call('status', addresses[0] ?? '', call, { regionId: 99 });
+    const { replicas } = await admin().digest();
     expect(new Set(replicas.map(({ region }) => region))).toEqual(new Set([1, 7]));
     expect(replicas.map(({ problem }) => problem).join('')).toBe('');
   });
 
   it('says which region has no history to drop', async () => {
     await leaderOf(7);
-    expect(await dropHistory(addresses, {}, 7)).toBe(false);
+    expect(await admin().dropHistory(7)).toBe(false);
   });
 });

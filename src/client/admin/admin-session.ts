@@ -1,0 +1,274 @@
+/**
+ * The RPCs of one administrative operation. A session uses the connection pool, routing table and retry pause of the key-value client.
+ * It differs from that client in two ways: it addresses individual nodes, and it never resends a request that changes something. Only
+ * the operation knows whether a request with an unknown outcome is safe to repeat.
+ */
+import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
+import { hasCode, NokvError } from '../../base/errors.js';
+import { sharedSecretOf } from '../../env/shared-secret.js';
+import { addressOf } from '../../rpc/address.js';
+import {
+  VERSION_OF_CLOCKS,
+  VERSION_OF_CLUSTER_RECORD,
+  VERSION_OF_RELAYED_VIEWS,
+} from '../../rpc/format.js';
+import type {
+  Answer,
+  Call,
+  Failure,
+  JoinCall,
+  NodeStatus,
+  Request,
+  Result,
+  StoreAddress,
+} from '../../rpc/messages/calls.js';
+import { ClientRecord, type RecordHolder } from '../../rpc/messages/cluster-record.js';
+import type { ClientConnection } from '../../rpc/net/client-connection.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+import { ConnectionPool, type ExpectedNode } from '../routing/connection-pool.js';
+import { RetryPause } from '../routing/retry-pause.js';
+import { ClusterStatus, type SeenReplica } from './cluster-status.js';
+
+const REQUEST_TIMEOUT_MS = 3000;
+const STATUS = { kind: 'status' } as const;
+
+/** The first protocol version in which a node understands these calls. */
+const MIN_PROTOCOL: Partial<Record<Call['kind'], number>> = {
+  view: VERSION_OF_RELAYED_VIEWS,
+  record: VERSION_OF_CLUSTER_RECORD,
+  'realign-time': VERSION_OF_CLOCKS,
+};
+
+export interface AdminCredentials {
+  /** The cluster secret, as a user gives it. */
+  readonly secret?: string | Uint8Array | undefined;
+  /** The cluster secret, as a node holds it. Ignored if `secret` is set. */
+  readonly sharedSecret?: SharedSecret | undefined;
+  readonly tls?: ClientTls | undefined;
+  /** Refuses the nodes of other clusters. By default, each operation is bound to the first cluster that answers. */
+  readonly records?: RecordHolder | undefined;
+}
+
+export interface RequestOptions {
+  /** The region that the request is about. Default: none. */
+  readonly regionId?: number;
+  /** The region refuses the request with NOKV_EPOCH if its epoch has another version. Default: any version. */
+  readonly rangeVersion?: number;
+  /** The node answers only after a quorum has confirmed that it leads the region in this term. */
+  readonly term?: number;
+  /** Default: any node may answer. */
+  readonly expected?: ExpectedNode | undefined;
+  /** Counted from the end of the handshake. Default 3 s. */
+  readonly timeoutMs?: number | undefined;
+}
+
+export type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
+
+export class AdminSession {
+  readonly env: Env;
+  /** The nodes from which the session discovers the rest of the cluster. */
+  readonly addresses: readonly string[];
+  readonly #pool: ConnectionPool;
+
+  constructor(env: Env, addresses: readonly string[], credentials: AdminCredentials) {
+    this.env = env;
+    this.addresses = addresses;
+    const { tls, records = new ClientRecord(), secret: given, sharedSecret } = credentials;
+    const secret = given === undefined ? sharedSecret : sharedSecretOf(given);
+    const identity = { clusterId: '', storeId: 0, wantedStoreId: 0, tls, secret, records };
+    this.#pool = new ConnectionPool(env, { identity: () => identity });
+  }
+
+  /** Returns the pause of a loop that polls every `intervalMs` for at most `timeoutMs`. */
+  poll(timeoutMs: number, intervalMs: number): RetryPause {
+    const endMs = this.env.clock.monotonicMs() + timeoutMs;
+    return new RetryPause(this.env, 'administer the cluster', endMs, intervalMs);
+  }
+
+  /**
+   * Sends a request to one node and returns its response, which may be a refusal.
+   * @throws IoError if the node is unreachable; NokvError NOKV_TIMEOUT; NOKV_REFUSED if it is the wrong node or too old for the call
+   */
+  async send(address: string, call: Call, options: RequestOptions = {}): Promise<Answer> {
+    const { regionId = 0, rangeVersion = 0, term = 0, timeoutMs = REQUEST_TIMEOUT_MS } = options;
+    const request = { leftMs: timeoutMs, regionId, rangeVersion, term, command: undefined, call };
+    const endpoint = this.#pool.endpoint(address, options.expected);
+    const isReused = endpoint.connection !== undefined;
+    const connection = await this.#pool.connect(endpoint);
+    checkProtocol(address, connection, call);
+    const sentMs = this.env.clock.monotonicMs();
+    try {
+      return await this.#roundTrip(address, connection, request);
+    } catch (error) {
+      if (!isReused || connection.caller.channel.heardMs > sentMs) throw error;
+      // The node has restarted or frozen since the connection was last used. A new dial reaches it or reports why it cannot.
+      connection.caller.close();
+      if (!isPoll(call)) throw error;
+      return this.send(address, call, options);
+    }
+  }
+
+  #roundTrip(address: string, connection: ClientConnection, request: Request): Promise<Answer> {
+    return new Promise((resolve, reject) => {
+      const timer = this.env.clock.setTimer(request.leftMs, () => {
+        connection.cancel(id);
+        reject(new NokvError('NOKV_TIMEOUT', `Cannot ask ${address}: it does not answer`));
+      });
+      const id = connection.ask({
+        request: () => request,
+        answered: (response) => {
+          timer.cancel();
+          resolve(response);
+        },
+        unanswered: (reason) => {
+          timer.cancel();
+          reject(reason);
+        },
+      });
+    });
+  }
+
+  /** Sends a request and returns its result, which must be of the given kind. @throws the node's refusal; as `send` */
+  async call<K extends Result['kind']>(
+    kind: K,
+    address: string,
+    call: Call,
+    options?: RequestOptions,
+  ): Promise<ResultOf<K>> {
+    const { result, failure } = await this.send(address, call, options);
+    if (result?.kind === kind) return result as ResultOf<K>;
+    throw errorOf(failure);
+  }
+
+  /** Sends an admin command. A node acknowledges every admin command with its status. @throws as `call` */
+  async command(address: string, call: Call, options?: RequestOptions): Promise<NodeStatus> {
+    return (await this.call('status', address, call, options)).status;
+  }
+
+  /** @throws as `call` */
+  nodeStatus(address: string, options?: RequestOptions): Promise<NodeStatus> {
+    return this.command(address, STATUS, options);
+  }
+
+  /**
+   * Discovers all nodes and fetches their statuses. Each status lists more stores, which are followed in turn, because in a cluster
+   * with several regions no store has to know all others. With the id of PD's own region, the result has PD's members instead.
+   * @throws NokvError NOKV_INVALID for a malformed address; the last failure if none of the addresses answers
+   */
+  async clusterStatus(regionId = 0, addresses = this.addresses): Promise<ClusterStatus> {
+    const first = await this.#firstStatus(addresses, regionId);
+    const nodes: { readonly store: StoreAddress; readonly status: NodeStatus | undefined }[] = [];
+    const isNew = ({ storeId }: StoreAddress): boolean =>
+      nodes.every(({ store }) => store.storeId !== storeId);
+    for (let next = first.stores; next.length > 0;) {
+      const requests = next.map(async (store) => {
+        const status = await this.nodeStatus(store.address, { regionId }).catch(() => undefined);
+        return { store, status };
+      });
+      nodes.push(...(await Promise.all(requests)));
+      const listed = nodes.flatMap(({ status }) => status?.stores ?? []).filter(isNew);
+      next = [...new Map(listed.map((store) => [store.storeId, store])).values()];
+    }
+    nodes.sort((a, b) => a.store.storeId - b.store.storeId);
+    return new ClusterStatus(new Map(nodes.map(({ store, status }) => [store.address, status])));
+  }
+
+  /** Returns the status of the first address that holds a replica, or else of the first one that answers. */
+  async #firstStatus(addresses: readonly string[], regionId: number): Promise<NodeStatus> {
+    addresses.forEach(addressOf);
+    let fallback: NodeStatus | undefined;
+    let failure: unknown;
+    for (const address of addresses) {
+      try {
+        const status = await this.nodeStatus(address, { regionId });
+        if (holdsReplica(status)) return status;
+        fallback ??= status;
+      } catch (error) {
+        failure = error;
+      }
+    }
+    if (fallback === undefined) throw failure;
+    return fallback;
+  }
+
+  /**
+   * Returns the region's leader with a status that a quorum has confirmed, or undefined. A deposed leader may still believe that it
+   * leads, and would report an outdated configuration.
+   */
+  async confirmLeader(cluster: ClusterStatus, regionId: number): Promise<SeenReplica | undefined> {
+    const leader = cluster.leader(regionId);
+    if (leader === undefined) return undefined;
+    const options = {
+      regionId,
+      term: leader.status.term,
+      expected: cluster.nodes.get(leader.node),
+    };
+    const confirmed = await this.nodeStatus(leader.node, options).catch(() => undefined);
+    const status = confirmed?.regions.find((one) => one.regionId === regionId);
+    return status && { ...leader, status };
+  }
+
+  /**
+   * The join handshake, which precedes every addition of a replica and every split. The store creates an uninitialized peer for the
+   * region and chooses its id, so that an id is never used twice. Returns that id, or 0 if the store reports no such peer. Repeating
+   * the request is harmless. @throws as `call`
+   */
+  async createPeer(
+    address: string,
+    join: Omit<JoinCall, 'kind'>,
+    options: RequestOptions & { readonly regionId: number },
+  ): Promise<number> {
+    const { regions } = await this.command(address, { kind: 'join', ...join }, options);
+    return regions.find(({ regionId }) => regionId === options.regionId)?.peerId ?? 0;
+  }
+
+  close(): void {
+    this.#pool.close();
+  }
+}
+
+/**
+ * Runs `attempt` again while it fails because a region's leader or epoch has changed since it fetched the statuses. Both errors are
+ * refusals, so the failed attempt had no effect. @throws what `attempt` throws
+ */
+export async function retryOnStaleRoute<T>(
+  pause: RetryPause,
+  attempt: () => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      const isStale = hasCode(error, 'NOKV_EPOCH') || hasCode(error, 'NOKV_NOT_LEADER');
+      if (!isStale || pause.isOver) throw error;
+      await pause.sleep();
+    }
+  }
+}
+
+/** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */
+function checkProtocol(address: string, { caller }: ClientConnection, call: Call): void {
+  if (caller.node.version >= (MIN_PROTOCOL[call.kind] ?? 0)) return;
+  throw new NokvError('NOKV_REFUSED', `Cannot ask ${address}: its version is too old`, {
+    hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
+    details: { protocol: caller.node.version },
+  });
+}
+
+/** True for the read-only requests that operations send repeatedly while they wait. */
+const isPoll = (call: Call): boolean =>
+  call.kind === 'status' || (call.kind === 'stores' && call.step === 'look');
+
+/** A store without replicas may know no other store, and a PD member is no store. */
+const holdsReplica = ({ storeId, regions }: NodeStatus): boolean =>
+  !isPdStore(storeId) && regions.some(({ role }) => role !== 'waiting' && role !== 'removed');
+
+/** The error gets the default hint of its code if the node sent none. */
+function errorOf(failure: Failure | undefined): NokvError {
+  if (failure === undefined) {
+    const message = 'The node sent a response of an unexpected kind';
+    return new NokvError('NOKV_REFUSED', message, { retryable: false });
+  }
+  const { code, message, hint, isRetryable: retryable } = failure;
+  return new NokvError(code, message, { retryable, ...(hint === '' ? {} : { hint }) });
+}

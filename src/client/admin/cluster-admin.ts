@@ -1,0 +1,170 @@
+/**
+ * Cluster administration: the one entry point for the commands, PD's calls to stores, migration, the doctor and the simulator's
+ * operators. It is internal, and the package does not export it.
+ *
+ * Each method is one operation, which another file of this folder implements. An operation runs in its own AdminSession,
+ * which keeps its connections until the operation ends, so a ClusterAdmin holds no resources and needs no `close`. Besides the errors
+ * that the implementations list, each method rejects with the last connection failure if none of the addresses answers.
+ */
+import type { Env } from '../../base/env.js';
+import type { ControlPlaneMember } from '../../base/survey.js';
+import { createNodeEnv } from '../../env/node-env.js';
+import type { Call, NodeStatus, RegionStatus, Result } from '../../rpc/messages/calls.js';
+import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';
+import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
+import {
+  type AdminCredentials,
+  AdminSession,
+  type RequestOptions,
+  type ResultOf,
+} from './admin-session.js';
+import {
+  type ClusterSettings,
+  raiseVersion,
+  readSettings,
+  setIsolation,
+  type VersionChange,
+} from './cluster-settings.js';
+import type { Statuses } from './cluster-status.js';
+import { changePeers, type PeerChange, type PeerChangeResult } from './conf-change.js';
+import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
+import { dropHistory, type Realignment, realignTime } from './maintenance.js';
+import { mergeRegions, type MergeResult } from './merge.js';
+import { type SplitResult, splitRegion } from './split.js';
+import { callPd, type DrainWait, LIST_STORES, pdMembers, waitUntilDrained } from './stores.js';
+import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
+
+export interface AdminOptions extends AdminCredentials {
+  /** Default: the real machine. */
+  readonly env?: Env;
+}
+
+export class ClusterAdmin {
+  readonly #env: Env;
+  readonly #addresses: readonly string[];
+  readonly #credentials: AdminCredentials;
+
+  /** `addresses` are some nodes of the cluster; the others are discovered. Methods that take an address do not use them. */
+  constructor(addresses: readonly string[], options: AdminOptions = {}) {
+    this.#env = options.env ?? createNodeEnv();
+    this.#addresses = addresses;
+    this.#credentials = options;
+  }
+
+  /** Reads addresses and credentials from the flags of a command. @throws as `nodesOf` and `credentialsOf` */
+  static fromFlags(flags: ClusterPlace): ClusterAdmin {
+    return new ClusterAdmin(nodesOf(flags), credentialsOf(flags));
+  }
+
+  /** Returns the status of every store, or of every PD member if `regionId` is that of PD's own region. */
+  statuses(regionId = 0): Promise<Statuses> {
+    return this.#run(async (session) => (await session.clusterStatus(regionId)).nodes);
+  }
+
+  nodeStatus(address: string, options?: RequestOptions): Promise<NodeStatus> {
+    return this.#run((session) => session.nodeStatus(address, options));
+  }
+
+  /** Sends one request to one node, exactly once, and returns its result of the given kind. */
+  call<K extends Result['kind']>(
+    kind: K,
+    address: string,
+    call: Call,
+    options?: RequestOptions,
+  ): Promise<ResultOf<K>> {
+    return this.#run((session) => session.call(kind, address, call, options));
+  }
+
+  /** Returns the region as its leader reports it, or undefined if there is no leader within the wait. */
+  leader(regionId: number, wait: LeaderWait = {}): Promise<RegionStatus | undefined> {
+    return this.#run((session) => waitForLeader(session, regionId, wait));
+  }
+
+  /** Makes a store the leader of a region. Returns the store that led before. */
+  transferLeader(regionId: number, storeId: number): Promise<number> {
+    return this.#run((session) => transferLeader(session, regionId, storeId));
+  }
+
+  /** Runs only the join handshake on one store, and returns the new peer id. PD drives the rest of the change itself. */
+  createPeer(
+    address: string,
+    regionId: number,
+    clusterId: string,
+    timeoutMs?: number,
+  ): Promise<number> {
+    return this.#run((session) =>
+      session.createPeer(address, { clusterId }, { regionId, timeoutMs }),
+    );
+  }
+
+  /** Adds a replica to a region, or replaces one, and waits until the new replica votes. */
+  addPeer(change: PeerChange): Promise<PeerChangeResult> {
+    return this.#run((session) => changePeers(session, change, true));
+  }
+
+  removePeer(change: PeerChange): Promise<PeerChangeResult> {
+    return this.#run((session) => changePeers(session, change, false));
+  }
+
+  /** Splits the region that contains `key`. The new region starts at `key`. */
+  split(key: Uint8Array): Promise<SplitResult> {
+    return this.#run((session) => splitRegion(session, key));
+  }
+
+  /** Merges a region into its neighbour `into`, by default into a neighbour on the same stores. */
+  merge(regionId: number, into = 0): Promise<MergeResult> {
+    return this.#run((session) => mergeRegions(session, regionId, into));
+  }
+
+  /** Returns PD's report of stores and operators, after PD has executed `call`. Waits up to `waitMs` for a PD leader. */
+  stores(call: StoresCall = LIST_STORES, waitMs?: number): Promise<StoresReport> {
+    return this.#run((session) => callPd(session, session.addresses, call, waitMs));
+  }
+
+  /** Waits until a store holds no replica. */
+  waitUntilDrained(wait: DrainWait): Promise<ReportedStore> {
+    return this.#run((session) => waitUntilDrained(session, wait));
+  }
+
+  /** Lists PD's members through the node at `relay`. */
+  pdMembers(relay: string): Promise<readonly ControlPlaneMember[]> {
+    return this.#run((session) => pdMembers(session, relay));
+  }
+
+  /** Reads the cluster record and the supported version of every node. */
+  settings(): Promise<ClusterSettings> {
+    return this.#run(readSettings);
+  }
+
+  raiseVersion(): Promise<VersionChange> {
+    return this.#run(raiseVersion);
+  }
+
+  setIsolation(isolation: DefaultIsolation): Promise<ClusterSettings> {
+    return this.#run((session) => setIsolation(session, isolation));
+  }
+
+  realignTime(): Promise<Realignment> {
+    return this.#run(realignTime);
+  }
+
+  /** Lets a migrated region discard old versions. Returns false if it kept none. */
+  dropHistory(regionId: number): Promise<boolean> {
+    return this.#run((session) => dropHistory(session, regionId));
+  }
+
+  /** Computes a digest of every replica, and compares the replicas of each region. */
+  digest(options: DigestOptions = {}): Promise<ClusterDigest> {
+    return this.#run((session) => digestCluster(session, options));
+  }
+
+  async #run<T>(operation: (session: AdminSession) => Promise<T>): Promise<T> {
+    const session = new AdminSession(this.#env, this.#addresses, this.#credentials);
+    try {
+      return await operation(session);
+    } finally {
+      session.close();
+    }
+  }
+}
