@@ -69,6 +69,9 @@ function sharedSections(shared, commands) {
   ];
 }
 
+/** The examples of oclif's plugins start with a prompt, which cannot be pasted. */
+const withoutPrompt = (example) => example.replace(/^\$ /, '');
+
 function commandSection(command, shared) {
   const { summary, description, examples = [] } = command;
   const args = Object.values(command.args);
@@ -87,7 +90,7 @@ function commandSection(command, shared) {
     connection.length > 0
       ? `[Connection flags](#connection-flags): ${connection.map(({ name }) => `\`--${name}\``).join(', ')}.`
       : '',
-    examples.length > 0 ? fenced('sh', examples) : '',
+    examples.length > 0 ? fenced('sh', examples.map(withoutPrompt)) : '',
   ].filter((block) => block !== '');
 }
 

@@ -1,0 +1,31 @@
+/** Reads the Markdown pages of the checkout. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { ROOT } from '../cli/spawn.js';
+
+export interface CodeBlock {
+  readonly language: string;
+  readonly code: string;
+}
+
+const FENCED = /^( *)```(.*)\n([^]*?)^ *```$/gm;
+
+export const PAGES: readonly string[] = [
+  'README.md',
+  'CONTRIBUTING.md',
+  ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => join('docs', name)),
+];
+
+export const read = (page: string): string => readFileSync(join(ROOT, page), 'utf8');
+
+/** Returns the fenced blocks of a page, without the indentation of an enclosing list item. */
+export function blocksOf(page: string): CodeBlock[] {
+  return Array.from(read(page).matchAll(FENCED), ([, indent = '', language = '', code = '']) => ({
+    language,
+    code: code.replaceAll(new RegExp(`^${indent}`, 'gm'), ''),
+  }));
+}
+
+export const proseOf = (page: string): string => read(page).replaceAll(FENCED, '');
