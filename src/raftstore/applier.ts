@@ -42,7 +42,7 @@ export interface ApplierHost {
   /** The peer id of this store's replica of a region if that replica has no data yet, or else 0. */
   waitingPeer(regionId: number): number;
   /** A split of `parent` has created a region, and its metadata is durable. */
-  onSplit(row: RegionRow, from: Peer): void;
+  onSplit(region: RegionRow, from: Peer): void;
   peerOf(regionId: number): Peer | undefined;
   /** The region of `source` has been merged into another one, and its `gone` metadata is durable. */
   onMerged(peer: Peer): void;
@@ -56,19 +56,19 @@ interface Work {
 }
 
 interface AppliedWork extends Work {
-  readonly row: RegionRow;
+  readonly region: RegionRow;
   readonly entries: readonly Entry[];
   /** The entries that took effect, decoded. */
   readonly decoded: readonly RegionEntry[];
   /** The regions that splits created. */
-  readonly born: readonly RegionRow[];
+  readonly created: readonly RegionRow[];
   /** The peers of the regions that were merged into this one, by region id. */
-  readonly taken: ReadonlyMap<number, Peer>;
+  readonly sources: ReadonlyMap<number, Peer>;
 }
 
 /** An engine batch under construction, with the metadata that each peer will have after it. */
 interface Batch {
-  readonly rows: Map<Peer, RegionRow>;
+  readonly regions: Map<Peer, RegionRow>;
   readonly operations: BatchOperation[];
   peerOf(regionId: number): Peer | undefined;
 }
@@ -81,7 +81,7 @@ export class Applier {
   readonly #host: ApplierHost;
   #queue: Work[];
   /** The work in the batch that is being written. */
-  #underWay: readonly Work[];
+  #inFlight: readonly Work[];
   #isRunning: boolean;
   #isStopped: boolean;
   /** The monotonic time since which the current batch has been failing, or undefined. */
@@ -92,7 +92,7 @@ export class Applier {
   constructor(host: ApplierHost) {
     this.#host = host;
     this.#queue = [];
-    this.#underWay = [];
+    this.#inFlight = [];
     this.#isRunning = false;
     this.#isStopped = false;
     this.stuckSinceMs = undefined;
@@ -109,7 +109,7 @@ export class Applier {
 
   /** True if entries of this peer are queued or being written. */
   holds(peer: Peer): boolean {
-    return [...this.#underWay, ...this.#queue].some((work) => work.peer === peer);
+    return [...this.#inFlight, ...this.#queue].some((work) => work.peer === peer);
   }
 
   /** Starts to apply the queued entries, unless the applier is running already. */
@@ -138,8 +138,8 @@ export class Applier {
 
   async #applySome(): Promise<void> {
     const operations: BatchOperation[] = [];
-    const rows = new Map<Peer, RegionRow>();
-    const batch: Batch = { rows, operations, peerOf: (regionId) => this.#host.peerOf(regionId) };
+    const regions = new Map<Peer, RegionRow>();
+    const batch: Batch = { regions, operations, peerOf: (regionId) => this.#host.peerOf(regionId) };
     const works: AppliedWork[] = [];
     let bytes = 0;
     let count = 0;
@@ -149,38 +149,38 @@ export class Applier {
       if (bytes > BATCH_BYTES) break;
       count++;
       // An earlier entry of this same batch may have removed the replica.
-      const before = rows.get(peer) ?? peer.row;
+      const before = regions.get(peer) ?? peer.row;
       if (before.state === 'gone') continue;
-      const work = build(peer, message, before, batch);
+      const work = addToBatch(peer, message, before, batch);
       for (const { data } of message.entries) bytes += data.length;
-      rows.set(peer, work.row);
+      regions.set(peer, work.region);
       works.push(work);
     }
-    this.#underWay = this.#queue.splice(0, count);
-    for (const row of rows.values()) {
-      operations.push(systemPut(regionKey(row.regionId), encodeRegionRow(row)));
+    this.#inFlight = this.#queue.splice(0, count);
+    for (const region of regions.values()) {
+      operations.push(systemPut(regionKey(region.regionId), encodeRegionRow(region)));
     }
     // A new region starts here only if the replica that the split names still waits for it. That replica may have been forgotten
     // or removed in the meantime, and must then stay as it is.
-    const born = works.flatMap((work) => work.born.map((row) => ({ row, from: work.peer })));
-    const own = born.filter(({ row }) => this.#host.waitingPeer(row.regionId) === row.peerId);
-    for (const { row } of own) {
-      operations.push(systemPut(regionKey(row.regionId), encodeRegionRow(row)));
+    const created = works.flatMap((work) => work.created.map((region) => ({ region, parent: work.peer })));
+    const local = created.filter(({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId);
+    for (const { region } of local) {
+      operations.push(systemPut(regionKey(region.regionId), encodeRegionRow(region)));
     }
     operations.push(systemPut(LOG_KEY, encodeLogRow(this.#host.position())));
-    const isChanged = works.some(
-      ({ peer, row }) =>
-        row.memberVersion !== peer.row.memberVersion || row.rangeVersion !== peer.row.rangeVersion,
+    const isEpochChanged = works.some(
+      ({ peer, region }) =>
+        region.memberVersion !== peer.row.memberVersion || region.rangeVersion !== peer.row.rangeVersion,
     );
-    await this.#commit(operations, isChanged ? 'disk' : 'os');
-    for (const { peer, message, row, entries, decoded, taken } of works) {
-      if (row.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, peer.row, row);
-      peer.applied(entries, row, decoded, taken, rows.get(peer) === row);
-      for (const source of taken.values()) this.#host.onMerged(source);
+    await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
+    for (const { peer, message, region, entries, decoded, sources } of works) {
+      if (region.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, peer.row, region);
+      peer.applied(entries, region, decoded, sources, regions.get(peer) === region);
+      for (const source of sources.values()) this.#host.onMerged(source);
       this.#host.onApplied(peer, message);
     }
-    for (const { row, from } of own) this.#host.onSplit(row, from);
-    this.#underWay = [];
+    for (const { region, parent } of local) this.#host.onSplit(region, parent);
+    this.#inFlight = [];
   }
 
   async #commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
@@ -191,8 +191,8 @@ export class Applier {
         this.stuckSinceMs = undefined;
         return;
       } catch (error) {
-        const isOver = !(error instanceof NokvError) || !error.retryable;
-        if (isOver || this.#isStopped) throw error;
+        const isPermanent = !(error instanceof NokvError) || !error.retryable;
+        if (isPermanent || this.#isStopped) throw error;
         if (this.stuckSinceMs === undefined) {
           this.stuckSinceMs = clock.monotonicMs();
           this.stuckBy = error.message;
@@ -205,15 +205,15 @@ export class Applier {
 }
 
 /** Logs a configuration change. The voters and learners are listed by store id. */
-function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
+function logMembers(log: Log, previous: RegionRow, region: RegionRow): void {
   const storesOf = ({ stores, members }: RegionRow, role: 'voters' | 'learners'): string =>
     members[role].map((id) => stores.get(id)).join(', ');
   log.write('info', 'region membership changed', {
-    region: row.regionId,
-    voters: storesOf(row, 'voters'),
-    learners: storesOf(row, 'learners'),
+    region: region.regionId,
+    voters: storesOf(region, 'voters'),
+    learners: storesOf(region, 'learners'),
     votersBefore: storesOf(previous, 'voters'),
-    memberVersion: row.memberVersion,
+    memberVersion: region.memberVersion,
   });
 }
 
@@ -221,22 +221,22 @@ function logMembers(log: Log, previous: RegionRow, row: RegionRow): void {
  * Adds the writes of the entries in `message` to the batch, and computes the new metadata. @throws RaftError if the replica must
  * stop
  */
-function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): AppliedWork {
+function addToBatch(peer: Peer, message: Message, before: RegionRow, batch: Batch): AppliedWork {
   let { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused } = before;
   let { keepsHistory } = before;
   let changed = before;
   const decoded: RegionEntry[] = [];
-  const born: RegionRow[] = [];
-  const taken = new Map<number, Peer>();
+  const created: RegionRow[] = [];
+  const sources = new Map<number, Peer>();
   const entries = message.entries.filter(({ index }) => index > applied);
   for (const entry of entries) {
     assert(entry.index === applied + 1, 'applier: entry indexes are consecutive');
     applied = entry.index;
     appliedTerm = entry.term;
     // This check comes first, because the entry that leaves a joint configuration has no data.
-    const memberChange = decodeEntryChange(entry);
-    if (memberChange !== undefined) {
-      changed = changedRow(changed, memberChange, peer.node.applyConfChange(memberChange));
+    const confChange = decodeEntryChange(entry);
+    if (confChange !== undefined) {
+      changed = changedRow(changed, confChange, peer.node.applyConfChange(confChange));
       continue;
     }
     // An empty entry is the first one of a leader, or a configuration change that the core rejected while another was pending.
@@ -247,8 +247,8 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
     decoded.push(change);
     refused = change.refused ?? refused;
     if (change.split !== undefined || change.merge !== undefined) {
-      const now = { ...changed, maxVersion, nowMs, safePoint, refused, keepsHistory };
-      changed = changeRange(now, change, entry.index, { born, taken, batch });
+      const current = { ...changed, maxVersion, nowMs, safePoint, refused, keepsHistory };
+      changed = applyRangeChange(current, change, entry.index, { created, sources, batch });
       ({ maxVersion, nowMs, safePoint, refused } = changed);
     }
     for (const operation of change.operations) {
@@ -261,9 +261,9 @@ function build(peer: Peer, message: Message, before: RegionRow, batch: Batch): A
     safePoint = Math.max(safePoint, change.safePoint);
     keepFrom = Math.max(keepFrom, change.keepFrom);
   }
-  const told = { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused };
-  const row = { ...changed, ...told, keepsHistory };
-  return { peer, message, row, entries, decoded, born, taken };
+  const applyState = { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused };
+  const region = { ...changed, ...applyState, keepsHistory };
+  return { peer, message, region, entries, decoded, created, sources };
 }
 
 /**
@@ -275,30 +275,30 @@ function isStorable({ family, key }: BatchOperation): boolean {
 }
 
 /** Returns the metadata after a split or a merge step. @throws RaftError if the data of a merge source is not on this store */
-function changeRange(
-  now: RegionRow,
+function applyRangeChange(
+  current: RegionRow,
   { split, merge }: RegionEntry,
   index: number,
-  { born, taken, batch }: { born: RegionRow[]; taken: Map<number, Peer>; batch: Batch },
+  { created, sources, batch }: { created: RegionRow[]; sources: Map<number, Peer>; batch: Batch },
 ): RegionRow {
   if (split !== undefined) {
-    const halves = splitRow(now, split);
-    if (halves !== undefined) born.push(halves.born);
-    return halves?.kept ?? now;
+    const halves = splitRow(current, split);
+    if (halves !== undefined) created.push(halves.created);
+    return halves?.parent ?? current;
   }
-  if (merge === undefined) return now;
-  const next = steppedRow(now, merge, index);
-  if (merge.kind !== 'take' || next.merged === now.merged) return next;
+  if (merge === undefined) return current;
+  const next = steppedRow(current, merge, index);
+  if (merge.kind !== 'commit' || next.merged === current.merged) return next;
   const { regionId, tie } = merge.source;
   const source = batch.peerOf(regionId);
-  const row = source && (batch.rows.get(source) ?? source.row);
+  const region = source && (batch.regions.get(source) ?? source.row);
   // Every store reported the source as ready before the commit was proposed. To continue without the source would lose its data.
-  if (source === undefined || row?.state !== 'live' || row.tie?.index !== tie?.index) {
-    const message = `region ${now.regionId} cannot commit the merge of region ${regionId}, whose data is not on this store`;
+  if (source === undefined || region?.state !== 'live' || region.tie?.index !== tie?.index) {
+    const message = `region ${current.regionId} cannot commit the merge of region ${regionId}, whose data is not on this store`;
     throw new RaftError('failed', message);
   }
-  batch.rows.set(source, { ...row, state: 'gone' });
-  taken.set(regionId, source);
+  batch.regions.set(source, { ...region, state: 'gone' });
+  sources.set(regionId, source);
   return next;
 }
 

@@ -6,36 +6,36 @@ import { holds, holdsKey, holdsRead, type Range } from './region/contains.js';
 import type { RegionRow, Tie } from './region/metadata.js';
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldKey(row: RegionRow, key: Uint8Array): void {
-  if (!holdsKey(row, key)) throw elsewhere();
+export function mustHoldKey(region: RegionRow, key: Uint8Array): void {
+  if (!holdsKey(region, key)) throw keyNotInRegion();
 }
 
 /** Checks that the region contains the whole range. @throws NokvError NOKV_EPOCH */
-export function mustHold(row: RegionRow, range: Range): void {
-  if (!holds(row, range)) throw elsewhere();
+export function mustHold(region: RegionRow, range: Range): void {
+  if (!holds(region, range)) throw keyNotInRegion();
 }
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldRead(row: RegionRow, call: GetCall | ScanCall): void {
-  if (!holdsRead(row, call)) throw elsewhere();
+export function mustHoldRead(region: RegionRow, call: GetCall | ScanCall): void {
+  if (!holdsRead(region, call)) throw keyNotInRegion();
 }
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldUnchanged(row: RegionRow, reads: readonly Unchanged[]): void {
+export function mustHoldUnchanged(region: RegionRow, reads: readonly Unchanged[]): void {
   for (const { rows } of reads) {
-    if ('key' in rows) mustHoldKey(row, rows.key);
+    if ('key' in rows) mustHoldKey(region, rows.key);
     // An inverted range has no rows, so it lies in no other region.
-    else if (!isEmptyRange(rows)) mustHold(row, rows);
+    else if (!isEmptyRange(rows)) mustHold(region, rows);
   }
 }
 
 /** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
-export function mustHaveEpoch(row: RegionRow, rangeVersion: number): void {
-  if (rangeVersion === 0 || rangeVersion === row.rangeVersion) return;
+export function mustHaveEpoch(region: RegionRow, rangeVersion: number): void {
+  if (rangeVersion === 0 || rangeVersion === region.rangeVersion) return;
   throw new NokvError('NOKV_EPOCH', 'Cannot answer: the range of the region has changed');
 }
 
-const elsewhere = (): NokvError =>
+const keyNotInRegion = (): NokvError =>
   new NokvError('NOKV_EPOCH', 'Cannot answer: some of the keys are in another region');
 
 /**

@@ -106,7 +106,7 @@ export class Store implements StoreService {
   readonly #joiner: Joiner;
   readonly #destroyer: Destroyer;
   readonly #orphanedData: UnownedRows;
-  readonly #orders: Orders;
+  readonly #admin: Orders;
   readonly #activity: FollowerActivity;
   readonly #truncator: LogKeeper;
   readonly #applier: Applier;
@@ -153,7 +153,7 @@ export class Store implements StoreService {
 
     this.#clocks = new ClockExchange({ env, db, regions, book, transport });
     this.#activity = new FollowerActivity(times.electionTicks);
-    this.#orders = this.#newOrders();
+    this.#admin = this.#newAdmin();
     this.#truncator = new LogKeeper(
       db,
       log,
@@ -229,7 +229,7 @@ export class Store implements StoreService {
     for (const peer of this.peers) this.book.fill(peer.row.addresses);
   }
 
-  #newOrders(): Orders {
+  #newAdmin(): Orders {
     const { options, regions, book } = this;
     const { clock } = this.#env;
     return new Orders({
@@ -322,7 +322,7 @@ export class Store implements StoreService {
       transport: this.#transport,
       regions: this.regions,
       bootstrap: this.bootstrap,
-      admin: this.#orders,
+      admin: this.#admin,
       clockExchange: this.#clocks,
       installer: this.#installer,
       stoppedReply: () => this.#stoppedReply(),
@@ -436,7 +436,7 @@ export class Store implements StoreService {
       times: this.options.times,
       leading: () => {
         if (this.#failure !== '' || this.#isClosed) return [];
-        return [...this.peers].filter((peer) => peer.isLeader && this.#hasCompany(peer));
+        return [...this.peers].filter((peer) => peer.isLeader && this.#reachesOtherReplica(peer));
       },
       wake: (peers) => {
         for (const peer of peers) this.#wakeFor(peer);
@@ -444,8 +444,8 @@ export class Store implements StoreService {
     });
   }
 
-  #hasCompany({ row }: Peer): boolean {
-    return [...row.stores.values()].some((id) => this.book.isConnected(id));
+  #reachesOtherReplica(peer: Peer): boolean {
+    return [...peer.row.stores.values()].some((id) => this.book.isConnected(id));
   }
 
   #wakeFor(peer: Peer): void {
@@ -477,7 +477,7 @@ export class Store implements StoreService {
       this.#logWriteError = undefined;
     } catch (error) {
       for (const peer of this.peers) this.#due.add(peer);
-      this.#onStuck(error);
+      this.#onLogError(error);
       return;
     }
     this.syncer.sync();
@@ -486,7 +486,7 @@ export class Store implements StoreService {
   }
 
   #turnOf(peer: Peer): void {
-    if (!this.#isAtWork(peer)) return;
+    if (!this.#isActive(peer)) return;
     peer.propose();
     const { node } = peer;
     if (peer.problem !== '') return;
@@ -497,13 +497,13 @@ export class Store implements StoreService {
         return;
       }
       const ready = peer.takeReady();
-      for (const message of ready.messages) this.#handOn(peer, message);
+      for (const message of ready.messages) this.#dispatch(peer, message);
       if (ready.readStates.length > 0) peer.confirm(ready.readStates);
     }
   }
 
   /** False if the peer has been destroyed or replaced, or if a snapshot is being installed for it. */
-  #isAtWork(peer: Peer): boolean {
+  #isActive(peer: Peer): boolean {
     return !this.#installer.replaces(peer) && this.regions.isCurrent(peer);
   }
 
@@ -512,7 +512,7 @@ export class Store implements StoreService {
     while (this.#applier.holds(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
   }
 
-  #handOn(peer: Peer, message: Message): void {
+  #dispatch(peer: Peer, message: Message): void {
     if (message.to === LOCAL_APPEND_THREAD) this.#append(peer, message);
     else if (isLocalTarget(message.to)) this.#applier.add(peer, message);
     else this.#send(peer, message);
@@ -542,7 +542,7 @@ export class Store implements StoreService {
   }
 
   #respond(peer: Peer, responses: readonly Message[]): void {
-    if (!this.#isAtWork(peer)) return;
+    if (!this.#isActive(peer)) return;
     this.#due.add(peer);
     for (const message of responses) {
       if (message.to === peer.row.peerId) peer.step(message);
@@ -554,7 +554,7 @@ export class Store implements StoreService {
    * Handles a failed write to the Raft log. Later turns retry after a transient error, and meanwhile `#tick` gives leadership
    * away.
    */
-  #onStuck(error: unknown): void {
+  #onLogError(error: unknown): void {
     if (!(error instanceof NokvError) || !error.retryable) {
       this.#fail(error);
       return;
@@ -596,7 +596,7 @@ export class Store implements StoreService {
     }
     this.#merges.tick();
     this.#orphanedData.tick();
-    this.#tellNews();
+    this.#runMaintenance();
     this.#background(this.#truncator.tidy(this.peers));
     this.#wake();
   }
@@ -615,13 +615,13 @@ export class Store implements StoreService {
    * Lets leaders advance configuration changes and safe points, reports to PD, and passes the garbage collection limit to the
    * engine.
    */
-  #tellNews(): void {
+  #runMaintenance(): void {
     for (const peer of this.peers) {
       if (!peer.isLeader) continue;
-      this.#orders.goOn(peer);
+      this.#admin.goOn(peer);
       peer.tellNews();
     }
-    this.regions.timestamps?.tick(() => this.#orders.nodeStatus());
+    this.regions.timestamps?.tick(() => this.#admin.nodeStatus());
     const version = this.regions.historyOfAll;
     if (version > 0) this.#db.keepHistoryFrom({ version, wallMs: wallMsOf(version) });
   }
@@ -632,7 +632,7 @@ export class Store implements StoreService {
         this.#wake();
       },
       (error: unknown) => {
-        this.#onStuck(error);
+        this.#onLogError(error);
       },
     );
   }

@@ -13,14 +13,14 @@ export class AddressBook {
   readonly #transport: Transport;
   readonly #storeId: number;
   /** The ids of the configured stores. `list` always includes them. */
-  readonly #given: ReadonlySet<number>;
+  readonly #configured: ReadonlySet<number>;
   readonly #addresses: Map<number, string>;
 
-  constructor(transport: Transport, storeId: number, given: ReadonlyMap<number, string>) {
+  constructor(transport: Transport, storeId: number, configured: ReadonlyMap<number, string>) {
     this.#transport = transport;
     this.#storeId = storeId;
-    this.#given = new Set(given.keys());
-    this.#addresses = new Map(given);
+    this.#configured = new Set(configured.keys());
+    this.#addresses = new Map(configured);
   }
 
   /** Returns '' if the address is unknown. */
@@ -57,7 +57,7 @@ export class AddressBook {
   list(members: ReadonlySet<number>): StoreAddress[] {
     const isOwn = (id: number): number => Number(id === this.#storeId);
     return [...this.#addresses]
-      .filter(([id]) => this.#given.has(id) || members.has(id) || this.isConnected(id))
+      .filter(([id]) => this.#configured.has(id) || members.has(id) || this.isConnected(id))
       .map(([storeId, address]) => ({ storeId, address }))
       .sort((a, b) => isOwn(b.storeId) - isOwn(a.storeId));
   }

@@ -43,14 +43,14 @@ export class IdentitySearch {
   /** Returns false if the message does not come from a member of one of this store's regions. */
   receive(fromStore: number, note: IdentityNote): boolean {
     const { regionId, from, to, identity, isDecided } = note;
-    const row = this.#regions.peers.get(regionId)?.row;
-    if (row?.peerId !== to || row.stores.get(from) !== fromStore) return false;
+    const region = this.#regions.peers.get(regionId)?.row;
+    if (region?.peerId !== to || region.stores.get(from) !== fromStore) return false;
     const own = this.#cluster.record.identity;
     if (own !== 0) {
-      if (!isDecided) this.#send(row, from, own, true);
+      if (!isDecided) this.#send(region, from, own, true);
     } else if (isDecided) {
       this.#cluster.learn({ ...LEGACY_RECORD, identity });
-    } else if (row.start === undefined) {
+    } else if (region.start === undefined) {
       this.#proposals.set(from, identity);
     }
     return true;
@@ -71,19 +71,19 @@ export class IdentitySearch {
 
   async #round(): Promise<void> {
     if (this.#cluster.record.identity !== 0) return;
-    const rows = Array.from(this.#regions.peers.values(), ({ row }) => row).filter(
+    const rows = Array.from(this.#regions.peers.values(), (peer) => peer.row).filter(
       ({ state }) => state === 'live',
     );
     const first = rows.find(({ start }) => start === undefined);
     if (first !== undefined) await this.#agree(first);
     // One message for each store is enough. The first region comes first, because its messages carry the proposal.
     const asked = new Set([this.#cluster.store.storeId]);
-    for (const row of first === undefined ? rows : [first, ...rows]) {
-      for (const [peerId, storeId] of row.stores) {
+    for (const region of first === undefined ? rows : [first, ...rows]) {
+      for (const [peerId, storeId] of region.stores) {
         if (asked.has(storeId)) continue;
         asked.add(storeId);
         const { identity } = this.#cluster.record;
-        this.#send(row, peerId, identity || this.#cluster.proposal, identity !== 0);
+        this.#send(region, peerId, identity || this.#cluster.proposal, identity !== 0);
       }
     }
   }
@@ -98,11 +98,11 @@ export class IdentitySearch {
     else await this.#cluster.merge({ ...LEGACY_RECORD, identity });
   }
 
-  #send(row: RegionRow, to: number, identity: number, isDecided: boolean): void {
-    const storeId = row.stores.get(to) ?? 0;
+  #send(region: RegionRow, to: number, identity: number, isDecided: boolean): void {
+    const storeId = region.stores.get(to) ?? 0;
     // An older store would close the connection on this message.
     if ((this.#transport.versionOf?.(storeId) ?? 0) < VERSION_OF_CLUSTER_RECORD) return;
-    const note = { regionId: row.regionId, from: row.peerId, to, identity, isDecided };
+    const note = { regionId: region.regionId, from: region.peerId, to, identity, isDecided };
     this.#transport.send(storeId, { kind: 'identity', note });
   }
 

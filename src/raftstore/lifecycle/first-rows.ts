@@ -41,8 +41,8 @@ export const storePut = (store: StoreRow, clusterVersion: number): BatchOperatio
 export const recordPut = (row: RecordRow): BatchOperation =>
   systemPut(RECORD_KEY, encodeRecordRow(row));
 
-export const rowPut = (row: RegionRow): BatchOperation =>
-  systemPut(regionKey(row.regionId), encodeRegionRow(row));
+export const rowPut = (region: RegionRow): BatchOperation =>
+  systemPut(regionKey(region.regionId), encodeRegionRow(region));
 
 /**
  * The metadata of a replica that waits to be added. The conf version is the one at which an earlier replica was removed from this

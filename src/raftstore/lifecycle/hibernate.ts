@@ -15,11 +15,11 @@ import type { RestNote } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
 /** The interval at which a leader repeats its hibernate message. */
-const TOLD_MS = 20_000;
+const REPEAT_MS = 20_000;
 /** A follower wakes if the hibernate message is not repeated within this time. */
-const REST_MS_MAX = 65_000;
+const HIBERNATE_MS_MAX = 65_000;
 /** If an idle leader cannot hibernate yet, it is checked again after this many ticks. */
-const AGAIN_TICKS = 10;
+const RECHECK_TICKS = 10;
 
 export interface RestingHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -30,45 +30,45 @@ export interface RestingHost {
 export class Resting {
   readonly #host: RestingHost;
   /** The monotonic time of the last message from each store. */
-  readonly #heardMs: Map<number, number>;
+  readonly #lastMessageMs: Map<number, number>;
   /** The stores with hibernating followers of local leaders. They get the next keepalive. */
-  #followers: Set<number>;
+  #followerStores: Set<number>;
   #ticks: number;
   /** The monotonic time of the current tick. */
   #nowMs: number;
   /** True during a tick that has sent the keepalives. `shouldSkipTick` then rebuilds `#followerStores`. */
-  #isCounting: boolean;
+  #isKeepaliveTick: boolean;
 
   constructor(host: RestingHost) {
     this.#host = host;
-    this.#heardMs = new Map();
-    this.#followers = new Set();
+    this.#lastMessageMs = new Map();
+    this.#followerStores = new Set();
     this.#ticks = 0;
     this.#nowMs = 0;
-    this.#isCounting = false;
+    this.#isKeepaliveTick = false;
   }
 
   /** Records that a message has arrived from a store. */
   heard(storeId: number): void {
-    this.#heardMs.set(storeId, this.#host.clock.monotonicMs());
+    this.#lastMessageMs.set(storeId, this.#host.clock.monotonicMs());
   }
 
   /** Handles a hibernate message. A keepalive has region id 0, and so no peer. */
   hear(fromStore: number, { term, index }: RestNote, peer: Peer | undefined): void {
     if (peer === undefined || peer.isLeader || peer.term !== term) return;
-    const isMeant = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
-    if (isMeant) peer.hibernateUntil(this.#host.clock.monotonicMs() + REST_MS_MAX);
+    const isInSync = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
+    if (isInSync) peer.hibernateUntil(this.#host.clock.monotonicMs() + HIBERNATE_MS_MAX);
   }
 
   /** Sends the keepalives when they are due. The store calls this before it ticks the peers. */
   tick(): void {
     const { clock, transport, times } = this.#host;
     this.#nowMs = clock.monotonicMs();
-    this.#isCounting = ++this.#ticks % times.heartbeatTicks === 0;
-    if (!this.#isCounting) return;
+    this.#isKeepaliveTick = ++this.#ticks % times.heartbeatTicks === 0;
+    if (!this.#isKeepaliveTick) return;
     const note = { regionId: 0, term: 0, index: 0 };
-    for (const storeId of this.#followers) transport.send(storeId, { kind: 'rest', note });
-    this.#followers = new Set();
+    for (const storeId of this.#followerStores) transport.send(storeId, { kind: 'rest', note });
+    this.#followerStores = new Set();
   }
 
   /** Returns true if the peer hibernates during this tick. Starts, renews or ends its hibernation as needed. */
@@ -76,35 +76,36 @@ export class Resting {
     const nowMs = this.#nowMs;
     if (!peer.isLeader) {
       if (peer.restUntilMs === 0) return false;
-      if (nowMs < peer.restUntilMs && this.#isThere(peer.storeOf(peer.leader), nowMs)) return true;
+      if (nowMs < peer.restUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs)) return true;
       peer.wake();
       return false;
     }
-    if (peer.restUntilMs === 0 && !this.#mayRest(peer)) return false;
-    const isTold = nowMs < peer.restUntilMs;
-    if (isTold && !this.#isCounting) return true;
-    const { regionId, term, row } = peer;
-    const note = { regionId, term, index: row.applied };
-    for (const [peerId, storeId] of row.stores) {
-      if (peerId === row.peerId) continue;
-      this.#followers.add(storeId);
-      if (!isTold) this.#host.transport.send(storeId, { kind: 'rest', note });
+    if (peer.restUntilMs === 0 && !this.#mayHibernate(peer)) return false;
+    const isAnnounced = nowMs < peer.restUntilMs;
+    if (isAnnounced && !this.#isKeepaliveTick) return true;
+    const { regionId, term } = peer;
+    const region = peer.row;
+    const note = { regionId, term, index: region.applied };
+    for (const [peerId, storeId] of region.stores) {
+      if (peerId === region.peerId) continue;
+      this.#followerStores.add(storeId);
+      if (!isAnnounced) this.#host.transport.send(storeId, { kind: 'rest', note });
     }
-    if (!isTold) peer.hibernateUntil(nowMs + TOLD_MS);
+    if (!isAnnounced) peer.hibernateUntil(nowMs + REPEAT_MS);
     return true;
   }
 
-  #mayRest(peer: Peer): boolean {
+  #mayHibernate(peer: Peer): boolean {
     const { restTicks = 0 } = this.#host.times;
     if (restTicks === 0 || peer.countIdleTick() < restTicks) return false;
     if (peer.isAtRest) return true;
-    peer.postponeHibernation(AGAIN_TICKS);
+    peer.postponeHibernation(RECHECK_TICKS);
     return false;
   }
 
-  #isThere(storeId: number, nowMs: number): boolean {
+  #isStoreAlive(storeId: number, nowMs: number): boolean {
     const { transport, times } = this.#host;
-    const silentMs = nowMs - (this.#heardMs.get(storeId) ?? Number.NEGATIVE_INFINITY);
+    const silentMs = nowMs - (this.#lastMessageMs.get(storeId) ?? Number.NEGATIVE_INFINITY);
     return transport.isConnected(storeId) && silentMs < times.electionTicks * times.tickMs;
   }
 }

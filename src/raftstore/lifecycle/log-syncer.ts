@@ -63,15 +63,15 @@ export class LogSyncer {
    * Queues responses that depend on the record under construction. `needsSync` says that the peer added entries, a term or a
    * vote.
    */
-  expect(peer: Peer, responses: readonly Message[], isNeeded: boolean): void {
+  expect(peer: Peer, responses: readonly Message[], needsSync: boolean): void {
     // A new commit index alone needs no sync, but its responses still wait for the earlier records that do.
-    if (isNeeded) this.#neededRecord = this.#host.log.written + 1;
+    if (needsSync) this.#neededRecord = this.#host.log.written + 1;
     if (responses.length > 0) this.#unsynced.push({ peer, responses, record: this.#neededRecord });
   }
 
   sync(): void {
     const { clock, log, wake, onFailure } = this.#host;
-    this.#answer();
+    this.#releaseResponses();
     // The needed record may not have been written yet, if the disk is full.
     const due = Math.min(this.#neededRecord, log.written);
     if (this.isSyncing || due <= log.synced) return;
@@ -82,14 +82,14 @@ export class LogSyncer {
       this.isSyncing = false;
       this.isSilent = false;
       this.times.record(clock.monotonicMs() - this.#sinceMs);
-      this.#answer();
+      this.#releaseResponses();
       wake();
       // Records that were written during this sync need not wait for the next turn.
       if (!this.#isClosed) this.sync();
     }, onFailure);
   }
 
-  #answer(): void {
+  #releaseResponses(): void {
     const { synced } = this.#host.log;
     if (this.#unsynced.length === 0) return;
     const ready = this.#unsynced.filter(({ record }) => record <= synced);

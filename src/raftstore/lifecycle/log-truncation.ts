@@ -21,24 +21,24 @@ export class LogKeeper {
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
   readonly #share: LogShare;
-  readonly #isNeeded: (peer: Peer) => boolean;
+  readonly #isPinned: (peer: Peer) => boolean;
   /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
   isRotating: boolean;
-  #isTidying: boolean;
+  #isTruncating: boolean;
 
   /** `isPinned` reports whether a peer's log must not be truncated now, as during a snapshot transfer. */
   constructor(
     db: ClusterDb,
     log: RaftLog,
     share: LogShare,
-    isNeeded: (peer: Peer) => boolean = () => false,
+    isPinned: (peer: Peer) => boolean = () => false,
   ) {
-    this.#isNeeded = isNeeded;
+    this.#isPinned = isPinned;
     this.#db = db;
     this.#log = log;
     this.#share = share;
     this.isRotating = false;
-    this.#isTidying = false;
+    this.#isTruncating = false;
   }
 
   /** Records durably in the engine that the log reaches this position, so that a restart detects a shorter log. @throws IoError */
@@ -57,26 +57,26 @@ export class LogKeeper {
   }
 
   get isBusy(): boolean {
-    return this.isRotating || this.#isTidying;
+    return this.isRotating || this.#isTruncating;
   }
 
   get mustRotate(): boolean {
-    return this.#log.isSegmentFull && !this.#isTidying && !this.isRotating;
+    return this.#log.isSegmentFull && !this.#isTruncating && !this.isRotating;
   }
 
   /** Truncates the logs that are too long, and deletes unneeded segments. Does nothing while an earlier call runs. @throws IoError */
   async tidy(peers: Iterable<Peer>): Promise<void> {
-    if (this.#isTidying || this.isRotating) return;
+    if (this.#isTruncating || this.isRotating) return;
     const all = [...peers];
     this.#share.refresh(all.map(({ log }) => log));
     const due = all.filter((peer) => this.#truncationOf(peer) > peer.log.offset);
     if (due.length === 0 && !this.#log.isWasteful) return;
-    this.#isTidying = true;
+    this.#isTruncating = true;
     try {
       if (due.length > 0) await this.#truncate(due);
       if (!this.isRotating) await this.#log.free();
     } finally {
-      this.#isTidying = false;
+      this.#isTruncating = false;
     }
   }
 
@@ -96,6 +96,6 @@ export class LogKeeper {
 
   /** The index through which the peer's log may be truncated, or 0. */
   #truncationOf(peer: Peer): number {
-    return this.#isNeeded(peer) ? 0 : this.#share.truncationOf(peer.log, peer.row.keepFrom);
+    return this.#isPinned(peer) ? 0 : this.#share.truncationOf(peer.log, peer.row.keepFrom);
   }
 }

@@ -21,9 +21,9 @@ export interface UnownedRowsHost {
 }
 
 /** The delay before a scan, so that a store that gives many regions away deletes their data together. */
-const PATIENCE_TICKS = 50;
+const DELAY_TICKS = 50;
 /** The interval of the periodic scan. It finds data that was still in a memtable during an earlier scan. */
-const AGAIN_TICKS = 3_000;
+const RESCAN_TICKS = 3_000;
 
 export class UnownedRows {
   readonly #host: UnownedRowsHost;
@@ -36,7 +36,7 @@ export class UnownedRows {
   constructor(host: UnownedRowsHost) {
     this.#host = host;
     // An earlier process may have left orphaned data behind.
-    this.#ticksLeft = PATIENCE_TICKS;
+    this.#ticksLeft = DELAY_TICKS;
     this.#cleared = [];
     this.#clearing = undefined;
   }
@@ -48,32 +48,32 @@ export class UnownedRows {
   /** Schedules a scan, because a replica has been destroyed. */
   look(): void {
     this.#cleared = [];
-    this.#ticksLeft = PATIENCE_TICKS;
+    this.#ticksLeft = DELAY_TICKS;
   }
 
   /** True if data in this range is being deleted. */
-  holds(row: Range): boolean {
-    return this.#clearing !== undefined && overlaps(this.#clearing, row);
+  holds(range: Range): boolean {
+    return this.#clearing !== undefined && overlaps(this.#clearing, range);
   }
 
   tick(): void {
     if (this.isClearing || --this.#ticksLeft > 0) return;
-    this.#ticksLeft = AGAIN_TICKS;
+    this.#ticksLeft = RESCAN_TICKS;
     const { regions, isInstalling } = this.#host;
     // A bootstrapping region has no range yet, so its range would look like a gap.
-    const isBeginning = [...regions.pending.values()].some(({ problem }) => problem !== LATE);
-    if (isInstalling() || isBeginning) {
-      this.#ticksLeft = PATIENCE_TICKS;
+    const isBootstrapping = [...regions.pending.values()].some(({ problem }) => problem !== LATE);
+    if (isInstalling() || isBootstrapping) {
+      this.#ticksLeft = DELAY_TICKS;
       return;
     }
-    const [next] = this.#unowned();
+    const [next] = this.#findOrphanedRanges();
     if (next !== undefined) void this.#clear(next);
   }
 
-  #unowned(): readonly Range[] {
+  #findOrphanedRanges(): readonly Range[] {
     const { db, regions } = this.#host;
-    const live = [...regions.peers.values()].flatMap(({ row }) =>
-      row.state === 'live' ? [row] : [],
+    const live = [...regions.peers.values()].flatMap((peer) =>
+      peer.row.state === 'live' ? [peer.row] : [],
     );
     const gaps = gapsBetween(live).filter((gap) => !this.#cleared.some((one) => isSame(one, gap)));
     if (gaps.length === 0) return [];
@@ -96,7 +96,7 @@ export class UnownedRows {
           message: String(error),
         });
       }
-      this.#ticksLeft = PATIENCE_TICKS;
+      this.#ticksLeft = DELAY_TICKS;
     } finally {
       this.#clearing = undefined;
     }

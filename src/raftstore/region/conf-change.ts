@@ -60,26 +60,26 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
  * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a peer is
  * unknown
  */
-export function changedRow(row: RegionRow, change: AnyConfChange, members: ConfState): RegionRow {
+export function changedRow(region: RegionRow, change: AnyConfChange, members: ConfState): RegionRow {
   const { voters, learners, votersOutgoing, learnersNext } = members;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
-  const { places, leaving } = decodeContext(change.context) ?? { places: [], ...row };
+  const { places, leaving } = decodeContext(change.context) ?? { places: [], ...region };
   const stores = new Map<number, number>();
   const addresses = new Map<number, string>();
   for (const id of ids) {
     const place = places.find(({ peerId }) => peerId === id);
-    const storeId = place?.storeId ?? row.stores.get(id);
+    const storeId = place?.storeId ?? region.stores.get(id);
     if (storeId === undefined) {
       throw new RaftError('failed', 'a configuration change does not name the store of a peer');
     }
     stores.set(id, storeId);
-    const address = place?.address || row.addresses.get(storeId);
+    const address = place?.address || region.addresses.get(storeId);
     if (address !== undefined) addresses.set(storeId, address);
   }
-  const state = ids.has(row.peerId) ? row.state : 'gone';
-  const memberVersion = row.memberVersion + 1;
+  const state = ids.has(region.peerId) ? region.state : 'gone';
+  const memberVersion = region.memberVersion + 1;
   return {
-    ...row,
+    ...region,
     state,
     stores,
     addresses,

@@ -12,17 +12,17 @@ export function holdsKey({ start, end }: Range, key: Uint8Array): boolean {
   return end === undefined || isLess(key, end);
 }
 
-export function holds(row: Range, { start, end }: Range): boolean {
-  const isBefore = row.start !== undefined && (start === undefined || isLess(start, row.start));
-  const isBehind = row.end !== undefined && (end === undefined || isLess(row.end, end));
+export function holds(region: Range, { start, end }: Range): boolean {
+  const isBefore = region.start !== undefined && (start === undefined || isLess(start, region.start));
+  const isBehind = region.end !== undefined && (end === undefined || isLess(region.end, end));
   return !isBefore && !isBehind;
 }
 
 export function holdsRead(
-  row: Range,
+  region: Range,
   read: Range | { readonly keys: readonly Uint8Array[] },
 ): boolean {
-  return 'keys' in read ? read.keys.every((key) => holdsKey(row, key)) : holds(row, read);
+  return 'keys' in read ? read.keys.every((key) => holdsKey(region, key)) : holds(region, read);
 }
 
 /** True if the two ranges have a key in common. */

@@ -25,7 +25,7 @@ const KIND_SPLIT = 2;
 const KIND_MERGE = 3;
 const KIND_MAX = KIND_MERGE;
 /** The position in this list is the step's code in an entry. */
-const MERGE_STEPS: readonly MergeStep['kind'][] = ['tie', 'take', 'raise'];
+const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollback'];
 /** This flag in the kind of an operation says that the operation has its own version, instead of the entry's. */
 const OWN_VERSION = 0x80;
 
@@ -63,7 +63,7 @@ export interface RegionEntry {
 
 /** Returns a new buffer, which the Raft log may retain. */
 export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
-  const writer = new ByteWriter(sizeMost(entry));
+  const writer = new ByteWriter(maxEncodedSize(entry));
   writer.u8(FORMAT);
   const { split, merge } = entry;
   writer.u8(split !== undefined ? KIND_SPLIT : merge !== undefined ? KIND_MERGE : KIND_ROWS);
@@ -122,9 +122,9 @@ function readSplit(reader: ByteReader): Split {
 
 function writeMerge(writer: ByteWriter, step: MergeStep): void {
   writer.u8(MERGE_STEPS.indexOf(step.kind));
-  if (step.kind === 'raise') return;
+  if (step.kind === 'rollback') return;
   writer.varint(step.memberVersion);
-  if (step.kind === 'take') {
+  if (step.kind === 'commit') {
     writer.sized(encodeRegionRow(step.source));
     return;
   }
@@ -134,16 +134,16 @@ function writeMerge(writer: ByteWriter, step: MergeStep): void {
 
 function readMerge(reader: ByteReader, where: string): MergeStep {
   const kind = MERGE_STEPS[reader.u8()];
-  if (kind === undefined || !reader.ok) throw broken(reader, where);
-  if (kind === 'raise') return { kind };
+  if (kind === undefined || !reader.ok) throw corruption(reader, where);
+  if (kind === 'rollback') return { kind };
   const memberVersion = reader.read();
-  if (kind === 'tie') {
+  if (kind === 'prepare') {
     return { kind, memberVersion, regionId: reader.read(), version: reader.read() };
   }
   return { kind, memberVersion, source: decodeRegionRow(reader.sized(), where) };
 }
 
-function sizeMost(entry: RegionEntry): number {
+function maxEncodedSize(entry: RegionEntry): number {
   let size = 64 + 20 * entry.commands.length;
   for (const { key, value } of entry.operations) size += 32 + key.length + value.length;
   return size;
@@ -163,10 +163,10 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
         : {};
   const operations: BatchOperation[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
-    const said = reader.u8();
-    const kind = said & ~OWN_VERSION;
+    const flags = reader.u8();
+    const kind = flags & ~OWN_VERSION;
     const family = reader.u8();
-    const version = (said & OWN_VERSION) === 0 ? head.version : reader.read();
+    const version = (flags & OWN_VERSION) === 0 ? head.version : reader.read();
     const key = reader.sized();
     const expiresAt = kind === KIND_PUT ? reader.read() : 0;
     const value = kind === KIND_PUT ? reader.sized() : NO_VALUE;
@@ -177,7 +177,7 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
   const hasRefused = reader.u8() === 1;
   const refused = { from: reader.read(), to: reader.read() };
   const closed = reader.read();
-  if (!reader.isDone) throw broken(reader, where);
+  if (!reader.isDone) throw corruption(reader, where);
   return {
     ...head,
     ...change,
@@ -216,10 +216,10 @@ function decodeHead(
     const number = reader.read();
     commands.push({ client, number, unmet: reader.read() - 1 });
   }
-  if (!reader.ok) throw broken(reader, where);
+  if (!reader.ok) throw corruption(reader, where);
   return { kind, rangeVersion, version, timeMs, safePoint, keepFrom, commands };
 }
 
-function broken(reader: ByteReader, where: string): CorruptionError {
+function corruption(reader: ByteReader, where: string): CorruptionError {
   return new CorruptionError('entry does not decode', { file: where, offset: reader.at });
 }

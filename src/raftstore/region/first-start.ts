@@ -32,47 +32,47 @@ export class FirstStart {
   readonly #members: readonly number[];
   readonly #heard: Map<number, number>;
   /** The set that each store has reported as persisted, by store id. */
-  readonly #told: Map<number, IdSet>;
-  #kept: IdSet | undefined;
+  readonly #reported: Map<number, IdSet>;
+  #persisted: IdSet | undefined;
 
   /** `members` is empty if the region exists already. `persisted` is the set that was persisted before a restart. */
   constructor(
     storeId: number,
     peerId: number,
     members: readonly number[],
-    kept: IdSet | undefined,
+    persisted: IdSet | undefined,
   ) {
     this.storeId = storeId;
     this.peerId = peerId;
     this.#members = members;
     this.#heard = new Map([[storeId, peerId]]);
-    this.#told = new Map();
-    this.#kept = undefined;
-    if (kept !== undefined) this.keep(kept);
+    this.#reported = new Map();
+    this.#persisted = undefined;
+    if (persisted !== undefined) this.keep(persisted);
   }
 
   /** The set that this store has persisted, and broadcasts. */
   get kept(): IdSet | undefined {
-    return this.#kept;
+    return this.#persisted;
   }
 
   /** Records that the set is durable. */
   keep(ids: IdSet): void {
-    this.#kept = ids;
-    this.#told.set(this.storeId, ids);
+    this.#persisted = ids;
+    this.#reported.set(this.storeId, ids);
   }
 
   /** Records the peer id and the persisted set of another store. */
   hear(storeId: number, peerId: number, kept: IdSet | undefined): void {
     if (!this.#members.includes(storeId) || storeId === this.storeId) return;
     this.#heard.set(storeId, peerId);
-    if (kept !== undefined) this.#told.set(storeId, kept);
+    if (kept !== undefined) this.#reported.set(storeId, kept);
   }
 
   /** True if the region started without this store, or has changed its configuration since. The replica can then only be added. */
   get isLate(): boolean {
-    const isTold = [...this.#told.values()].some((ids) => !ids.has(this.storeId));
-    return isTold || this.#members.length === 0;
+    const isExcluded = [...this.#reported.values()].some((ids) => !ids.has(this.storeId));
+    return isExcluded || this.#members.length === 0;
   }
 
   /** The ids of the stores that have not been heard yet. */
@@ -82,19 +82,19 @@ export class FirstStart {
 
   next(): FirstStartStep {
     if (this.isLate) return { kind: 'wait' };
-    if (this.#kept === undefined) {
+    if (this.#persisted === undefined) {
       const isFull = this.#members.every((id) => this.#heard.has(id));
       return isFull ? { kind: 'keep', ids: new Map(this.#heard) } : this.#refusal();
     }
-    const ids = this.#kept;
-    const isAgreed = this.#members.every((id) => isSame(this.#told.get(id), ids));
+    const ids = this.#persisted;
+    const isAgreed = this.#members.every((id) => isSame(this.#reported.get(id), ids));
     return isAgreed ? { kind: 'start', ids } : this.#refusal();
   }
 
   /** Refuses if a majority, or all other stores, persisted the same other id for this store. They may have started under that id. */
   #refusal(): FirstStartStep {
     const counts = new Map<number, number>();
-    for (const [storeId, ids] of this.#told) {
+    for (const [storeId, ids] of this.#reported) {
       const named = ids.get(this.storeId);
       if (storeId === this.storeId || named === undefined || named === this.peerId) continue;
       const count = (counts.get(named) ?? 0) + 1;

@@ -17,7 +17,7 @@ import { PARENTS_MAX } from './split.js';
 
 export type MergeStep =
   | {
-      readonly kind: 'tie';
+      readonly kind: 'prepare';
       /** The id and the epoch version of the target. */
       readonly regionId: number;
       readonly version: number;
@@ -25,13 +25,13 @@ export type MergeStep =
       readonly memberVersion: number;
     }
   | {
-      readonly kind: 'take';
+      readonly kind: 'commit';
       /** The conf version of the target when its leader proposed the step. */
       readonly memberVersion: number;
       /** The metadata of the source on the store of the target's leader. */
       readonly source: RegionRow;
     }
-  | { readonly kind: 'raise' };
+  | { readonly kind: 'rollback' };
 
 /**
  * How many merge sources the metadata remembers. A store that missed a merge finds the source named in the target's snapshot. The
@@ -40,22 +40,22 @@ export type MergeStep =
 export const MERGED_MAX = 64;
 
 /** Returns the metadata after a merge step. `index` is the log index of the step's entry. */
-export function steppedRow(row: RegionRow, step: MergeStep, index: number): RegionRow {
-  if (step.kind === 'raise') return raisedRow(row);
+export function steppedRow(region: RegionRow, step: MergeStep, index: number): RegionRow {
+  if (step.kind === 'rollback') return rolledBack(region);
   // A prepared source ignores every step but a rollback, because its target may be committing the merge.
-  if (row.tie !== undefined) return row;
-  const isMeant = row.memberVersion === step.memberVersion;
-  if (step.kind === 'take') {
-    const canTake = isMeant && mergeRefusal(step.source, row) === '';
-    return canTake ? takenIn(row, step.source) : raisedRow(row);
+  if (region.tie !== undefined) return region;
+  const isSameConf = region.memberVersion === step.memberVersion;
+  if (step.kind === 'commit') {
+    const canCommit = isSameConf && mergeRefusal(step.source, region) === '';
+    return canCommit ? committed(region, step.source) : rolledBack(region);
   }
-  if (!isMeant) return row;
+  if (!isSameConf) return region;
   const { regionId, version } = step;
-  return { ...raisedRow(row), tie: { regionId, version, index } };
+  return { ...rolledBack(region), tie: { regionId, version, index } };
 }
 
-const raisedRow = (row: RegionRow): RegionRow => {
-  return { ...row, rangeVersion: row.rangeVersion + 1, tie: undefined };
+const rolledBack = (region: RegionRow): RegionRow => {
+  return { ...region, rangeVersion: region.rangeVersion + 1, tie: undefined };
 };
 
 /** Why `source` cannot be merged into `target`, as the end of an error message. Empty if it can. */
@@ -64,7 +64,7 @@ export function mergeRefusal(source: RegionRow, target: RegionRow): string {
   if (from === WHOLE_REGION) {
     return `region ${from} cannot be merged away, because it is the default region of commands. Merge region ${into} into it`;
   }
-  if (!isNext(source, target) && !isNext(target, source)) {
+  if (!isAdjacent(source, target) && !isAdjacent(target, source)) {
     return `region ${into} is not adjacent to region ${from}`;
   }
   for (const { regionId, members, leaving } of [source, target]) {
@@ -86,11 +86,11 @@ export function mergeRefusal(source: RegionRow, target: RegionRow): string {
 const storesOf = ({ stores }: RegionRow): number[] => [...stores.values()].sort((a, b) => a - b);
 
 /** True if the second region starts where the first one ends. */
-const isNext = ({ end }: RegionRow, { start }: RegionRow): boolean =>
+const isAdjacent = ({ end }: RegionRow, { start }: RegionRow): boolean =>
   end !== undefined && start !== undefined && compareArrays(end, start) === 0;
 
-function takenIn(target: RegionRow, source: RegionRow): RegionRow {
-  const [low, high] = isNext(source, target) ? [source, target] : [target, source];
+function committed(target: RegionRow, source: RegionRow): RegionRow {
+  const [low, high] = isAdjacent(source, target) ? [source, target] : [target, source];
   const version = Math.max(target.rangeVersion, source.rangeVersion) + 1;
   const { regionId, maxVersion } = source;
   const merged: MergedRegion[] = [
@@ -142,20 +142,20 @@ export function wereSeveral({ merged, parents }: RegionRow, version: number): bo
  * `free` if it can never be committed, and undefined if this metadata proves neither.
  */
 export function fateIn(
-  row: RegionRow,
+  region: RegionRow,
   source: { readonly regionId: number; readonly into: number; readonly version: number },
 ): 'taken' | 'free' | undefined {
-  const { merged } = row;
+  const { merged } = region;
   if (merged.some(({ regionId }) => regionId === source.regionId)) return 'taken';
   // The source is not listed. That proves a failed merge only if this region is the target at a later version, or has absorbed
   // the target, and only if its list of sources has not been cut off since then.
   const since =
-    row.regionId === source.into
-      ? row.rangeVersion
+    region.regionId === source.into
+      ? region.rangeVersion
       : (merged.find(({ regionId }) => regionId === source.into)?.version ?? 0);
-  const isLater = row.regionId === source.into ? since > source.version : since > 0;
+  const isLater = region.regionId === source.into ? since > source.version : since > 0;
   if (!isLater) return undefined;
-  const from = row.regionId === source.into ? source.version + 1 : since;
-  const isWhole = merged.length < MERGED_MAX || (merged[0] as MergedRegion).version < from;
-  return isWhole ? 'free' : undefined;
+  const from = region.regionId === source.into ? source.version + 1 : since;
+  const isListComplete = merged.length < MERGED_MAX || (merged[0] as MergedRegion).version < from;
+  return isListComplete ? 'free' : undefined;
 }

@@ -67,9 +67,9 @@ export interface RegionRow {
   /** The range [start, end) of user keys. Undefined means no bound. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-  /** The epoch's version. It grows with each split and each merge step, and is 0 until the replica has a range. */
+  /** The epoch version (TiKV's `RegionEpoch.version`). It grows with each split and each merge step, and is 0 until the replica has a range. */
   readonly rangeVersion: number;
-  /** The epoch's conf version. It grows with each configuration change. */
+  /** The conf version (TiKV's `RegionEpoch.conf_ver`). It grows with each configuration change. */
   readonly memberVersion: number;
   /** The store ids of all peers, by peer id. In `empty` metadata, the set of ids that this store has persisted for the bootstrap. */
   readonly stores: ReadonlyMap<number, number>;
@@ -117,23 +117,23 @@ export function isOrderedAlone({ start, end, merged }: RegionRow): boolean {
 const utf8 = new TextEncoder();
 const writer = new ByteWriter();
 
-export function encodeRegionRow(row: RegionRow): Uint8Array {
+export function encodeRegionRow(region: RegionRow): Uint8Array {
   writer.reset();
   writer.u8(FORMAT);
-  writer.u8(STATES.indexOf(row.state));
-  writer.varint(row.regionId);
-  writer.varint(row.peerId);
-  writer.optional(row.start);
-  writer.optional(row.end);
-  writer.varint(row.rangeVersion);
-  writer.varint(row.memberVersion);
-  writer.varint(row.stores.size);
-  for (const [peerId, storeId] of row.stores) {
+  writer.u8(STATES.indexOf(region.state));
+  writer.varint(region.regionId);
+  writer.varint(region.peerId);
+  writer.optional(region.start);
+  writer.optional(region.end);
+  writer.varint(region.rangeVersion);
+  writer.varint(region.memberVersion);
+  writer.varint(region.stores.size);
+  for (const [peerId, storeId] of region.stores) {
     writer.varint(peerId);
     writer.varint(storeId);
-    writer.sized(utf8.encode(row.addresses.get(storeId) ?? ''));
+    writer.sized(utf8.encode(region.addresses.get(storeId) ?? ''));
   }
-  const { members } = row;
+  const { members } = region;
   for (const ids of [
     members.voters,
     members.learners,
@@ -144,23 +144,23 @@ export function encodeRegionRow(row: RegionRow): Uint8Array {
     for (const id of ids) writer.varint(id);
   }
   writer.u8(members.autoLeave ? 1 : 0);
-  writer.varint(row.applied);
-  writer.varint(row.appliedTerm);
-  writer.varint(row.origin);
-  writer.varint(row.maxVersion);
-  writer.varint(row.nowMs);
-  writer.varint(row.safePoint);
-  writer.varint(row.keepFrom);
-  writer.u8(row.keepsHistory ? 1 : 0);
-  writeLeaving(writer, row.leaving);
-  writer.varint(row.refused.from);
-  writer.varint(row.refused.to);
-  writer.varint(row.parents.length);
-  for (const { regionId, version } of row.parents) {
+  writer.varint(region.applied);
+  writer.varint(region.appliedTerm);
+  writer.varint(region.origin);
+  writer.varint(region.maxVersion);
+  writer.varint(region.nowMs);
+  writer.varint(region.safePoint);
+  writer.varint(region.keepFrom);
+  writer.u8(region.keepsHistory ? 1 : 0);
+  writeLeaving(writer, region.leaving);
+  writer.varint(region.refused.from);
+  writer.varint(region.refused.to);
+  writer.varint(region.parents.length);
+  for (const { regionId, version } of region.parents) {
     writer.varint(regionId);
     writer.varint(version);
   }
-  if (row.tie !== undefined || row.merged.length > 0) writeMerges(writer, row);
+  if (region.tie !== undefined || region.merged.length > 0) writeMerges(writer, region);
   return writer.copy();
 }
 
@@ -217,7 +217,7 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
   }
   const lists = [readIds(reader), readIds(reader), readIds(reader), readIds(reader)] as const;
   const members = new ConfState(...lists, reader.u8() === 1);
-  const row = {
+  const region = {
     regionId,
     peerId,
     start,
@@ -246,7 +246,7 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
   if (!reader.isDone || state === undefined) {
     throw new CorruptionError('region metadata does not decode', { file, offset: reader.at });
   }
-  return { ...row, state };
+  return { ...region, state };
 }
 
 /** Copies a key, so that long-lived metadata does not retain the large buffer that it was decoded from. */

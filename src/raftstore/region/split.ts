@@ -14,21 +14,21 @@ export interface Split {
 }
 
 /** The conf version of a new region. It is above that of a bootstrapped region, so no store can enter it through a bootstrap. */
-const FIRST_MEMBERS = 2;
+const FIRST_CONF_VERSION = 2;
 
 /**
  * Returns the metadata of both regions. Returns undefined, so that the split has no effect, if the split names no peer for one of
  * the parent's stores or the parent is in a joint configuration. The leader has checked that the key is inside the range.
  */
 export function splitRow(
-  row: RegionRow,
+  region: RegionRow,
   split: Split,
-): { readonly kept: RegionRow; readonly born: RegionRow } | undefined {
+): { readonly parent: RegionRow; readonly created: RegionRow } | undefined {
   const { key, regionId, peers } = split;
-  const rangeVersion = row.rangeVersion + 1;
+  const rangeVersion = region.rangeVersion + 1;
   const stores = new Map<number, number>();
   const newIds = new Map<number, number>();
-  for (const [peerId, storeId] of row.stores) {
+  for (const [peerId, storeId] of region.stores) {
     const next = peers.get(storeId);
     if (next === undefined) return undefined;
     newIds.set(peerId, next);
@@ -36,15 +36,15 @@ export function splitRow(
   }
   const idsOf = (ids: readonly number[]): number[] =>
     ids.map((id) => newIds.get(id) as number).sort((a, b) => a - b);
-  const { voters, learners, votersOutgoing } = row.members;
+  const { voters, learners, votersOutgoing } = region.members;
   if (votersOutgoing.length > 0) return undefined;
-  const born: RegionRow = {
-    ...row,
+  const created: RegionRow = {
+    ...region,
     regionId,
-    peerId: newIds.get(row.peerId) ?? 0,
+    peerId: newIds.get(region.peerId) ?? 0,
     start: key,
     rangeVersion,
-    memberVersion: FIRST_MEMBERS,
+    memberVersion: FIRST_CONF_VERSION,
     stores,
     members: new ConfState(idsOf(voters), idsOf(learners)),
     leaving: new Map(),
@@ -56,11 +56,11 @@ export function splitRow(
     // store first, and must then wait.
     merged: [],
     // Read snapshots that the parent has issued so far stay valid in both regions.
-    parents: [...row.parents, { regionId: row.regionId, version: row.maxVersion }].slice(
+    parents: [...region.parents, { regionId: region.regionId, version: region.maxVersion }].slice(
       -PARENTS_MAX,
     ),
   };
-  return { kept: { ...row, end: key, rangeVersion }, born };
+  return { parent: { ...region, end: key, rangeVersion }, created };
 }
 
 /** How many parents the metadata remembers. Old ones are not needed, because a read snapshot lives for ten minutes. */

@@ -16,7 +16,7 @@ import { decodeTicket } from './ticket.js';
 import type { Peer } from '../peer.js';
 import type { RegionRow } from '../region/metadata.js';
 
-const ASK_TICKS = 10;
+const RETRY_TICKS = 10;
 /** A transfer without progress is abandoned after this many ticks, or after IMPATIENT_TICKS if other offers are queued. */
 const SILENT_TICKS = 100;
 const IMPATIENT_TICKS = 30;
@@ -25,7 +25,7 @@ interface Incoming {
   readonly peer: Peer;
   readonly store: number;
   readonly ticket: number;
-  readonly row: RegionRow;
+  readonly region: RegionRow;
   readonly paths: string[];
   at: number;
   handle: FsFile | undefined;
@@ -62,14 +62,14 @@ export class CopyReceiver {
   /** Handles a MsgSnap. The offer replaces an earlier one for the same region. */
   offered(store: number, peer: Peer, { snapshot }: Message): void {
     if (snapshot === undefined) return;
-    const { ticket, row } = decodeTicket(snapshot.data);
+    const { ticket, region } = decodeTicket(snapshot.data);
     const known = [this.#incoming, ...this.#waiting];
     if (known.some((one) => one?.ticket === ticket)) return;
     const incoming: Incoming = {
       peer,
       store,
       ticket,
-      row,
+      region,
       paths: [],
       at: 0,
       handle: undefined,
@@ -77,19 +77,19 @@ export class CopyReceiver {
       silentTicks: 0,
       isInstalling: false,
     };
-    if (peer.has(row)) {
-      this.#ask(incoming, true);
+    if (peer.has(region)) {
+      this.#pull(incoming, true);
       return;
     }
-    const isOther = (one: Incoming): boolean => one.row.regionId !== row.regionId;
+    const isOther = (one: Incoming): boolean => one.region.regionId !== region.regionId;
     this.#waiting = [...this.#waiting.filter(isOther), incoming];
-    if (!this.isInstalling && this.#incoming?.row.regionId === row.regionId) this.#end();
+    if (!this.isInstalling && this.#incoming?.region.regionId === region.regionId) this.#end();
     this.#beginNext();
   }
 
   #beginNext(): void {
     if (this.#incoming !== undefined) return;
-    const next = this.#waiting.find(({ row }) => this.#host.installer.isRangeFree(row));
+    const next = this.#waiting.find(({ region }) => this.#host.installer.isRangeFree(region));
     if (next === undefined) return;
     this.#waiting = this.#waiting.filter((one) => one !== next);
     next.silentTicks = 0;
@@ -97,7 +97,7 @@ export class CopyReceiver {
     clearDirectory(env.fs, directory);
     env.fs.makeDirectory(directory);
     this.#incoming = next;
-    this.#ask(next, false);
+    this.#pull(next, false);
   }
 
   piece(store: number, note: PieceNote): void {
@@ -112,9 +112,9 @@ export class CopyReceiver {
     if (note.state === 'waits' || isNext) incoming.silentTicks = 0;
     if (note.state === 'waits' || !isNext) return;
     try {
-      this.#take(incoming, note);
+      this.#writeChunk(incoming, note);
     } catch (error) {
-      this.#giveUp(error);
+      this.#abort(error);
     }
   }
 
@@ -125,7 +125,7 @@ export class CopyReceiver {
     if (incoming === undefined || incoming.isInstalling) return;
     const silentTicks = this.#waiting.length > 0 ? IMPATIENT_TICKS : SILENT_TICKS;
     if (++incoming.silentTicks > silentTicks) this.#end();
-    else if (++incoming.ticks >= ASK_TICKS) this.#ask(incoming, false);
+    else if (++incoming.ticks >= RETRY_TICKS) this.#pull(incoming, false);
   }
 
   close(): void {
@@ -134,7 +134,7 @@ export class CopyReceiver {
     this.#waiting = [];
   }
 
-  #take(incoming: Incoming, { files, file, fileBytes, data }: PieceNote): void {
+  #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: PieceNote): void {
     if (file < files) {
       const { fs } = this.#host.env;
       if (incoming.handle === undefined) {
@@ -152,25 +152,25 @@ export class CopyReceiver {
     }
     if (incoming.handle === undefined && incoming.paths.length >= files) {
       void this.#install(incoming);
-    } else this.#ask(incoming, false);
+    } else this.#pull(incoming, false);
   }
 
   async #install(incoming: Incoming): Promise<void> {
-    const { peer, row, paths } = incoming;
+    const { peer, region, paths } = incoming;
     incoming.isInstalling = true;
     try {
-      const isInstalled = await this.#host.installer.install(peer, row, paths);
-      const { regionId: region, applied } = row;
+      const isInstalled = await this.#host.installer.install(peer, region, paths);
+      const { regionId, applied } = region;
       const event = isInstalled ? 'snapshot installed' : 'snapshot no longer needed';
-      this.#host.env.log.write('info', event, { region, applied });
+      this.#host.env.log.write('info', event, { region: regionId, applied });
       if (this.#incoming === incoming) this.#end();
-      this.#ask(incoming, true);
+      this.#pull(incoming, true);
     } catch (error) {
-      if (this.#incoming === incoming) this.#giveUp(error);
+      if (this.#incoming === incoming) this.#abort(error);
     }
   }
 
-  #giveUp(error: unknown): void {
+  #abort(error: unknown): void {
     const peer = this.#incoming?.peer;
     const reason = error instanceof Error ? error.message : String(error);
     peer?.recordSnapshotFailure(reason);
@@ -186,11 +186,11 @@ export class CopyReceiver {
     clearDirectory(this.#host.env.fs, this.#host.directory);
   }
 
-  #ask(incoming: Incoming, isDone: boolean): void {
+  #pull(incoming: Incoming, isDone: boolean): void {
     incoming.ticks = 0;
-    const { ticket, at, store, row } = incoming;
+    const { ticket, at, store, region } = incoming;
     const file = fileOf(incoming);
-    const note = { regionId: row.regionId, ticket, file, at, isDone };
+    const note = { regionId: region.regionId, ticket, file, at, isDone };
     this.#host.transport.send(store, { kind: 'pull', note });
   }
 }

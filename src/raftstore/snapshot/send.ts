@@ -24,14 +24,14 @@ import { clearDirectory } from './clear-directory.js';
 import type { RegionRow } from '../region/metadata.js';
 import type { Peer } from '../peer.js';
 
-const PIECE_BYTES = 256 * KIB;
+const CHUNK_BYTES = 256 * KIB;
 /** The transfer is abandoned if the follower has not pulled for this long. */
 const SILENT_TICKS = 100;
 /** The pause after a failed transfer. */
-const REST_TICKS = 20;
+const BACKOFF_TICKS = 20;
 /** The pause after an export for which the disk had too little free space. */
-const FULL_REST_TICKS = 300;
-const NO_ROOM = 'the disk has too little space to export a snapshot: free some space';
+const DISK_FULL_BACKOFF_TICKS = 300;
+const DISK_FULL = 'the disk has too little space to export a snapshot: free some space';
 const NO_DATA = new Uint8Array(0);
 
 interface Offer {
@@ -44,14 +44,14 @@ interface Offer {
   /** The files of the current part. Undefined while they are being written. */
   files: readonly string[] | undefined;
   /** The number of files in earlier parts. */
-  earlier: number;
+  earlierFiles: number;
   silentTicks: number;
   open: { readonly file: number; readonly handle: FsFile } | undefined;
 }
 
 export interface CopyHost {
   /** The oldest timestamp at which the region must stay readable. The snapshot includes the versions that such reads need. */
-  historyOf(row: RegionRow): number;
+  historyOf(region: RegionRow): number;
   readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
   readonly transport: Transport;
@@ -62,19 +62,19 @@ export class CopySender {
   readonly #directory: string;
   #offer: Offer | undefined;
   /** Ticks until the next snapshot may start. */
-  #restTicks: number;
+  #backoffTicks: number;
   /** The running export. It may outlive an abandoned offer. */
   #exporting: Promise<void> | undefined;
   /** True if the export was cancelled to leave the remaining disk space to client writes. */
-  #isFull: boolean;
+  #isDiskFull: boolean;
 
   constructor(host: CopyHost) {
     this.#host = host;
     this.#directory = host.env.fs.join(host.db.db.workdir, OUTGOING_DIRECTORY);
     this.#offer = undefined;
-    this.#restTicks = 0;
+    this.#backoffTicks = 0;
     this.#exporting = undefined;
-    this.#isFull = false;
+    this.#isDiskFull = false;
     clearDirectory(host.env.fs, this.#directory);
   }
 
@@ -83,10 +83,10 @@ export class CopySender {
    * later.
    */
   offer(peer: Peer): Snapshot | undefined {
-    if (this.#offer !== undefined || this.#exporting !== undefined || this.#restTicks > 0) return;
-    const { row } = peer;
+    if (this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0) return;
+    const region = peer.row;
     if (!this.#host.db.hasRoomToSpare) {
-      this.#rest(row.regionId, NO_ROOM, FULL_REST_TICKS);
+      this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
       return;
     }
     const ticket = 1 + this.#host.env.random.u32();
@@ -96,13 +96,13 @@ export class CopySender {
       peerId: 0,
       rows: undefined,
       files: undefined,
-      earlier: 0,
+      earlierFiles: 0,
       silentTicks: 0,
       open: undefined,
     };
     this.#offer = offer;
     this.#exporting = this.#writePart(offer);
-    return new Snapshot(row.applied, row.appliedTerm, row.members, encodeTicket({ ticket, row }));
+    return new Snapshot(region.applied, region.appliedTerm, region.members, encodeTicket({ ticket, region }));
   }
 
   /** Records the follower to which the core has sent the snapshot message. */
@@ -118,47 +118,47 @@ export class CopySender {
     return this.#offer?.peer === peer;
   }
 
-  pull(fromStore: number, note: PullNote): void {
+  pull(fromStore: number, pull: PullNote): void {
     const offer = this.#offer;
-    if (offer?.ticket !== note.ticket) {
-      if (!note.isDone) this.#answer(fromStore, note, 'gone');
+    if (offer?.ticket !== pull.ticket) {
+      if (!pull.isDone) this.#answer(fromStore, pull, 'gone');
       return;
     }
     offer.silentTicks = 0;
-    if (note.isDone) this.#end(true);
-    else this.#answerPull(fromStore, note, offer);
+    if (pull.isDone) this.#end(true);
+    else this.#answerPull(fromStore, pull, offer);
   }
 
-  #answerPull(fromStore: number, note: PullNote, offer: Offer): void {
-    const { files, earlier, rows } = offer;
+  #answerPull(fromStore: number, pull: PullNote, offer: Offer): void {
+    const { files, earlierFiles, rows } = offer;
     if (files === undefined) {
-      this.#answer(fromStore, note, 'waits');
+      this.#answer(fromStore, pull, 'waits');
       return;
     }
-    const total = earlier + files.length;
-    const path = files[note.file - earlier];
+    const total = earlierFiles + files.length;
+    const path = files[pull.file - earlierFiles];
     const isMore = rows?.isMore === true;
     // While more parts will follow, announce one file too many, so that the follower keeps pulling.
     if (path !== undefined) {
-      this.#answerPiece(fromStore, note, offer, path, isMore ? total + 1 : total);
-    } else if (note.file < total) {
+      this.#sendChunk(fromStore, pull, offer, path, isMore ? total + 1 : total);
+    } else if (pull.file < total) {
       this.#end(false);
     } else if (!isMore) {
-      this.#answer(fromStore, note, 'data', { files: total, fileBytes: 0, data: NO_DATA });
+      this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: NO_DATA });
     } else {
       offer.files = undefined;
-      offer.earlier = total;
+      offer.earlierFiles = total;
       offer.open?.handle.close();
       offer.open = undefined;
       this.#exporting = this.#writePart(offer);
-      this.#answer(fromStore, note, 'waits');
+      this.#answer(fromStore, pull, 'waits');
     }
   }
 
   tick(): void {
-    if (this.#restTicks > 0) this.#restTicks--;
-    if (this.#exporting !== undefined && !this.#isFull && !this.#host.db.hasRoomToSpare) {
-      this.#isFull = true;
+    if (this.#backoffTicks > 0) this.#backoffTicks--;
+    if (this.#exporting !== undefined && !this.#isDiskFull && !this.#host.db.hasRoomToSpare) {
+      this.#isDiskFull = true;
       this.#host.db.endExports();
     }
     if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
@@ -172,47 +172,47 @@ export class CopySender {
   }
 
   async #writePart(offer: Offer): Promise<void> {
-    const { row } = offer.peer;
+    const region = offer.peer.row;
     const { env, db } = this.#host;
     try {
       clearDirectory(env.fs, this.#directory);
-      offer.rows ??= await db.beginExport(row.start, row.end, this.#host.historyOf(row));
+      offer.rows ??= await db.beginExport(region.start, region.end, this.#host.historyOf(region));
       if (this.#offer !== offer) return;
       const files = await offer.rows.write(this.#directory);
       if (this.#offer === offer) offer.files = files;
     } catch (error) {
       if (this.#offer === offer) this.#end(false);
-      if (this.#isFull) this.#rest(row.regionId, NO_ROOM, FULL_REST_TICKS);
-      else this.#rest(row.regionId, String(error), REST_TICKS);
+      if (this.#isDiskFull) this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
+      else this.#backOff(region.regionId, String(error), BACKOFF_TICKS);
     } finally {
       if (this.#offer !== offer) {
         offer.rows?.close();
         clearDirectory(env.fs, this.#directory);
       }
       this.#exporting = undefined;
-      this.#isFull = false;
+      this.#isDiskFull = false;
     }
   }
 
-  #rest(region: number, reason: string, ticks: number): void {
-    this.#host.env.log.write('warn', 'cannot send snapshot', { region, reason });
-    this.#restTicks = ticks;
+  #backOff(regionId: number, reason: string, ticks: number): void {
+    this.#host.env.log.write('warn', 'cannot send snapshot', { region: regionId, reason });
+    this.#backoffTicks = ticks;
   }
 
-  #answerPiece(fromStore: number, note: PullNote, offer: Offer, path: string, files: number): void {
+  #sendChunk(fromStore: number, pull: PullNote, offer: Offer, path: string, files: number): void {
     try {
-      if (offer.open?.file !== note.file) {
+      if (offer.open?.file !== pull.file) {
         offer.open?.handle.close();
         offer.open = undefined;
-        offer.open = { file: note.file, handle: this.#host.env.fs.open(path, 'read') };
+        offer.open = { file: pull.file, handle: this.#host.env.fs.open(path, 'read') };
       }
       const { handle } = offer.open;
       const fileBytes = handle.size();
-      const length = Math.max(0, Math.min(PIECE_BYTES, fileBytes - note.at));
+      const length = Math.max(0, Math.min(CHUNK_BYTES, fileBytes - pull.at));
       const data = new Uint8Array(length);
-      const count = length === 0 ? 0 : handle.read(data, 0, length, note.at);
+      const count = length === 0 ? 0 : handle.read(data, 0, length, pull.at);
       const piece = { files, fileBytes, data: data.subarray(0, count) };
-      this.#answer(fromStore, note, 'data', piece);
+      this.#answer(fromStore, pull, 'data', piece);
     } catch (error) {
       this.#host.env.log.write('warn', 'cannot send snapshot', { reason: String(error) });
       this.#end(false);
@@ -240,7 +240,7 @@ export class CopySender {
     offer.open?.handle.close();
     // If an export is running, `#writePart` releases the pinned state when it ends.
     if (this.#exporting === undefined) offer.rows?.close();
-    if (!isDone) this.#restTicks = REST_TICKS;
+    if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
     if (offer.peerId !== 0) offer.peer.reportCopy(offer.peerId, isDone);
     if (offer.files !== undefined) clearDirectory(this.#host.env.fs, this.#directory);
   }

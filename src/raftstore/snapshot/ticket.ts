@@ -9,13 +9,13 @@ import { decodeRegionRow, encodeRegionRow, type RegionRow } from '../region/meta
 
 export interface CopyTicket {
   readonly ticket: number;
-  readonly row: RegionRow;
+  readonly region: RegionRow;
 }
 
-export function encodeTicket({ ticket, row }: CopyTicket): Uint8Array {
+export function encodeTicket({ ticket, region }: CopyTicket): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(ticket);
-  writer.sized(encodeRegionRow(row));
+  writer.sized(encodeRegionRow(region));
   return writer.copy();
 }
 
@@ -23,7 +23,7 @@ export function encodeTicket({ ticket, row }: CopyTicket): Uint8Array {
 export function decodeTicket(bytes: Uint8Array): CopyTicket {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const ticket = reader.read();
-  const row = reader.sized();
+  const region = reader.sized();
   if (!reader.isDone) throw new RaftError('invalid', 'a snapshot has no ticket');
-  return { ticket, row: decodeRegionRow(row, 'snapshot') };
+  return { ticket, region: decodeRegionRow(region, 'snapshot') };
 }

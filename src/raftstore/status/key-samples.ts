@@ -2,26 +2,26 @@
 import { compareArrays } from '../../base/bytes.js';
 
 /** One request in this many is sampled. */
-const EACH = 16;
-const KEPT_MAX = 256;
+const SAMPLE_INTERVAL = 16;
+const SAMPLES_MAX = 256;
 /** With fewer samples than this, there is no reliable median. */
-const LEAST = 64;
+const SAMPLES_MIN = 64;
 
 export class KeySamples {
   readonly #keys: Uint8Array[];
   #calls: number;
-  #noted: number;
+  #sampled: number;
 
   constructor() {
     this.#keys = [];
     this.#calls = 0;
-    this.#noted = 0;
+    this.#sampled = 0;
   }
 
   /** Counts a request, and may sample its key. A new sample replaces the oldest. */
   note(key: Uint8Array | undefined): void {
-    if (key === undefined || this.#calls++ % EACH !== 0) return;
-    this.#keys[this.#noted++ % KEPT_MAX] = key.slice();
+    if (key === undefined || this.#calls++ % SAMPLE_INTERVAL !== 0) return;
+    this.#keys[this.#sampled++ % SAMPLES_MAX] = key.slice();
   }
 
   /**
@@ -30,12 +30,12 @@ export class KeySamples {
    */
   middle(): Uint8Array | undefined {
     const keys = [...this.#keys].sort(compareArrays);
-    if (keys.length < LEAST) return undefined;
-    const isBorder = (at: number): boolean =>
+    if (keys.length < SAMPLES_MIN) return undefined;
+    const isBoundary = (at: number): boolean =>
       compareArrays(keys[at - 1] as Uint8Array, keys[at] as Uint8Array) < 0;
     const half = keys.length >>> 1;
     for (let away = 0; away <= half >>> 1; away++) {
-      const at = [half - away, half + away].find(isBorder);
+      const at = [half - away, half + away].find(isBoundary);
       if (at !== undefined) return keys[at];
     }
     return undefined;

@@ -23,7 +23,7 @@ export class StoreSizes {
   /** The cached sizes, by region id. */
   #known: Map<number, KnownSize>;
   #freeBytes: number;
-  #lookedMs: number;
+  #refreshedMs: number;
 
   constructor(env: Env, db: ClusterDb) {
     this.#env = env;
@@ -31,12 +31,12 @@ export class StoreSizes {
     this.#sizes = undefined;
     this.#known = new Map();
     this.#freeBytes = 0;
-    this.#lookedMs = Number.NEGATIVE_INFINITY;
+    this.#refreshedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** The free space of the disk, or 0 if it is unknown. */
   get freeBytes(): number {
-    this.#look();
+    this.#refresh();
     return this.#freeBytes;
   }
 
@@ -44,7 +44,7 @@ export class StoreSizes {
   bytesOf({ regionId, rangeVersion, start, end }: RegionRow): number {
     // An uninitialized peer has no bounds, and would count all the data of the store.
     if (rangeVersion === 0) return 0;
-    this.#look();
+    this.#refresh();
     const known = this.#known.get(regionId);
     if (known?.rangeVersion === rangeVersion) return known.bytes;
     const bytes = Math.round(this.#sizes?.bytesIn(start, end) ?? 0);
@@ -52,10 +52,10 @@ export class StoreSizes {
     return bytes;
   }
 
-  #look(): void {
+  #refresh(): void {
     const nowMs = this.#env.clock.monotonicMs();
-    if (nowMs - this.#lookedMs < FRESH_MS) return;
-    this.#lookedMs = nowMs;
+    if (nowMs - this.#refreshedMs < FRESH_MS) return;
+    this.#refreshedMs = nowMs;
     try {
       this.#sizes = this.#db.sizes();
       this.#known = new Map();

@@ -46,7 +46,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
   const { clusterId, storeId } = regions.store;
   const [trouble, nowMs] = [from.trouble(), from.nowMs()];
   const peers = [...regions.peers.values()];
-  const stores = book.list(new Set(peers.flatMap(({ row }) => [...row.stores.values()])));
+  const stores = book.list(new Set(peers.flatMap((peer) => [...peer.row.stores.values()])));
   const running = peers.map((peer) => {
     const status = regionStatus(peer, from);
     const bytes = sizes.bytesOf(peer.row);
@@ -95,38 +95,40 @@ export function problemOf(peer: Peer): string {
   return failure?.applied === peer.row.applied ? `snapshot failed: ${failure.reason}` : '';
 }
 
-function roleOf({ problem, role, row }: Peer): RegionStatus['role'] {
+function roleOf(peer: Peer): RegionStatus['role'] {
+  const { problem, role } = peer;
+  const region = peer.row;
   if (problem !== '') return 'failed';
-  return row.members.learners.includes(row.peerId) ? 'learner' : ROLES[role];
+  return region.members.learners.includes(region.peerId) ? 'learner' : ROLES[role];
 }
 
 function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' | 'traffic'> {
-  const { row, log } = peer;
+  const [region, log] = [peer.row, peer.log];
   const { progress } = peer.node.status();
   return {
-    regionId: row.regionId,
-    start: row.start,
-    end: row.end,
-    rangeVersion: row.rangeVersion,
-    memberVersion: row.memberVersion,
-    members: membersOf(row),
-    peerId: row.peerId,
+    regionId: region.regionId,
+    start: region.start,
+    end: region.end,
+    rangeVersion: region.rangeVersion,
+    memberVersion: region.memberVersion,
+    members: membersOf(region),
+    peerId: region.peerId,
     role: roleOf(peer),
     term: peer.term,
     leaderStore: peer.storeOf(peer.leader),
     firstIndex: log.firstIndex(),
     lastIndex: log.lastIndex(),
     committed: log.hardState.commit,
-    applied: row.applied,
+    applied: region.applied,
     progress: progress.all.map(({ id, match }) => {
-      const storeId = row.stores.get(id) ?? 0;
+      const storeId = region.stores.get(id) ?? 0;
       return { storeId, match, isActive: isActive(from, peer, id) };
     }),
-    keepsHistory: row.keepsHistory,
-    maxVersion: row.maxVersion,
-    safePoint: row.safePoint,
+    keepsHistory: region.keepsHistory,
+    maxVersion: region.maxVersion,
+    safePoint: region.safePoint,
     oldestLock: peer.locks.oldest,
-    mergesInto: row.tie?.regionId ?? 0,
+    mergesInto: region.tie?.regionId ?? 0,
     problem: problemOf(peer),
   };
 }

@@ -5,9 +5,9 @@
 import type { Traffic } from '../../rpc/messages/calls.js';
 import { KeySamples } from './key-samples.js';
 
-const SPAN_MS = 5_000;
+const WINDOW_MS = 5_000;
 
-interface Span {
+interface TimeWindow {
   reads: number;
   writes: number;
   readBytes: number;
@@ -15,43 +15,43 @@ interface Span {
   readonly fromMs: number;
 }
 
-const spanFrom = (fromMs: number): Span => {
+const newWindow = (fromMs: number): TimeWindow => {
   return { reads: 0, writes: 0, readBytes: 0, writtenBytes: 0, fromMs };
 };
 
 export class TrafficMeter {
   /** A sample of the keys in recent requests. */
   readonly keys: KeySamples;
-  #now: Span;
-  #before: Span;
+  #current: TimeWindow;
+  #previous: TimeWindow;
 
   /** `nowMs` is a monotonic time, here and in all methods. */
   constructor(nowMs: number) {
-    this.#now = spanFrom(nowMs);
-    this.#before = this.#now;
+    this.#current = newWindow(nowMs);
+    this.#previous = this.#current;
     this.keys = new KeySamples();
   }
 
   addReads(rows: number, bytes: number): void {
-    this.#now.reads += rows;
-    this.#now.readBytes += bytes;
+    this.#current.reads += rows;
+    this.#current.readBytes += bytes;
   }
 
   addWrites(rows: number, bytes: number): void {
-    this.#now.writes += rows;
-    this.#now.writtenBytes += bytes;
+    this.#current.writes += rows;
+    this.#current.writtenBytes += bytes;
   }
 
   /** Starts a new window when the current one is over. Call it at least once per window. */
   tick(nowMs: number): void {
-    if (nowMs - this.#now.fromMs < SPAN_MS) return;
-    this.#before = this.#now;
-    this.#now = spanFrom(nowMs);
+    if (nowMs - this.#current.fromMs < WINDOW_MS) return;
+    this.#previous = this.#current;
+    this.#current = newWindow(nowMs);
   }
 
   /** The rates per second, rounded to integers. */
   rates(nowMs: number): Traffic {
-    const [now, before] = [this.#now, this.#before];
+    const [now, before] = [this.#current, this.#previous];
     // During the first window, both fields refer to the same object.
     const share = now === before ? 0 : 1;
     const seconds = Math.max(1, (nowMs - before.fromMs) / 1000);
