@@ -6,7 +6,7 @@ import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import type { NewMember } from './init.js';
 import { TORN_LOG } from './plan.js';
-import { drawPeerId } from '../raftstore/region/peer-id.js';
+import { drawPeerId } from '../raftstore/region/metadata.js';
 import { loadOptions } from '../api/open-workdir.js';
 import { newClusterId } from '../config/cluster-id.js';
 import { initWorkdir, rollBackWorkdir } from './migrate-workdir.js';

@@ -85,7 +85,7 @@ export interface PeerHost {
   readonly onWork: (peer: Peer) => void;
 }
 
-const NEWS_MS = 1000;
+const MAINTENANCE_MS = 1000;
 /** The leader proposes a new `keepFrom` only when the slowest follower has advanced by at least this many entries. */
 const KEEP_FROM_STEP = 100;
 
@@ -103,9 +103,9 @@ export class Peer {
   readonly locks: RegionLocks;
   readonly traffic: TrafficMeter;
   /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
-  readonly #joined: Map<number, number>;
+  readonly #newPeerStores: Map<number, number>;
   readonly #host: PeerHost;
-  readonly #known: KnownCommands;
+  readonly #deduplication: KnownCommands;
   readonly #proposals: Proposals;
   readonly #order: RegionOrder;
   readonly #safePoint: SafePoint;
@@ -125,34 +125,34 @@ export class Peer {
   /** Ticks since the last request, proposal or message. */
   #idleTicks: number;
   /** The engine's visible sequence number when `#region` was applied, or 0 if the engine also shows later entries. */
-  #rowSeq: number;
+  #appliedSeq: number;
   /** The monotonic time before which `proposeMaintenance` does nothing. */
-  #newsMs: number;
+  #nextMaintenanceMs: number;
 
   /**
    * `parent` is the peer from which a split is creating this region. The new peer inherits its deduplication table and recent
    * changes.
    */
-  constructor(host: PeerHost, log: RegionLog, row: RegionRow, from?: Peer) {
+  constructor(host: PeerHost, log: RegionLog, region: RegionRow, parent?: Peer) {
     const { env, db, times } = host;
     this.#host = host;
-    this.regionId = row.regionId;
+    this.regionId = region.regionId;
     this.log = log;
-    this.#region = row;
-    this.#rowSeq = 0;
-    this.clock = new RegionClock(regionTime(host, this), row.nowMs);
-    this.#known = from === undefined ? knownFrom(log, row, env) : from.#known.copy();
+    this.#region = region;
+    this.#appliedSeq = 0;
+    this.clock = new RegionClock(regionTime(host, () => this.#region), region.nowMs);
+    this.#deduplication = parent === undefined ? knownFrom(log, region, env) : parent.#deduplication.copy();
     this.#proposals = new Proposals();
     this.#order = new RegionOrder(this.clock);
     this.#safePoint = new SafePoint(env.simulation);
-    this.locks = new RegionLocks(db, row);
+    this.locks = new RegionLocks(db, region);
     this.traffic = new TrafficMeter(env.clock.monotonicMs());
-    const reader = new RegionReader(db, row.regionId, this.traffic, env.simulation);
+    const reader = new RegionReader(db, region.regionId, this.traffic, env.simulation);
     this.#writes = this.#newWrites(reader);
     this.#reads = this.#newReads(reader);
-    this.#changes = this.#newChanges(from);
-    this.#joined = new Map();
-    this.#newsMs = 0;
+    this.#changes = this.#newChanges(parent);
+    this.#newPeerStores = new Map();
+    this.#nextMaintenanceMs = 0;
     this.#problem = '';
     this.#snapshotFailure = undefined;
     this.#stalledMergeTarget = 0;
@@ -161,12 +161,12 @@ export class Peer {
     this.#hibernateUntilMs = 0;
     this.#idleTicks = 0;
     this.node = new RaftNode({
-      id: row.peerId,
+      id: region.peerId,
       storage: log,
       random: env.random,
       electionTicks: times.electionTicks,
       heartbeatTicks: times.heartbeatTicks,
-      applied: row.applied,
+      applied: region.applied,
       asyncStorageWrites: true,
       preVote: true,
       checkQuorum: true,
@@ -191,7 +191,7 @@ export class Peer {
   #newWrites(reader: RegionReader): RegionWrites {
     const locks = new LockView(this.locks, this.#proposals);
     const writes = new WriteDecider(reader, this.#proposals, locks);
-    const row = (): RegionRow => this.#region;
+    const region = (): RegionRow => this.#region;
     const timestamps = (): StoreTimestamps | undefined => this.#timestamps;
     const term = (): number => (this.isLeader ? this.#term : 0);
     return new RegionWrites({
@@ -199,13 +199,13 @@ export class Peer {
         return term();
       },
       get row() {
-        return row();
+        return region();
       },
       get timestamps() {
         return timestamps();
       },
       proposals: this.#proposals,
-      known: this.#known,
+      known: this.#deduplication,
       traffic: this.traffic,
       order: this.#order,
       writes,
@@ -219,12 +219,12 @@ export class Peer {
   }
 
   #newReads(reader: RegionReader): RegionReads {
-    const [row, rowSeq] = [(): RegionRow => this.#region, (): number => this.#rowSeq];
+    const [region, rowSeq] = [(): RegionRow => this.#region, (): number => this.#appliedSeq];
     const isOrdered = (): boolean => this.#timestamps !== undefined;
     return new RegionReads({
       db: this.#host.db,
       get row() {
-        return row();
+        return region();
       },
       get rowSeq() {
         return rowSeq();
@@ -260,7 +260,7 @@ export class Peer {
     });
   }
 
-  #newChanges(from: Peer | undefined): RegionChanges {
+  #newChanges(parent: Peer | undefined): RegionChanges {
     const { env, stored, logShare } = this.#host;
     const host = {
       ...{ clock: env.clock, peer: this, stored, logShare },
@@ -271,7 +271,7 @@ export class Peer {
         this.#host.onWork(this);
       },
     };
-    return new RegionChanges(host, from && from.#changes);
+    return new RegionChanges(host, parent && parent.#changes);
   }
 
   /** The region metadata and apply state as of the last applied entry. */
@@ -402,14 +402,14 @@ export class Peer {
 
   /** True if this leader may hibernate: all followers have caught up, and no request, lock or admin command is pending. */
   get isAtRest(): boolean {
-    const { row, log } = this;
-    const { learners, votersOutgoing } = row.members;
-    if (learners.length + votersOutgoing.length + row.leaving.size > 0 || this.isHeld) return false;
+    const [region, log] = [this.#region, this.log];
+    const { learners, votersOutgoing } = region.members;
+    if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.isHeld) return false;
     if (this.hasWork || this.#proposals.count > 0 || this.#order.isAlone) return false;
-    if (!this.locks.isEmpty || row.appliedTerm !== this.#term) return false;
+    if (!this.locks.isEmpty || region.appliedTerm !== this.#term) return false;
     if (!this.hasAllUpTo(log.lastIndex())) return false;
     const { progress, leadTransferee } = this.node.status();
-    return leadTransferee === 0 && progress.all.every(({ match }) => match === row.applied);
+    return leadTransferee === 0 && progress.all.every(({ match }) => match === region.applied);
   }
 
   /** Queues a client request, or answers it at once with a stale read or a rejection. */
@@ -494,12 +494,12 @@ export class Peer {
    * not touched, because only applied entries may change it.
    */
   meet(peerId: number, storeId: number): void {
-    this.#joined.set(peerId, storeId);
+    this.#newPeerStores.set(peerId, storeId);
   }
 
   /** The store id of a peer, or 0 if that peer is unknown. */
   storeOf(peerId: number): number {
-    return this.#region.stores.get(peerId) ?? this.#joined.get(peerId) ?? 0;
+    return this.#region.stores.get(peerId) ?? this.#newPeerStores.get(peerId) ?? 0;
   }
 
   /** Hands the queued requests to the core: all writes as one or a few entries, and all reads as one ReadIndex. */
@@ -525,22 +525,22 @@ export class Peer {
    */
   tellNews(): void {
     const nowMs = this.#host.env.clock.monotonicMs();
-    if (nowMs < this.#newsMs) return;
-    this.#newsMs = nowMs + NEWS_MS;
-    const { row, log } = this;
+    if (nowMs < this.#nextMaintenanceMs) return;
+    this.#nextMaintenanceMs = nowMs + MAINTENANCE_MS;
+    const [region, log] = [this.#region, this.log];
     const safePoint =
       this.#timestamps === undefined
-        ? this.#safePoint.next(row, nowMs, this.clock.nowMs())
-        : toldSafePoint(row, this.#timestamps.safePoints);
+        ? this.#safePoint.next(region, nowMs, this.clock.nowMs())
+        : safePointFromPd(region, this.#timestamps.safePoints);
     let keepFrom = 0;
     if (this.#host.logShare.isLong(log)) {
       const { progress } = this.node.status();
       // A leader that has just been deposed tracks no progress, and the minimum is then Infinity.
-      const behind = Math.min(...progress.all.map(({ match }) => match));
-      if (Number.isFinite(behind) && behind >= row.keepFrom + KEEP_FROM_STEP) keepFrom = behind + 1;
+      const slowest = Math.min(...progress.all.map(({ match }) => match));
+      if (Number.isFinite(slowest) && slowest >= region.keepFrom + KEEP_FROM_STEP) keepFrom = slowest + 1;
     }
-    if (safePoint > row.safePoint || keepFrom > 0) this.proposeNews(safePoint, keepFrom);
-    if (this.#reads.hasPast(nowMs) && row.appliedTerm === this.#term) this.#writes.closePast();
+    if (safePoint > region.safePoint || keepFrom > 0) this.proposeNews(safePoint, keepFrom);
+    if (this.#reads.hasPast(nowMs) && region.appliedTerm === this.#term) this.#writes.closePast();
   }
 
   /** Allows garbage collection of the versions that an application wrote before a migration. Returns a rejection, or undefined. */
@@ -581,7 +581,7 @@ export class Peer {
       this.node.propose(data);
       return data;
     } catch (error) {
-      return error instanceof ProposalDroppedError ? OVERLOADED : this.#failed(error);
+      return error instanceof ProposalDroppedError ? OVERLOADED : this.#fail(error);
     }
   }
 
@@ -604,38 +604,38 @@ export class Peer {
    */
   applied(
     entries: readonly Entry[],
-    row: RegionRow,
+    region: RegionRow,
     decoded: readonly RegionEntry[],
-    taken: ReadonlyMap<number, Peer>,
+    sources: ReadonlyMap<number, Peer>,
     isLast: boolean,
   ): void {
-    assertAdvances(this.#region, row);
+    assertAdvances(this.#region, region);
     const { rangeVersion, memberVersion, appliedTerm } = this.#region;
-    this.#region = row;
+    this.#region = region;
     // The new metadata is the authority on membership again.
-    if (row.memberVersion !== memberVersion) this.#joined.clear();
-    this.#rowSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
-    this.clock.hear(row.nowMs);
+    if (region.memberVersion !== memberVersion) this.#newPeerStores.clear();
+    this.#appliedSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
+    this.clock.hear(region.nowMs);
     const nowMs = this.#host.env.clock.monotonicMs();
     for (const { commands, operations, merge } of decoded) {
-      const source = merge?.kind === 'take' ? taken.get(merge.source.regionId) : undefined;
-      if (source !== undefined) this.#takeIn(source);
-      for (const command of commands) this.#known.add(command, nowMs);
+      const source = merge?.kind === 'commit' ? sources.get(merge.source.regionId) : undefined;
+      if (source !== undefined) this.#absorb(source);
+      for (const command of commands) this.#deduplication.add(command, nowMs);
       for (const operation of operations) this.locks.apply(operation);
     }
-    if (row.rangeVersion !== rangeVersion) this.locks.keepWithin(row);
-    if (row.tie === undefined) this.#stalledMergeTarget = 0;
+    if (region.rangeVersion !== rangeVersion) this.locks.keepWithin(region);
+    if (region.tie === undefined) this.#stalledMergeTarget = 0;
     if (entries.length === 0) return;
     // Reads are answered below, and must not use the timestamp state of an earlier term.
-    if (row.appliedTerm !== appliedTerm) this.#order.begin(row);
-    this.#writes.settle(entries, row, rangeVersion);
+    if (region.appliedTerm !== appliedTerm) this.#order.begin(region);
+    this.#writes.settle(entries, region, rangeVersion);
     this.#reads.answer();
-    this.#changes.applied(decoded, row.rangeVersion !== rangeVersion);
+    this.#changes.applied(decoded, region.rangeVersion !== rangeVersion);
   }
 
   /** Takes over the in-memory state of a merge source, so that this region keeps the promises that the source made to its clients. */
-  #takeIn(source: Peer): void {
-    this.#known.takeIn(source.#known);
+  #absorb(source: Peer): void {
+    this.#deduplication.takeIn(source.#deduplication);
     this.locks.takeIn(source.locks);
     this.#changes.takeIn(source.#changes);
     this.#order.begin(this.#region);
@@ -650,9 +650,9 @@ export class Peer {
   }
 
   #expire(nowMs: number): void {
-    const isOver = ({ untilMs, isGone }: PendingRequest): boolean => untilMs <= nowMs || isGone();
-    const over = [...this.#writes.takeOut(isOver), ...this.#reads.takeOut(isOver)];
-    for (const { resolve } of over) resolve(EXPIRED);
+    const isExpired = ({ untilMs, isGone }: PendingRequest): boolean => untilMs <= nowMs || isGone();
+    const expired = [...this.#writes.takeOut(isExpired), ...this.#reads.takeOut(isExpired)];
+    for (const { resolve } of expired) resolve(EXPIRED);
     this.#proposals.expire(nowMs, (waiter) => {
       waiter.resolve?.(EXPIRED_UNKNOWN);
       waiter.resolve = undefined;
@@ -681,11 +681,11 @@ export class Peer {
     } catch (error) {
       if (error instanceof ProposalDroppedError) return;
       if (error instanceof RaftError && error.reason !== 'failed') return;
-      this.#failed(error);
+      this.#fail(error);
     }
   }
 
-  #failed(error: unknown): Reply {
+  #fail(error: unknown): Reply {
     this.#problem = error instanceof Error ? error.message : String(error);
     this.#host.env.log.write('error', 'replica failed', {
       region: this.regionId,
@@ -700,6 +700,6 @@ export class Peer {
 }
 
 /** PD's safe point for a region. It does not apply to a region that keeps its history, which PD may not have heard of yet. */
-function toldSafePoint({ keepsHistory }: RegionRow, { safePoint }: SafePoints): number {
+function safePointFromPd({ keepsHistory }: RegionRow, { safePoint }: SafePoints): number {
   return keepsHistory ? 0 : safePoint;
 }

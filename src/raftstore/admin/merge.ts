@@ -77,7 +77,7 @@ export function prepareMerge(
   }
   const { rangeVersion: version } = target.row;
   const { memberVersion } = row;
-  if (proposeMergeStep(source, { kind: 'tie', regionId: targetId, version, memberVersion }))
+  if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, memberVersion }))
     return undefined;
   const message = 'Cannot merge: the range of the region is being changed';
   return refused('NOKV_BUSY', message, { isRetryable: true });
@@ -169,7 +169,7 @@ export class Merges {
     const { rangeVersion = 0 } = target?.row ?? {};
     if (rangeVersion > tie.version) {
       // A commit would have destroyed the source in the same batch that advanced the target's version. So the merge can never commit.
-      proposeMergeStep(source, { kind: 'raise' });
+      proposeMergeStep(source, { kind: 'rollback' });
       return;
     }
     const isReady = rangeVersion === tie.version;
@@ -219,7 +219,7 @@ export class Merges {
     const target = this.#live(note.into);
     // A target that is itself the source of a prepared merge must keep its version until that merge has been decided.
     if (target?.row.rangeVersion !== note.version || target.row.tie !== undefined) return;
-    if (note.state === 'over') proposeMergeStep(target, { kind: 'raise' });
+    if (note.state === 'over') proposeMergeStep(target, { kind: 'rollback' });
     else if (note.state === 'ready') this.#onReady(fromStore, note, target);
   }
 
@@ -244,12 +244,12 @@ export class Merges {
     ready.stores.add(fromStore);
     const { row } = target;
     if (mergeRefusal(source.row, row) !== '') {
-      proposeMergeStep(target, { kind: 'raise' });
+      proposeMergeStep(target, { kind: 'rollback' });
       return;
     }
     for (const storeId of row.stores.values()) if (!ready.stores.has(storeId)) return;
     proposeMergeStep(target, {
-      kind: 'take',
+      kind: 'commit',
       memberVersion: row.memberVersion,
       source: source.row,
     });
@@ -264,7 +264,7 @@ export class Merges {
       const { tie } = source.row;
       const isSameAttempt =
         tie?.regionId === into && tie.version === version && tie.index === index;
-      if (isSameAttempt) proposeMergeStep(source, { kind: 'raise' });
+      if (isSameAttempt) proposeMergeStep(source, { kind: 'rollback' });
     } else if (this.#live(into) === undefined) {
       // If this store has the target, the source must stay: the commit entry needs its rows, unless a Raft snapshot replaces both.
       this.#host.destroyer.destroyMerged(source, false);

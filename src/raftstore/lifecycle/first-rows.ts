@@ -4,9 +4,8 @@ import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-re
 import { ConfState } from '../../raft/core/index.js';
 import type { FirstRegion } from '../region/first-region.js';
 import type { IdSet } from '../region/first-start.js';
-import { drawPeerId } from '../region/peer-id.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
-import { encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/metadata.js';
+import { drawPeerId, encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/metadata.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 

@@ -14,8 +14,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Peer } from '../peer.js';
-import type { Tie } from '../region/metadata.js';
-import { drawPeerId } from '../region/peer-id.js';
+import { drawPeerId, type Tie } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
 import { emptyRow, rowPut, waitingRow } from './first-rows.js';

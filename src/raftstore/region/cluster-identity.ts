@@ -13,7 +13,7 @@
  * Proposals only decrease. So if a member decides X, every other member has reached X, and can decide a smaller value only after it
  * has heard that value from the first member, which never sends it.
  */
-import { drawPeerId } from './peer-id.js';
+import { drawPeerId } from './metadata.js';
 
 const IDENTITY_MAX = 2 ** 52 - 1;
 

@@ -133,8 +133,8 @@ export class ClockExchange {
   /** The time that this node, the nodes that it hears and the nodes that share its regions confirm; 0 if too few are heard. */
   #confirmedMs(): number {
     const group = new Set(this.#clocks.heard);
-    for (const { row } of this.#host.regions.peers.values()) {
-      for (const storeId of row.stores.values()) group.add(storeId);
+    for (const peer of this.#host.regions.peers.values()) {
+      for (const storeId of peer.row.stores.values()) group.add(storeId);
     }
     return this.#clocks.confirmedBy(() => [...group]).nowMs();
   }

@@ -20,9 +20,9 @@ const CLOCKS_MIN = 3;
 const CACHE_MS = 100;
 
 interface Reading {
-  /** undefined: the node runs an older release, which does not send its clock. */
+  /** Undefined if the node runs an older release, which does not send its clock. */
   readonly wallMs: number | undefined;
-  /** When it arrived, by the monotonic clock. */
+  /** The monotonic time at which the reading arrived. */
   readonly heardMs: number;
 }
 

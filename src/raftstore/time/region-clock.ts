@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/env.js';
 
-/** Its speed while it is ahead of the source, so that the source catches up with a small lead. */
+/** The speed of this clock while it is ahead of its source, so that a small lead decays. */
 const PACE = 0.999;
 
 /** Wall and monotonic milliseconds. A source that does not know the time yet returns 0 from `nowMs`. */
@@ -12,15 +12,15 @@ export type TimeSource = Pick<Clock, 'nowMs' | 'monotonicMs'>;
 
 export class RegionClock {
   readonly #clock: TimeSource;
-  /** What it showed, and when by the monotonic clock. */
+  /** The last reading, and the monotonic time at which it was taken. */
   #ms: number;
   #atMs: number;
   #isSet: boolean;
 
-  /** `toldMs`: the latest time that an applied entry carried. */
-  constructor(clock: TimeSource, toldMs: number) {
+  /** `timeMs` is the latest time in any applied entry. */
+  constructor(clock: TimeSource, timeMs: number) {
     this.#clock = clock;
-    this.#ms = toldMs;
+    this.#ms = timeMs;
     this.#atMs = clock.monotonicMs();
     this.#isSet = false;
   }
@@ -31,14 +31,14 @@ export class RegionClock {
     return this.#isSet;
   }
 
-  /** An entry carries this time. */
-  hear(toldMs: number): void {
+  /** Advances the clock to at least this time. */
+  hear(timeMs: number): void {
     const monotonicMs = this.#clock.monotonicMs();
-    this.#ms = Math.max(toldMs, this.#ms + PACE * (monotonicMs - this.#atMs));
+    this.#ms = Math.max(timeMs, this.#ms + PACE * (monotonicMs - this.#atMs));
     this.#atMs = monotonicMs;
   }
 
-  /** Whole milliseconds since 1970. */
+  /** The cluster time in whole Unix milliseconds. */
   nowMs(): number {
     const sourceMs = this.#clock.nowMs();
     if (sourceMs > 0) this.#isSet = true;

@@ -1,4 +1,7 @@
-/** The time source of a replica: PD's time if PD orders the region and has been heard, and otherwise the time that the voters confirm. */
+/**
+ * The time source of a replica. It is PD's time if the region uses PD's timestamps and PD has answered, or else the time that the
+ * clocks of the voters confirm.
+ */
 import { isOrderedAlone, type RegionRow, voterStores } from '../region/metadata.js';
 import type { NodeClocks } from './node-clocks.js';
 import type { TimeSource } from './region-clock.js';
@@ -9,16 +12,16 @@ interface TimeHost {
   readonly timestamps: StoreTimestamps | undefined;
 }
 
-/** `peer.row` is read at every call, because members and range change. */
+/** `region` is called for every reading, because the voters and the range can change. */
 export function regionTime(
   { clocks, timestamps }: TimeHost,
-  peer: { readonly row: RegionRow },
+  region: () => RegionRow,
 ): TimeSource {
-  const voters = clocks.confirmedBy(() => voterStores(peer.row));
+  const voters = clocks.confirmedBy(() => voterStores(region()));
   const nowMs = (): number => {
-    if (timestamps === undefined || isOrderedAlone(peer.row)) return voters.nowMs();
+    if (timestamps === undefined || isOrderedAlone(region())) return voters.nowMs();
     // A single voter has no other clock to confirm its own, so it gives PD the chance to answer first.
-    if (timestamps.isStarting && voterStores(peer.row).length === 1) return 0;
+    if (timestamps.isStarting && voterStores(region()).length === 1) return 0;
     return timestamps.nowMs || voters.nowMs();
   };
   return { ...voters, nowMs };

@@ -1,6 +1,9 @@
 /**
- * The control plane as a store sees it: timestamps for its leaders and for clients, the time, and how far history may go. While it does not
- * answer, nobody waits for it: who asks is told so at once, and somebody goes on trying.
+ * A store's connection to PD. It gets timestamps for the local leaders and for clients, tracks PD's time, sends the store's
+ * heartbeat reports, and receives the safe points in return.
+ *
+ * Leaders do not wait for an unreachable PD. After one failure `next` returns 0 at once, and a background probe finds out when PD
+ * is back.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -20,47 +23,47 @@ import { wallMsOf } from '../region/timestamp.js';
 const AHEAD_MS = 5_000;
 /** Bounds the memory for timestamps that were checked with PD. */
 const SUSPECTS_MAX = 1_000;
-/** Between two reports; with many regions a millisecond for each of them, or telling of them would take a good part of the time. */
+/** The interval between reports. It grows by 1 ms per region above 1,000 regions, because a large report is costly to build. */
 const REPORT_MS = 1_000;
 const REPORT_MS_MAX = 4_000;
 /** The interval while this store gets no timestamps: a PD that has just started waits for reports. */
 const REPORT_MS_MIN = 200;
 /** A running PD has answered a store this long after the store's start. */
 const FIRST_ANSWER_MS = 2_000;
-/** What clients still read at is remembered for at least so long. */
+/** A client's oldest read timestamp is reported to PD for at least this long, which holds back the safe point. */
 const OLDEST_MS = 30_000;
 
-/** Of a client. */
+/** Forwards a client's request for timestamps or ids to PD. */
 export async function giveNumbers(
   timestamps: StoreTimestamps | undefined,
   call: TimestampCall | IdsCall,
 ): Promise<Reply> {
   if (timestamps === undefined) {
-    return refused('NOKV_INVALID', 'Cannot order over several regions: there is no control plane', {
+    return refused('NOKV_INVALID', 'Cannot get a timestamp or an id: there is no control plane (PD)', {
       hint: 'Add "pd" to the topology file, and start nokv pd',
     });
   }
   if (call.kind === 'timestamp') timestamps.noteOldest(call.oldest);
   try {
-    const giving =
+    const allocation =
       call.kind === 'ids' ? timestamps.ids(call.count) : timestamps.ask(call.count, call.above);
-    return found({ kind: 'numbers', first: await giving });
+    return found({ kind: 'numbers', first: await allocation });
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    return refused('NOKV_TIMEOUT', `Cannot order over several regions: ${reason}`, {
-      hint: 'Start nokv pd, or wait for it: what lies in one region goes on',
+    return refused('NOKV_TIMEOUT', `Cannot get a timestamp or an id from PD: ${reason}`, {
+      hint: 'Start nokv pd, or wait until it has a leader. Writes within one region keep working',
       isRetryable: true,
     });
   }
 }
 
-/** Of an operator. */
+/** Forwards an operator's request about the stores or the cluster view to PD. */
 export async function passOn(
   timestamps: StoreTimestamps | undefined,
   call: StoresCall | ViewCall,
 ): Promise<Reply> {
   if (timestamps === undefined) {
-    return refused('NOKV_INVALID', 'Cannot look after stores: there is no control plane', {
+    return refused('NOKV_INVALID', 'Cannot manage stores: there is no control plane (PD)', {
       hint: 'Start nokv pd, and the nodes with --pd; or change members with nokv regions',
     });
   }
@@ -76,33 +79,33 @@ export async function passOn(
 export class StoreTimestamps {
   readonly #pd: Pd;
   readonly #clock: Clock;
-  /** Wall milliseconds of the latest timestamp, and when it came by the monotonic clock. */
-  #heardMs: number;
-  #heardAtMs: number;
+  /** PD's time at the last timestamp response, and the monotonic time at which that response arrived. */
+  #pdTimeMs: number;
+  #receivedAtMs: number;
   /** When this store sent its first report, by the monotonic clock. */
   #firstReportMs: number;
-  #isAway: boolean;
-  #isTrying: boolean;
+  #isUnreachable: boolean;
+  #isProbing: boolean;
   /** When the last report was sent, by the monotonic clock, and how many regions it had. */
   #reported: { readonly ms: number; readonly regions: number };
   #isReporting: boolean;
-  /** Of this while, and of the one before. */
+  /** The oldest read timestamps of clients in the current and the previous period of OLDEST_MS. */
   #oldest: readonly [now: number, before: number];
   #oldestAtMs: number;
   /** Timestamps that looked like future ones, and whether PD has confirmed that it had not given them out. */
   readonly #suspects: Map<number, 'checking' | 'future'>;
   safePoints: SafePoints;
-  /** That this store has heard. */
+  /** The highest timestamp that this store has received from PD. */
   latest: number;
 
   constructor(pd: Pd, clock: Clock) {
     this.#pd = pd;
     this.#clock = clock;
-    this.#heardMs = 0;
-    this.#heardAtMs = 0;
+    this.#pdTimeMs = 0;
+    this.#receivedAtMs = 0;
     this.#firstReportMs = Infinity;
-    this.#isAway = false;
-    this.#isTrying = false;
+    this.#isUnreachable = false;
+    this.#isProbing = false;
     this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0 };
     this.#isReporting = false;
     this.#oldest = [Infinity, Infinity];
@@ -114,13 +117,13 @@ export class StoreTimestamps {
 
   /** The cluster time as PD last gave it, advanced by the monotonic clock; 0 until this store has heard from PD. */
   get nowMs(): number {
-    if (this.#heardMs === 0) return 0;
-    return this.#heardMs + this.#clock.monotonicMs() - this.#heardAtMs;
+    if (this.#pdTimeMs === 0) return 0;
+    return this.#pdTimeMs + this.#clock.monotonicMs() - this.#receivedAtMs;
   }
 
   /** True while this store has just started, and the first timestamp from PD may still arrive. */
   get isStarting(): boolean {
-    return this.#heardMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS;
+    return this.#pdTimeMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS;
   }
 
   /** True if the timestamp is not noticeably later than the time of PD or of the region, as this store knows them. */
@@ -140,7 +143,7 @@ export class StoreTimestamps {
     if (verdict === 'future') return false;
     if (verdict === undefined) void this.#checkWithPd(timestamp);
     const message = 'Cannot check the timestamp: the store has not heard from the control plane';
-    throw new NokvError('NOKV_BUSY', message, { retryable: true, hint: 'See that "nokv pd" runs' });
+    throw new NokvError('NOKV_BUSY', message, { retryable: true, hint: 'Check that "nokv pd" is running' });
   }
 
   /** A timestamp that is requested now is later than every timestamp that a client already holds. */
@@ -152,91 +155,94 @@ export class StoreTimestamps {
     else this.#suspects.delete(timestamp);
   }
 
-  /** The first of `count`, all of them asked for after this call; 0 when nobody answers. */
+  /**
+   * Allocates `count` timestamps greater than `above`, and returns the first. PD issues them after this call has started. Returns
+   * 0 if PD is unreachable.
+   */
   async next(count: number, above: number): Promise<number> {
-    if (this.#isAway) {
-      void this.#tryAgain();
+    if (this.#isUnreachable) {
+      void this.#probe();
       return 0;
     }
     try {
       return await this.ask(count, above);
     } catch {
-      this.#isAway = true;
+      this.#isUnreachable = true;
       return 0;
     }
   }
 
-  /** @throws (rejects) when nobody answers */
+  /** Like `next`, but always contacts PD. @throws (rejects) if PD is unreachable */
   async ask(count: number, above: number): Promise<number> {
-    const askedMs = this.#clock.monotonicMs();
+    const sentMs = this.#clock.monotonicMs();
     const first = await this.#pd.timestamps(count, above);
-    this.#isAway = false;
+    this.#isUnreachable = false;
     this.latest = Math.max(this.latest, first);
     // PD's time lies between the timestamp and one round trip later. The upper bound lets a lead decay here as it does in PD.
     const [earliestMs, nowMs] = [wallMsOf(first), this.#clock.monotonicMs()];
-    this.#heardMs = Math.min(Math.max(this.nowMs, earliestMs), earliestMs + nowMs - askedMs);
-    this.#heardAtMs = nowMs;
+    this.#pdTimeMs = Math.min(Math.max(this.nowMs, earliestMs), earliestMs + nowMs - sentMs);
+    this.#receivedAtMs = nowMs;
     return first;
   }
 
-  /** @throws (rejects) when nobody answers */
+  /** Allocates `count` ids, and returns the first. @throws (rejects) if PD is unreachable */
   ids(count: number): Promise<number> {
     return this.#pd.ids(count);
   }
 
-  /** @throws (rejects) when nobody answers; what the control plane refuses */
+  /** Forwards a request about the stores. @throws (rejects) if PD is unreachable or refuses the request */
   stores(call: StoresCall): Promise<StoresReport> {
     return this.#pd.stores(call);
   }
 
-  /** @throws (rejects) as `stores` */
+  /** Gets a part of the cluster view as JSON. @throws (rejects) if PD is unreachable or refuses the request */
   view(name: string): Promise<string> {
     return this.#pd.view(name);
   }
 
-  async #tryAgain(): Promise<void> {
-    if (this.#isTrying) return;
-    this.#isTrying = true;
+  async #probe(): Promise<void> {
+    if (this.#isProbing) return;
+    this.#isProbing = true;
     await this.ask(1, 0).catch(() => undefined);
-    this.#isTrying = false;
+    this.#isProbing = false;
   }
 
-  /** A client still reads at this timestamp. */
+  /** Records that a client still reads at this timestamp, for the next reports. */
   noteOldest(timestamp: number): void {
     if (timestamp === 0) return;
-    this.#turnOldest();
+    this.#rotateOldest();
     const [now, before] = this.#oldest;
     this.#oldest = [Math.min(now, timestamp), before];
   }
 
-  #turnOldest(): void {
+  #rotateOldest(): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#oldestAtMs < OLDEST_MS) return;
     this.#oldest = [Infinity, this.#oldest[0]];
     this.#oldestAtMs = nowMs;
   }
 
-  /** At every tick: tells how the store is doing when it is time for that. */
+  /** Sends a report to PD if one is due. The store calls this at every tick. */
   tick(status: () => NodeStatus): void {
     const nowMs = this.#clock.monotonicMs();
-    const leastMs = this.#isAway || this.latest === 0 ? REPORT_MS_MIN : REPORT_MS;
-    const pauseMs = Math.min(REPORT_MS_MAX, Math.max(leastMs, this.#reported.regions));
+    const minPauseMs = this.#isUnreachable || this.latest === 0 ? REPORT_MS_MIN : REPORT_MS;
+    const pauseMs = Math.min(REPORT_MS_MAX, Math.max(minPauseMs, this.#reported.regions));
     if (this.#isReporting || nowMs < this.#reported.ms + pauseMs) return;
-    const told = status();
-    this.#reported = { ms: nowMs, regions: told.regions.length };
+    const report = status();
+    this.#reported = { ms: nowMs, regions: report.regions.length };
     this.#firstReportMs = Math.min(this.#firstReportMs, nowMs);
     this.#isReporting = true;
-    this.#turnOldest();
+    this.#rotateOldest();
     const oldest = Math.min(...this.#oldest);
     this.#pd
-      .report(told, Number.isFinite(oldest) ? oldest : 0)
+      .report(report, Number.isFinite(oldest) ? oldest : 0)
       .then(({ safePoint, released }) => {
         this.safePoints = {
           safePoint: Math.max(safePoint, this.safePoints.safePoint),
           released: Math.max(released, this.safePoints.released),
         };
-        // Where nobody writes, the time goes on all the same.
-        void this.#tryAgain();
+        // Fetch a timestamp too, so that an idle store keeps up with PD's time.
+        void this.#probe();
       })
       .catch(() => undefined)
       .finally(() => {

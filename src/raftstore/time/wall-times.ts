@@ -2,8 +2,8 @@
  * Converts between the wall times of clients and the cluster time of a realigned cluster, which is ahead of them by a fixed offset. Stored
  * expiries and timestamps are always in cluster time, so nothing on disk changes and no expired row returns. Pure. docs/operations/time.md
  *
- * A read moment with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
- * only send it back. The caller of a digest converts its time itself (migrate/digest-regions.ts).
+ * A read snapshot with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
+ * only send it back. The caller of a digest converts its time itself (client/admin).
  */
 import type { Call, Request, Result, RowOperation } from '../../rpc/messages/calls.js';
 import type { Reply } from '../responses.js';

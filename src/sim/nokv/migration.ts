@@ -4,7 +4,7 @@ import type { Prng } from '../../base/prng.js';
 import { type Db, openDb } from '../../engine/db.js';
 import { readMode } from '../../engine/files/mode-file.js';
 import type { FamilyName } from '../../engine/options.js';
-import { drawPeerId } from '../../raftstore/region/peer-id.js';
+import { drawPeerId } from '../../raftstore/region/metadata.js';
 import { initWorkdir, rollBackWorkdir } from '../../migrate/migrate-workdir.js';
 import { CLUSTER_ID, decodeValue, encodeValue, ENGINE, FAMILIES, rowsOf, WORKDIR } from './rows.js';
 import type { SimDatabase, SimMigration } from '../program.js';

@@ -37,7 +37,7 @@ export const giveUpAlone = (): Undo => {
         original.call(this, peer);
         const count = (looks.get(peer) ?? 0) + 1;
         looks.set(peer, count);
-        if (count > 5) proposeMergeStep(peer, { kind: 'raise' });
+        if (count > 5) proposeMergeStep(peer, { kind: 'rollback' });
       },
   );
 };
@@ -205,7 +205,7 @@ export const MERGE_RULES: readonly Rule[] = [
         isRaftOf(note, 2) && note.kind === 'raft' && note.envelope.message.to === ids[0];
       // Somebody gives it up.
       const target = two.peerOn(await two.leaderOf(1), 1);
-      proposeMergeStep(target as Peer, { kind: 'raise' });
+      proposeMergeStep(target as Peer, { kind: 'rollback' });
       await group.until(() => {
         const leader = group.leader(2)?.store.options.storeId ?? 0;
         return two.peerOn(leader, 2)?.row.tie === undefined;

@@ -49,10 +49,10 @@ function rowOf(regionId: number, start: string, end: string, more: Partial<Regio
 }
 
 const take = (target: RegionRow, source: RegionRow, memberVersion = 1): RegionRow =>
-  steppedRow(target, { kind: 'take', memberVersion, source }, 30);
+  steppedRow(target, { kind: 'commit', memberVersion, source }, 30);
 
 const tied = (row: RegionRow): RegionRow =>
-  steppedRow(row, { kind: 'tie', regionId: 1, version: 4, memberVersion: 1 }, 21);
+  steppedRow(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
 
 describe('a merge of two rows', () => {
   it('has what holds for both of them', () => {
@@ -96,7 +96,7 @@ describe('a merge of two rows', () => {
     const both = tied(target);
     expect(take(both, source)).toBe(both);
     expect(tied(both)).toBe(both);
-    expect(steppedRow(both, { kind: 'raise' }, 9).tie).toBeUndefined();
+    expect(steppedRow(both, { kind: 'rollback' }, 9).tie).toBeUndefined();
   });
 
   it('says why two regions cannot be one', () => {
@@ -120,7 +120,7 @@ describe('a merge of two rows', () => {
     const source = { regionId: 2, into: 3, version: 4 };
     const target = rowOf(3, '', 'm');
     expect(fateIn(target, source)).toBeUndefined();
-    expect(fateIn(steppedRow(target, { kind: 'raise' }, 9), source)).toBe('free');
+    expect(fateIn(steppedRow(target, { kind: 'rollback' }, 9), source)).toBe('free');
     const one = take(target, tied(rowOf(2, 'm', '')));
     expect(fateIn(one, source)).toBe('taken');
     // Who has taken the target in knows both.
@@ -145,9 +145,9 @@ describe('a merge of two rows', () => {
     expect(decodeRegionRow(encodeRegionRow(plain), 'row')).toEqual(plain);
     const head = { rangeVersion: 4, version: 9, timeMs: 8, safePoint: 0, keepFrom: 0 };
     const steps = [
-      { kind: 'tie', regionId: 1, version: 4, memberVersion: 1 },
-      { kind: 'take', memberVersion: 3, source },
-      { kind: 'raise' },
+      { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 },
+      { kind: 'commit', memberVersion: 3, source },
+      { kind: 'rollback' },
     ] as const;
     for (const merge of steps) {
       const entry = { ...head, commands: [], operations: [], merge };
