@@ -1,7 +1,7 @@
 /** Machines of one process that reach each other over a simulated network: what the worlds of several tests have in common. */
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
-import type { FirstRegion } from '../src/raftstore/region/first-region.js';
+import type { FirstRegion } from '../src/raftstore/region/initial-regions.js';
 import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';

@@ -4,7 +4,7 @@ import { NokvError } from '../base/errors.js';
 import { readableKey, unescapeText } from '../base/escaped-text.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { PD_REGION } from '../rpc/pd-region.js';
-import { WHOLE_REGION } from '../raftstore/region/first-region.js';
+import { WHOLE_REGION } from '../raftstore/region/initial-regions.js';
 import { compareStarts, pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 
 /** Stores of one cluster, at most. */

@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../base/bytes.js';
 import { unescapeText } from '../base/escaped-text.js';
-import { type FirstRegion, wholeRegion } from '../raftstore/region/first-region.js';
+import { type FirstRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
 /** Which addresses and directories: those of the host, or those inside of containers. */
 export type Scope = 'host' | 'docker';

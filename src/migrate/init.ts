@@ -26,7 +26,7 @@ import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/stor
 import { TIMESTAMP_MIN, timestampOf } from '../raftstore/region/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/applier.js';
 import { clearDirectory } from '../raftstore/snapshot/clear-directory.js';
-import { recordPut, storePut } from '../raftstore/lifecycle/first-rows.js';
+import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js';
 import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { type Progress, writeProgress } from './progress-file.js';
 

@@ -13,7 +13,7 @@ import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
 import type { Call, CommandId, RowOperation } from '../rpc/messages/calls.js';
-import type { FirstRegion } from '../raftstore/region/first-region.js';
+import type { FirstRegion } from '../raftstore/region/initial-regions.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 

@@ -162,19 +162,25 @@ export class Applier {
     }
     // A new region starts here only if the replica that the split names still waits for it. That replica may have been forgotten
     // or removed in the meantime, and must then stay as it is.
-    const created = works.flatMap((work) => work.created.map((region) => ({ region, parent: work.peer })));
-    const local = created.filter(({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId);
+    const created = works.flatMap((work) =>
+      work.created.map((region) => ({ region, parent: work.peer })),
+    );
+    const local = created.filter(
+      ({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId,
+    );
     for (const { region } of local) {
       operations.push(systemPut(regionKey(region.regionId), encodeRegionRow(region)));
     }
     operations.push(systemPut(LOG_KEY, encodeLogRow(this.#host.position())));
     const isEpochChanged = works.some(
       ({ peer, region }) =>
-        region.memberVersion !== peer.row.memberVersion || region.rangeVersion !== peer.row.rangeVersion,
+        region.memberVersion !== peer.row.memberVersion ||
+        region.rangeVersion !== peer.row.rangeVersion,
     );
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
     for (const { peer, message, region, entries, decoded, sources } of works) {
-      if (region.memberVersion !== peer.row.memberVersion) logMembers(this.#host.log, peer.row, region);
+      if (region.memberVersion !== peer.row.memberVersion)
+        logMembers(this.#host.log, peer.row, region);
       peer.applied(entries, region, decoded, sources, regions.get(peer) === region);
       for (const source of sources.values()) this.#host.onMerged(source);
       this.#host.onApplied(peer, message);

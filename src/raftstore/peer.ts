@@ -38,7 +38,7 @@ import {
   type Reply,
 } from './responses.js';
 import { knownFrom, type KnownCommands } from './write/deduplication.js';
-import type { LogShare } from './lifecycle/log-share.js';
+import type { LogShare } from './lifecycle/log-budget.js';
 import { LockView } from './txn/lock-view.js';
 import type { NodeClocks } from './time/node-clocks.js';
 import { Proposals } from './write/proposals.js';
@@ -140,8 +140,12 @@ export class Peer {
     this.log = log;
     this.#region = region;
     this.#appliedSeq = 0;
-    this.clock = new RegionClock(regionTime(host, () => this.#region), region.nowMs);
-    this.#deduplication = parent === undefined ? knownFrom(log, region, env) : parent.#deduplication.copy();
+    this.clock = new RegionClock(
+      regionTime(host, () => this.#region),
+      region.nowMs,
+    );
+    this.#deduplication =
+      parent === undefined ? knownFrom(log, region, env) : parent.#deduplication.copy();
     this.#proposals = new Proposals();
     this.#order = new RegionOrder(this.clock);
     this.#safePoint = new SafePoint(env.simulation);
@@ -404,7 +408,8 @@ export class Peer {
   get isAtRest(): boolean {
     const [region, log] = [this.#region, this.log];
     const { learners, votersOutgoing } = region.members;
-    if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.isHeld) return false;
+    if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.isHeld)
+      return false;
     if (this.hasWork || this.#proposals.count > 0 || this.#order.isAlone) return false;
     if (!this.locks.isEmpty || region.appliedTerm !== this.#term) return false;
     if (!this.hasAllUpTo(log.lastIndex())) return false;
@@ -537,7 +542,8 @@ export class Peer {
       const { progress } = this.node.status();
       // A leader that has just been deposed tracks no progress, and the minimum is then Infinity.
       const slowest = Math.min(...progress.all.map(({ match }) => match));
-      if (Number.isFinite(slowest) && slowest >= region.keepFrom + KEEP_FROM_STEP) keepFrom = slowest + 1;
+      if (Number.isFinite(slowest) && slowest >= region.keepFrom + KEEP_FROM_STEP)
+        keepFrom = slowest + 1;
     }
     if (safePoint > region.safePoint || keepFrom > 0) this.proposeNews(safePoint, keepFrom);
     if (this.#reads.hasPast(nowMs) && region.appliedTerm === this.#term) this.#writes.closePast();
@@ -650,7 +656,8 @@ export class Peer {
   }
 
   #expire(nowMs: number): void {
-    const isExpired = ({ untilMs, isGone }: PendingRequest): boolean => untilMs <= nowMs || isGone();
+    const isExpired = ({ untilMs, isGone }: PendingRequest): boolean =>
+      untilMs <= nowMs || isGone();
     const expired = [...this.#writes.takeOut(isExpired), ...this.#reads.takeOut(isExpired)];
     for (const { resolve } of expired) resolve(EXPIRED);
     this.#proposals.expire(nowMs, (waiter) => {

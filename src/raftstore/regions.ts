@@ -18,13 +18,13 @@ import type { ReplicaRole } from '../rpc/messages/calls.js';
 import { HardState, type Snapshot } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
 import { overlaps } from './region/contains.js';
-import type { FirstStart } from './region/first-start.js';
+import type { FirstStart } from './region/bootstrap-agreement.js';
 import { isOrderedAlone, type RegionRow, type Tie } from './region/metadata.js';
 import { regionKey, type StoreRow } from './region/store-rows.js';
 import { systemDelete } from './applier.js';
 import type { ClusterState } from './cluster/cluster-state.js';
-import { rowPut } from './lifecycle/first-rows.js';
-import type { LogShare } from './lifecycle/log-share.js';
+import { rowPut } from './lifecycle/initial-metadata.js';
+import type { LogShare } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 

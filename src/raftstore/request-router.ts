@@ -14,7 +14,7 @@ import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
 import { holdsKey } from './region/contains.js';
-import { WHOLE_REGION } from './region/first-region.js';
+import { WHOLE_REGION } from './region/initial-regions.js';
 import type { Regions } from './regions.js';
 import { futureTimestampRefusal } from './request-checks.js';
 import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply } from './responses.js';

@@ -42,7 +42,7 @@ import { Bootstrap, type BootstrapHost } from './lifecycle/bootstrap.js';
 import { Destroyer } from './lifecycle/destroy.js';
 import { Resting } from './lifecycle/hibernate.js';
 import { Joiner } from './lifecycle/join.js';
-import { DEFAULT_LOG_LIMITS, type LogLimits, LogShare } from './lifecycle/log-share.js';
+import { DEFAULT_LOG_LIMITS, type LogLimits, LogShare } from './lifecycle/log-budget.js';
 import { LogSyncer } from './lifecycle/log-syncer.js';
 import { LogKeeper } from './lifecycle/log-truncation.js';
 import { UnownedRows } from './lifecycle/orphaned-data.js';

@@ -1,7 +1,7 @@
 /** The assertions of the raftstore fire when a planted bug breaks an invariant, and the store then stops. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
-import { firstRow } from '../../src/raftstore/lifecycle/first-rows.js';
+import { firstRow } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
 import type { Range } from '../../src/raftstore/region/contains.js';
 import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';

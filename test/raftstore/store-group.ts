@@ -6,13 +6,13 @@ import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
 import type { RaftLogOptions } from '../../src/raft/log/raft-log.js';
-import type { LogLimits } from '../../src/raftstore/lifecycle/log-share.js';
+import type { LogLimits } from '../../src/raftstore/lifecycle/log-budget.js';
 import {
   type OpenedStore,
   openStore,
   type OpenStoreOptions,
 } from '../../src/raftstore/lifecycle/open-store.js';
-import type { FirstRegion } from '../../src/raftstore/region/first-region.js';
+import type { FirstRegion } from '../../src/raftstore/region/initial-regions.js';
 import type { Answer, Call, CommandId, Pd } from '../../src/rpc/messages/calls.js';
 import type { Transport } from '../../src/rpc/services.js';
 import type { PeerNote } from '../../src/rpc/messages/peer.js';

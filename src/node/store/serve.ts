@@ -2,7 +2,7 @@
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
-import type { FirstRegion } from '../../raftstore/region/first-region.js';
+import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
 import type { StoreAddress } from '../../rpc/messages/calls.js';
 import { addressOf } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';

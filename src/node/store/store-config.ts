@@ -1,7 +1,7 @@
 /** What a topology file says of one store, as the node that serves it needs it. */
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import type { FirstRegion } from '../../raftstore/region/first-region.js';
+import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
 import type { ServeOptions } from './serve.js';

@@ -4,7 +4,7 @@
  * those of the target.
  */
 import { MIB } from '../../base/limits.js';
-import { WHOLE_REGION } from '../../raftstore/region/first-region.js';
+import { WHOLE_REGION } from '../../raftstore/region/initial-regions.js';
 import { hasRoom, hostsOf, keepsHosts } from './place.js';
 import type { Plan, PlannedRegion } from './plan.js';
 

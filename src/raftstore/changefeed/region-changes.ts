@@ -25,11 +25,11 @@ import {
 } from '../responses.js';
 import { firstBehind, pageOf } from './changes-page.js';
 import { keyLocked } from '../txn/lock-view.js';
-import type { LogShare } from '../lifecycle/log-share.js';
+import type { LogShare } from '../lifecycle/log-budget.js';
 import { PastVersions } from './version-history.js';
 import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
 import { type HeldLock, isWithin, type RegionLocks } from '../txn/lock-table.js';
-import { mustBeFree, mustHold } from '../region-range.js';
+import { mustBeFree, mustHold } from '../region-checks.js';
 import { familyNameOf } from '../read/region-reader.js';
 import type { PendingRequest, RegionWrites } from '../write/write-queue.js';
 import type { FoundChanges, StoredChanges } from './stored-changes.js';

@@ -17,7 +17,7 @@ import {
 } from '../../rpc/messages/cluster-record.js';
 import { decodeRecordRow, RECORD_KEY, type RecordRow } from './record-row.js';
 import type { StoreRow } from '../region/store-rows.js';
-import { recordPut, storePut } from '../lifecycle/first-rows.js';
+import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
 
 export class ClusterState {
   readonly #db: ClusterDb;

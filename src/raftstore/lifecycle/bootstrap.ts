@@ -1,14 +1,14 @@
 /**
  * Bootstrap: how the first regions of a new cluster start.
  *
- * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata (first-rows.ts).
+ * 1. `--init` makes each store draw a random peer id for each of its regions, and store it as `empty` metadata (initial-metadata.ts).
  * 2. The stores broadcast their peer ids every few ticks. A store that has heard the ids of all members persists that set, and then
  *    broadcasts it too.
  * 3. When all members have reported the same set, each writes the same `live` metadata and starts its peer at log index 1. The founding
  *    region also derives the identity of the cluster from the set.
  * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower members can finish.
  *
- * region/first-start.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes back with a new
+ * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes back with a new
  * id, and can never vote under the old one. A store that finds that the region started without it waits to be added (join.ts).
  * Every step is durable before the store tells others about it.
  */
@@ -18,12 +18,12 @@ import type { RaftLog } from '../../raft/log/raft-log.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { FirstStartNote, PeerNote } from '../../rpc/messages/peer.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
-import type { FirstRegion } from '../region/first-region.js';
-import { FirstStart, LATE } from '../region/first-start.js';
+import type { FirstRegion } from '../region/initial-regions.js';
+import { FirstStart, LATE } from '../region/bootstrap-agreement.js';
 import type { RegionRow } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import { refused, type Reply } from '../responses.js';
-import { emptyRow, FIRST_MEMBERS, firstRow } from './first-rows.js';
+import { emptyRow, FIRST_MEMBERS, firstRow } from './initial-metadata.js';
 
 /** The interval at which a bootstrapping replica repeats its broadcast. */
 const BROADCAST_TICKS = 5;

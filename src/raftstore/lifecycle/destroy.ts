@@ -22,11 +22,11 @@ import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import type { PeerNote, RemovalNote } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
-import { LATE } from '../region/first-start.js';
+import { LATE } from '../region/bootstrap-agreement.js';
 import { drawPeerId, type RegionRow } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { waitingRow } from './first-rows.js';
+import { waitingRow } from './initial-metadata.js';
 import type { UnownedRows } from './orphaned-data.js';
 
 /** A peer that hears from no leader for this many election timeouts asks whether it was removed. */

@@ -76,7 +76,8 @@ export class Resting {
     const nowMs = this.#nowMs;
     if (!peer.isLeader) {
       if (peer.restUntilMs === 0) return false;
-      if (nowMs < peer.restUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs)) return true;
+      if (nowMs < peer.restUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs))
+        return true;
       peer.wake();
       return false;
     }

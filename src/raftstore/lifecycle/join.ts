@@ -17,7 +17,7 @@ import type { Peer } from '../peer.js';
 import { drawPeerId, type Tie } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { emptyRow, rowPut, waitingRow } from './first-rows.js';
+import { emptyRow, rowPut, waitingRow } from './initial-metadata.js';
 
 export class Joiner {
   readonly #random: Env['random'];

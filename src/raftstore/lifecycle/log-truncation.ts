@@ -1,5 +1,5 @@
 /**
- * Raft log truncation: keeps the log of a store within the budget of log-share.ts.
+ * Raft log truncation: keeps the log of a store within the budget of log-budget.ts.
  *
  * 1. When a region's log grows long, its leader proposes `keepFrom`, the first index that some follower still lacks (peer.ts).
  * 2. Each replica decides for itself how far to truncate. It keeps the entries from `keepFrom` on, unless the store exceeds its
@@ -14,7 +14,7 @@ import type { LogPosition } from '../../log/record-log.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { encodeLogRow, LOG_KEY } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
-import type { LogShare } from './log-share.js';
+import type { LogShare } from './log-budget.js';
 import type { Peer } from '../peer.js';
 
 export class LogKeeper {

@@ -22,7 +22,7 @@ import {
 import type { OpenOptions } from '../../engine/options.js';
 import type { Transport } from '../../rpc/services.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
-import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/first-region.js';
+import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/initial-regions.js';
 import {
   decodeLogRow,
   decodeStoreRow,
@@ -33,7 +33,7 @@ import {
 } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 import { ClusterState } from '../cluster/cluster-state.js';
-import { firstRows } from './first-rows.js';
+import { firstRows } from './initial-metadata.js';
 import type { Regions } from '../regions.js';
 import { Store, type StoreOptions } from '../store.js';
 

@@ -9,7 +9,7 @@ import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { overlaps, type Range } from '../region/contains.js';
-import { LATE } from '../region/first-start.js';
+import { LATE } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
 
 export interface UnownedRowsHost {

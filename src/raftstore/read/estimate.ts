@@ -6,7 +6,7 @@ import type { EstimateCall } from '../../rpc/messages/kv.js';
 import { holds } from '../region/contains.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
-import { mustHoldKey } from '../region-range.js';
+import { mustHoldKey } from '../region-checks.js';
 import { familyNameOf } from './region-reader.js';
 
 export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {

@@ -35,7 +35,7 @@ import {
   mustHoldRead,
   mustHoldUnchanged,
   mustKnow,
-} from '../region-range.js';
+} from '../region-checks.js';
 import type { RegionClock } from '../time/region-clock.js';
 import type { HeldLock } from '../txn/lock-table.js';
 import { isRefused, type RegionOrder } from '../write/timestamp-assignment.js';

@@ -60,7 +60,11 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
  * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a peer is
  * unknown
  */
-export function changedRow(region: RegionRow, change: AnyConfChange, members: ConfState): RegionRow {
+export function changedRow(
+  region: RegionRow,
+  change: AnyConfChange,
+  members: ConfState,
+): RegionRow {
   const { voters, learners, votersOutgoing, learnersNext } = members;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
   const { places, leaving } = decodeContext(change.context) ?? { places: [], ...region };

@@ -13,7 +13,8 @@ export function holdsKey({ start, end }: Range, key: Uint8Array): boolean {
 }
 
 export function holds(region: Range, { start, end }: Range): boolean {
-  const isBefore = region.start !== undefined && (start === undefined || isLess(start, region.start));
+  const isBefore =
+    region.start !== undefined && (start === undefined || isLess(start, region.start));
   const isBehind = region.end !== undefined && (end === undefined || isLess(region.end, end));
   return !isBefore && !isBehind;
 }

@@ -11,7 +11,7 @@
  * still has the source, therefore knows that the commit will never happen.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { WHOLE_REGION } from './first-region.js';
+import { WHOLE_REGION } from './initial-regions.js';
 import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionRow } from './metadata.js';
 import { PARENTS_MAX } from './split.js';
 

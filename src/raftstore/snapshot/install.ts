@@ -14,7 +14,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionRow } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
-import { rowPut } from '../lifecycle/first-rows.js';
+import { rowPut } from '../lifecycle/initial-metadata.js';
 import type { UnownedRows } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';

@@ -83,7 +83,8 @@ export class CopySender {
    * later.
    */
   offer(peer: Peer): Snapshot | undefined {
-    if (this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0) return;
+    if (this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0)
+      return;
     const region = peer.row;
     if (!this.#host.db.hasRoomToSpare) {
       this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
@@ -102,7 +103,12 @@ export class CopySender {
     };
     this.#offer = offer;
     this.#exporting = this.#writePart(offer);
-    return new Snapshot(region.applied, region.appliedTerm, region.members, encodeTicket({ ticket, region }));
+    return new Snapshot(
+      region.applied,
+      region.appliedTerm,
+      region.members,
+      encodeTicket({ ticket, region }),
+    );
   }
 
   /** Records the follower to which the core has sent the snapshot message. */

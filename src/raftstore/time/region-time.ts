@@ -13,10 +13,7 @@ interface TimeHost {
 }
 
 /** `region` is called for every reading, because the voters and the range can change. */
-export function regionTime(
-  { clocks, timestamps }: TimeHost,
-  region: () => RegionRow,
-): TimeSource {
+export function regionTime({ clocks, timestamps }: TimeHost, region: () => RegionRow): TimeSource {
   const voters = clocks.confirmedBy(() => voterStores(region()));
   const nowMs = (): number => {
     if (timestamps === undefined || isOrderedAlone(region())) return voters.nowMs();

@@ -39,9 +39,13 @@ export async function giveNumbers(
   call: TimestampCall | IdsCall,
 ): Promise<Reply> {
   if (timestamps === undefined) {
-    return refused('NOKV_INVALID', 'Cannot get a timestamp or an id: there is no control plane (PD)', {
-      hint: 'Add "pd" to the topology file, and start nokv pd',
-    });
+    return refused(
+      'NOKV_INVALID',
+      'Cannot get a timestamp or an id: there is no control plane (PD)',
+      {
+        hint: 'Add "pd" to the topology file, and start nokv pd',
+      },
+    );
   }
   if (call.kind === 'timestamp') timestamps.noteOldest(call.oldest);
   try {
@@ -123,7 +127,9 @@ export class StoreTimestamps {
 
   /** True while this store has just started, and the first timestamp from PD may still arrive. */
   get isStarting(): boolean {
-    return this.#pdTimeMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS;
+    return (
+      this.#pdTimeMs === 0 && this.#clock.monotonicMs() < this.#firstReportMs + FIRST_ANSWER_MS
+    );
   }
 
   /** True if the timestamp is not noticeably later than the time of PD or of the region, as this store knows them. */
@@ -143,7 +149,10 @@ export class StoreTimestamps {
     if (verdict === 'future') return false;
     if (verdict === undefined) void this.#checkWithPd(timestamp);
     const message = 'Cannot check the timestamp: the store has not heard from the control plane';
-    throw new NokvError('NOKV_BUSY', message, { retryable: true, hint: 'Check that "nokv pd" is running' });
+    throw new NokvError('NOKV_BUSY', message, {
+      retryable: true,
+      hint: 'Check that "nokv pd" is running',
+    });
   }
 
   /** A timestamp that is requested now is later than every timestamp that a client already holds. */

@@ -1,6 +1,6 @@
 /** The status check that a client sends to the primary key's region when it runs into a lock. See prewrite.ts for the whole protocol. */
 import type { SettleCall } from '../../rpc/messages/calls.js';
-import { mustHoldKey } from '../region-range.js';
+import { mustHoldKey } from '../region-checks.js';
 import {
   primaryLockOf,
   readCommitRecord,

@@ -1,6 +1,6 @@
 /** The heartbeat that keeps other clients from rolling back a slow transaction. See prewrite.ts for the whole protocol. */
 import type { SettleCall } from '../../rpc/messages/calls.js';
-import { mustHoldKey } from '../region-range.js';
+import { mustHoldKey } from '../region-checks.js';
 import { LOCK_MS, putLock } from './prewrite.js';
 import {
   primaryLockOf,

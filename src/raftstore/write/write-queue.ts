@@ -22,7 +22,7 @@ import {
 } from '../responses.js';
 import type { KnownCommands } from './deduplication.js';
 import type { Proposal, Proposals, Waiter } from './proposals.js';
-import { isTied, mustHold, mustHoldKey, mustHoldUnchanged } from '../region-range.js';
+import { isTied, mustHold, mustHoldKey, mustHoldUnchanged } from '../region-checks.js';
 import type { RegionOrder } from './timestamp-assignment.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';

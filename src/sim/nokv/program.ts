@@ -6,7 +6,7 @@ import type { Env, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { connectWithEnv } from '../../client/index.js';
 import { startJob } from '../../engine/jobs.js';
-import type { FirstRegion } from '../../raftstore/region/first-region.js';
+import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
 import { addressOf } from '../../rpc/address.js';
 import { startNode } from '../../node/store/node.js';
 import { startPdMember } from '../../node/pd/member.js';

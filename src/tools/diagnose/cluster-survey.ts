@@ -8,7 +8,7 @@ import type {
   StoreSurvey,
 } from '../../base/survey.js';
 import { reserveFor } from '../../engine/write/disk-room.js';
-import { LATE } from '../../raftstore/region/first-start.js';
+import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';

@@ -1,7 +1,7 @@
 /** Why a region is as it is, in sentences, and what to run: from what the nodes of its cluster say. Pure. */
 import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
-import { LATE } from '../../raftstore/region/first-start.js';
+import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { explainLeader, explainMembers } from './explain-replicas.js';
 import { addressesOf, answeringStores, memberStates } from '../../client/admin/replica-health.js';

@@ -1,6 +1,6 @@
 /** Is a playground ready? Each region has a leader, that of the control plane included, and each of its members hears it. */
 import { isPdStore } from '../../rpc/pd-region.js';
-import { LATE } from '../../raftstore/region/first-start.js';
+import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { emptyRow } from '../../../src/raftstore/lifecycle/first-rows.js';
+import { emptyRow } from '../../../src/raftstore/lifecycle/initial-metadata.js';
 import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
 import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { StoreGroup } from '../store-group.js';

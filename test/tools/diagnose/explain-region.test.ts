@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { LATE } from '../../../src/raftstore/region/first-start.js';
+import { LATE } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
 import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
 import type { ReportedOperator } from '../../../src/rpc/messages/pd.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { PD_REGION, pdStoreId } from '../../../src/rpc/pd-region.js';
-import { LATE } from '../../../src/raftstore/region/first-start.js';
+import { LATE } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
 import { healthProblem } from '../../../src/tools/playground/playground-health.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';

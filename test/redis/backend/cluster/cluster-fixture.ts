@@ -9,7 +9,7 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import type { FirstRegion } from '../../../../src/raftstore/region/first-region.js';
+import type { FirstRegion } from '../../../../src/raftstore/region/initial-regions.js';
 import { type ClusterNode, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
 import { freePort } from '../../../ports.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { RegionLog } from '../../../src/raft/log/region-log.js';
-import { LogShare } from '../../../src/raftstore/lifecycle/log-share.js';
+import { LogShare } from '../../../src/raftstore/lifecycle/log-budget.js';
 
 /** With entries of one byte each. */
 const logOf = (dataBytes: number): RegionLog =>

@@ -2,10 +2,16 @@
 import type { BatchOperation } from '../../engine/batch.js';
 import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
-import type { FirstRegion } from '../region/first-region.js';
-import type { IdSet } from '../region/first-start.js';
+import type { FirstRegion } from '../region/initial-regions.js';
+import type { IdSet } from '../region/bootstrap-agreement.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
-import { drawPeerId, encodeRegionRow, NONE_REFUSED, type RegionRow, type Tie } from '../region/metadata.js';
+import {
+  drawPeerId,
+  encodeRegionRow,
+  NONE_REFUSED,
+  type RegionRow,
+  type Tie,
+} from '../region/metadata.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 
