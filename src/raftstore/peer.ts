@@ -61,7 +61,7 @@ import { SafePoint } from './txn/safe-point.js';
 import type { StoredChanges } from './changefeed/stored-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 import { TrafficMeter } from './status/traffic-meter.js';
-import { WriteDecider } from './write/write-decider.js';
+import { WriteDecider } from './write/write-evaluator.js';
 
 export interface RaftTimes {
   /** Milliseconds from one tick to the next. */

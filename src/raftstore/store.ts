@@ -394,7 +394,7 @@ export class Store implements StoreService {
         this.#clocks.hear(fromStore, note.note);
         return;
       case 'merge':
-        this.#merges.hear(fromStore, note.note);
+        this.#merges.receive(fromStore, note.note);
     }
   }
 

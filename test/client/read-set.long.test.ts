@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import { ReadSet } from '../../src/client/txn/read-set.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
 import { holdsKey } from '../../src/raftstore/region/contains.js';
-import { checkWrite } from '../../src/raftstore/write/write-decider.js';
+import { checkWrite } from '../../src/raftstore/write/write-evaluator.js';
 import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/calls.js';
 import { SplitWorld } from './split-world.js';
 

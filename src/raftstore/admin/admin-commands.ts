@@ -60,7 +60,10 @@ export class Orders {
     if (call.kind === 'merge' && call.into === 0) return this.status();
     if (!peer.isLeader || peer.row.appliedTerm !== peer.term) return NOT_LEADER;
     if (rangeVersion !== 0 && rangeVersion !== peer.row.rangeVersion) {
-      return refused('NOKV_EPOCH', 'Cannot do that: the region has another range by now');
+      return refused(
+        'NOKV_EPOCH',
+        'Cannot run the admin command: the range of the region has changed',
+      );
     }
     switch (call.kind) {
       case 'split':

@@ -1,5 +1,5 @@
 /**
- * The only place where a leader proposes a configuration change, whether an operator or PD ordered it or the leader continues an earlier
+ * The only place where a leader proposes a configuration change, whether an operator or PD requested it or the leader continues an earlier
  * one. The guard appends an empty entry as a probe, sees which replicas acknowledge it, and applies the rules of change-safety.ts.
  *
  * PD contributes what Raft cannot know: the hosts of the stores, which stores an operator drains, and which changes PD scheduled itself.
@@ -62,7 +62,7 @@ export class ChangeGuard {
       const probe = peer.log.lastIndex() + 1;
       peer.proposeNews(0, 0);
       this.#host.wake(peer);
-      const report = planned.leaves === 0 ? NO_REPORT : await this.#askPd();
+      const report = planned.leaves === 0 ? NO_REPORT : await this.#fetchPdReport();
       for (;;) {
         await clock.sleep(POLL_MS);
         if (!peer.isLeader || peer.term !== term) return 'not-leader';
@@ -80,7 +80,7 @@ export class ChangeGuard {
     return undefined;
   }
 
-  async #askPd(): Promise<StoresReport> {
+  async #fetchPdReport(): Promise<StoresReport> {
     const asking = this.#host.pd?.stores({ kind: 'stores', step: 'look', storeId: 0 });
     return (await asking?.catch(() => undefined)) ?? NO_REPORT;
   }
@@ -112,7 +112,7 @@ const hasMovedOn = (peer: Peer, row: Peer['row']): boolean =>
   peer.row.memberVersion !== row.memberVersion ||
   peer.row.rangeVersion !== row.rangeVersion;
 
-/** The answer to an order that the guard did not let pass. */
+/** The response to a command that the guard has refused. */
 export function refusalOf(hazard: Hazard | 'not-leader', { leaves }: PlannedChange): Reply {
   const cannot = 'Cannot change the members';
   switch (hazard) {

@@ -50,11 +50,11 @@ export function hazardOf({ joins, leaves }: VoterChange, facts: ReplicaFacts): H
   return isMajority(healthy) && (joins === 0 || healthy.has(joins)) ? undefined : 'lagging';
 }
 
-/** PD may still send the orders of an operator that has just failed, and it then removes the replica that the operator added. */
+/** PD may still send the commands of an operator that has just failed, and it then removes the replica that the operator added. */
 const FAILED_OPERATOR_MS = 10_000;
 
 /**
- * True if PD's report shows that the change is one of its scheduling operators. An order does not say who sent it, and this test also
+ * True if PD's report shows that the change is one of its scheduling operators. A command does not say who sent it, and this test also
  * works with a PD of an older version.
  */
 export function isScheduled(

@@ -35,9 +35,9 @@ import type { VoterChange } from './change-safety.js';
 /** The leader tries to promote a learner that lags by at most this many entries. */
 const PROMOTED_WITHIN = 100;
 
-/** What the leader's store knows of the others. */
+/** The part of the store's address book that planning needs. */
 export interface KnownStores {
-  /** '': not known. */
+  /** Returns '' for an unknown store. */
   addressOf(storeId: number): string;
 }
 
@@ -65,7 +65,10 @@ export class ConfChanges {
     const { book, status } = this.#host;
     const { storeId, address } = call;
     if (address !== '' && !book.learn(storeId, address)) {
-      return refused('NOKV_INVALID', `Cannot add store ${storeId}: "${address}" is no address`);
+      return refused(
+        'NOKV_INVALID',
+        `Cannot add store ${storeId}: "${address}" is not a valid address`,
+      );
     }
     const planned = memberChangeOf(leader.row, call, book);
     if (typeof planned === 'string') {
@@ -106,7 +109,10 @@ export class ConfChanges {
 
 const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
 
-/** The end of a sentence when it may not be; undefined when it is under way. */
+/**
+ * Plans the first step of a `members` command. Returns a string with the reason if it is invalid, and undefined if it is already
+ * under way.
+ */
 export function memberChangeOf(
   row: RegionRow,
   call: MembersCall,
@@ -115,14 +121,17 @@ export function memberChangeOf(
   const { isAdded, storeId } = call;
   const found = memberOn(row, storeId);
   if (isAdded)
-    return found === undefined ? addition(row, call, known) : `store ${storeId} is a member`;
-  if (found === undefined) return `store ${storeId} is no member`;
+    return found === undefined
+      ? addition(row, call, known)
+      : `store ${storeId} is already a member`;
+  if (found === undefined) return `store ${storeId} is not a member`;
   if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
-  if (found === row.peerId) return leaderStays(row, storeId);
+  if (found === row.peerId) return leaderRemovalRefusal(row, storeId);
   if (row.members.learners.includes(found)) {
     return row.leaving.has(found) ? undefined : learnerRemoval(row, storeId, known);
   }
-  // Members that have not heard of it yet count its vote: it stays at hand until a majority without it has.
+  // Replicas that have not applied this change still count the leaving replica's vote. It is therefore only demoted now, and is
+  // removed after a majority without it has committed the demotion.
   const leaving = new Map([...row.leaving, [found, found]]);
   const change = changeOf([demote(found)], { ...row, leaving }, known);
   return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
@@ -146,30 +155,33 @@ const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, 
 const memberOn = ({ stores }: RegionRow, storeId: number): number | undefined =>
   [...stores].find(([, store]) => store === storeId)?.[0];
 
-function leaderStays({ regionId, members, stores, peerId }: RegionRow, storeId: number): string {
+function leaderRemovalRefusal(
+  { regionId, members, stores, peerId }: RegionRow,
+  storeId: number,
+): string {
   const next = members.voters.find((id) => id !== peerId);
   if (next === undefined) return `store ${storeId} is the only member`;
-  return `store ${storeId} leads; let another one lead first: nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
+  return `store ${storeId} is the leader; transfer the leadership first: nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
 }
 
-/** It gets everything, and does not vote yet. */
+/** Plans the addition of a learner, which receives the log but does not vote yet. */
 function addition(
   row: RegionRow,
   { storeId, peerId, replaces = 0 }: MembersCall,
   known: KnownStores,
 ): PlannedChange | string {
   if (row.stores.has(peerId)) return `another member has the peer id ${peerId}`;
-  if (known.addressOf(storeId) === '') return `nobody knows the address of store ${storeId}`;
+  if (known.addressOf(storeId) === '') return `the address of store ${storeId} is unknown`;
   for (const store of [storeId, row.stores.get(row.peerId) ?? 0]) {
     const address = known.addressOf(store);
     if (!isEverywhere(address)) continue;
-    return `others cannot go to ${address}; start store ${store} with an --addr at which they reach it`;
+    return `other stores cannot connect to ${address}; start store ${store} with an --addr that they can reach`;
   }
   const stores = new Map([...row.stores, [peerId, storeId]]);
   const leaving = new Map(row.leaving);
   if (replaces !== 0) {
     const before = memberOn(row, replaces);
-    if (before === undefined) return `store ${replaces} is no member`;
+    if (before === undefined) return `store ${replaces} is not a member`;
     if (!row.members.voters.includes(before)) return `store ${replaces} does not vote`;
     leaving.set(before, peerId);
   }
@@ -178,7 +190,7 @@ function addition(
   return replaces === 0 ? { ...SAME_VOTERS, change } : { joins: storeId, leaves: replaces, change };
 }
 
-/** Several at once take a joint configuration. `row`: with the stores, and who leaves, as they are to be. */
+/** Builds the Raft change; several changes at once use joint consensus. The metadata passed in has the new `stores` and `leaving`. */
 function changeOf(
   changes: readonly ConfChangeSingle[],
   { stores, addresses, leaving }: RegionRow,
@@ -196,9 +208,9 @@ function changeOf(
 }
 
 /**
- * What comes next of a change that somebody asked for, this leader or one before it. A learner that has caught up shall vote, and the
- * member whose place it takes shall not: both at once. Who does not vote any more, and shall leave, is removed. A number: that one has to
- * lead first.
+ * Plans the next step of a change that this leader or an earlier one has started. A learner that has caught up is promoted, and
+ * the voter that it replaces is demoted in the same step. A demoted replica is removed. If the leader itself is to be replaced,
+ * the result is the peer id to which it must first transfer its leadership.
  */
 export function nextChangeOf(
   row: RegionRow,
@@ -229,11 +241,14 @@ export function nextChangeOf(
   }
   const [before, next] = pair;
   if (before !== peerId) return step(next, before);
-  const heir = current.find((id) => id !== peerId && voters.includes(id));
-  return heir ?? (learners.includes(next) ? step(next, 0) : undefined);
+  const successor = current.find((id) => id !== peerId && voters.includes(id));
+  return successor ?? (learners.includes(next) ? step(next, 0) : undefined);
 }
 
-/** The core does it by itself, unless the lead was about to move: then nothing is under way. */
+/**
+ * The Raft core leaves a joint configuration by itself, but drops that proposal during a leader transfer. If nothing is in
+ * flight, the leader therefore proposes it here.
+ */
 function leaveJoint({ applied }: RegionRow, { id, progress }: Status): PlannedChange | undefined {
   if (progress.get(id)?.match !== applied) return undefined;
   return { ...SAME_VOTERS, change: confChangeV2([]) };

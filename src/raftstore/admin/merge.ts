@@ -61,7 +61,7 @@ export function prepareMerge(
   if (row.tie?.regionId === targetId) return undefined;
   const target = host.regions.peers.get(targetId);
   if (row.tie !== undefined || target?.row.tie !== undefined) {
-    const message = 'Cannot merge: one of the regions is about to become part of another one';
+    const message = 'Cannot merge: one of the regions is already being merged';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
   if (target?.row.state !== 'live') {
@@ -72,14 +72,14 @@ export function prepareMerge(
   const disconnected = disconnectedStore(host, source);
   if (disconnected !== undefined) {
     return refused('NOKV_REFUSED', `Cannot merge: store ${disconnected} does not answer`, {
-      hint: 'All nodes that have the regions must run: start it, or remove it from the members',
+      hint: 'Every store of the two regions must be running. Start that store, or remove its replicas',
     });
   }
   const { rangeVersion: version } = target.row;
   const { memberVersion } = row;
   if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, memberVersion }))
     return undefined;
-  const message = 'Cannot merge: the range of the region is being changed';
+  const message = 'Cannot merge: a split or merge of the region is in progress';
   return refused('NOKV_BUSY', message, { isRetryable: true });
 }
 
@@ -199,13 +199,13 @@ export class Merges {
     const { regions, transport } = this.#host;
     const note: MergeNote = { regionId, into, version, index, state };
     for (const storeId of to) {
-      if (storeId === regions.store.storeId) this.hear(storeId, note);
+      if (storeId === regions.store.storeId) this.receive(storeId, note);
       else transport.send(storeId, { kind: 'merge', note });
     }
   }
 
   /** Handles a merge message from a store, which may be this one. */
-  hear(fromStore: number, note: MergeNote): void {
+  receive(fromStore: number, note: MergeNote): void {
     if (note.state === 'taken' || note.state === 'free') {
       this.#onResult(note);
       return;

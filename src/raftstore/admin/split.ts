@@ -208,7 +208,7 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): Tie | undefi
   const parent = regions.peers.get(regionId)?.row;
   const canSplit = parent?.state === 'live' && parent.tie === undefined;
   if (!canSplit || parent.rangeVersion > version) {
-    throw new NokvError('NOKV_EPOCH', `Cannot join: region ${regionId} has another range by now`);
+    throw new NokvError('NOKV_EPOCH', `Cannot join: the range of region ${regionId} has changed`);
   }
   return { regionId, version, index: parent.origin };
 }
@@ -224,23 +224,26 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
   const ids = new Set(peers.values());
   const isOwn = ownPeer !== 0 && ownPeer === peers.get(regions.store.storeId);
   if (!isOwn || ids.has(0) || ids.size < peers.size) {
-    const message = `Cannot split: the named replicas do not wait for region ${regionId}`;
+    const message = `Cannot split: the given peer ids are not uninitialized replicas of region ${regionId}`;
     return refused('NOKV_INVALID', message);
   }
   const isWithin = compareArrays(key, row.start ?? FIRST_KEY) > 0 && holdsKey(row, key);
-  if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key does not lie in the region');
+  if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key is not inside the region');
   const isBusy = adminProposer.isBlocked || row.tie !== undefined;
   if (isBusy || row.members.votersOutgoing.length + row.leaving.size > 0) {
-    const message = 'Cannot split: the range or the members of the region are being changed';
+    const message = 'Cannot split: a split, merge or membership change is in progress';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
   const missing = [...row.stores.values()].find((storeId) => !peers.has(storeId));
   if (missing !== undefined) {
-    return refused('NOKV_INVALID', `Cannot split: store ${missing} has no replica for it`);
+    return refused(
+      'NOKV_INVALID',
+      `Cannot split: store ${missing} has no replica for the new region`,
+    );
   }
   if (regions.timestamps === undefined) {
     return refused('NOKV_INVALID', 'Cannot split: the cluster has no control plane', {
-      hint: 'Writes of several regions need its clock: see nokv pd',
+      hint: 'Transactions across regions need timestamps from PD; see nokv pd --help',
     });
   }
   const split = { key, regionId, peers };

@@ -20,7 +20,7 @@ export function transferLeader(leader: Peer, storeId: number): Reply | undefined
   const target = members.voters.find((id) => stores.get(id) === storeId);
   if (target === undefined) {
     const voters = members.voters.map((id) => stores.get(id)).join(', ');
-    const message = `Cannot hand the lead over: store ${storeId} is no member, those are ${voters}`;
+    const message = `Cannot transfer the leadership: store ${storeId} has no voter; the voters are on stores ${voters}`;
     return refused('NOKV_INVALID', message);
   }
   leader.attempt(() => {

@@ -1,8 +1,9 @@
 /**
- * What a leader refuses during an upgrade. An older store stops at an entry that it cannot apply, with all its regions.
+ * Refuses writes that an older replica could not apply during a rolling upgrade. An older store stops at such an entry, with all
+ * its regions.
  *
- * A member that this store has never reached counts as up to date, so that a node that is down blocks nothing. Such members
- * are a minority: the leader has reached those that elected it.
+ * A store to which this one has never connected counts as upgraded, so that a node that is down blocks nothing. Such stores are a
+ * minority of the region, because the leader has been connected to those that elected it.
  */
 import type { Call } from '../../rpc/messages/calls.js';
 import type { Transport } from '../../rpc/services.js';
@@ -10,7 +11,7 @@ import { VERSION_MAX, VERSION_OF_EMPTY_KEY } from '../../rpc/format.js';
 import { refused, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 
-/** undefined: all members can apply what this call logs. */
+/** Returns the refusal, or undefined if all replicas can apply the entry of this request. */
 export function olderMemberRefusal(
   call: Call,
   peer: Peer,
@@ -29,7 +30,7 @@ function writesEmptyKey(call: Call): boolean {
   if (call.kind === 'write' || call.kind === 'lock') return call.operations.some(hasEmptyKey);
   if (call.kind !== 'settle' || !hasEmptyKey(call) || !hasEmptyKey(call.transaction.primary))
     return false;
-  // These steps store an outcome under the primary key, even if its lock was refused.
+  // These steps store a commit record under the primary key, even if its prewrite was refused.
   return call.step === 'ask' ? call.isOverdue : call.step !== 'commit';
 }
 

@@ -1,4 +1,4 @@
-/** Changes as an answer has them: those behind a place, as many as somebody wants. Pure. */
+/** Cuts a list of changes into the page that a changefeed response carries. */
 import { compareArrays } from '../../base/bytes.js';
 import {
   CHANGE_COST,
@@ -9,7 +9,7 @@ import {
 } from '../../rpc/messages/changes.js';
 import type { FoundChanges } from './stored-changes.js';
 
-/** The first change that was not told yet; they are in order. */
+/** Returns the index of the first change after a position. The changes are sorted by version, and then by key. */
 export function firstBehind(rows: readonly ChangedRow[], { version, key }: ChangePlace): number {
   const isBehind = (row: ChangedRow): boolean =>
     row.version > version ||
@@ -18,7 +18,10 @@ export function firstBehind(rows: readonly ChangedRow[], { version, key }: Chang
   return first < 0 ? rows.length : first;
 }
 
-/** `closed`: nothing more is written up to there. */
+/**
+ * Builds the page that follows the position `after`. `closed` is the resolved version, up to which the region writes nothing
+ * more.
+ */
 export function pageOf(
   { rows, upTo }: FoundChanges,
   { bytesMax }: Pick<ChangesCall, 'bytesMax'>,
@@ -36,7 +39,7 @@ export function pageOf(
   let to = { version: upTo, key: undefined } as ChangePlace;
   if (next !== undefined) {
     const isBetween = last?.version === next.version;
-    // Between two of one version it lies at a key.
+    // A page that ends between two changes of the same version needs the key in its position.
     if (end === first || last === undefined) to = after;
     else to = { version: last.version, key: isBetween ? last.key : undefined };
   }

@@ -1,6 +1,4 @@
-/**
- * The last changes of a region in memory, for those who follow it. They lie in the entries of its log anyway: a new leader finds them.
- */
+/** An in-memory cache of a region's latest changes for its watchers. A new leader rebuilds it from the Raft log. */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -12,11 +10,11 @@ import type { RegionLog } from '../../raft/log/region-log.js';
 import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';
 import type { RegionRow } from '../region/metadata.js';
 
-/** Of one entry. */
+/** The row changes of one entry. */
 export interface ChangedRows {
-  /** By family and key. */
+  /** Sorted by family and key. */
   readonly rows: readonly BatchOperation[];
-  /** The highest version of these, and of all before them. */
+  /** The highest version in this entry and in all earlier ones. */
   readonly highest: number;
   readonly bytes: number;
 }
@@ -24,7 +22,7 @@ export interface ChangedRows {
 const ROW_COST = 100;
 
 export class RecentChanges {
-  /** All changes with later versions are here. */
+  /** The cache has every change whose version is above this one. */
   from: number;
   #list: ChangedRows[];
   #bytes: number;
@@ -36,8 +34,9 @@ export class RecentChanges {
   }
 
   /**
-   * What the log has of them, as far as it is applied, and as long as the region had its range: before that others wrote there, too.
-   * An entry has a later version than all before it. @throws CorruptionError, IoError
+   * Builds the cache from the end of the applied log. It stops at the last change of the range, because before that, other
+   * regions wrote some of these keys. An entry has a higher version than all earlier ones, which gives `from`. @throws
+   * CorruptionError, IoError
    */
   static read(log: RegionLog, row: RegionRow, bytesMax: number): RecentChanges {
     const recent = new RecentChanges(row.maxVersion);
@@ -57,7 +56,7 @@ export class RecentChanges {
     return recent;
   }
 
-  /** An entry is applied. Returns what it has changed, if that is something. */
+  /** Adds an applied entry, and evicts the oldest ones above `bytesMax`. Returns the entry's changes, or undefined if it has none. */
   add(entry: RegionEntry, bytesMax: number): ChangedRows | undefined {
     const rows = entry.operations.filter(({ family }) => ROW_FAMILIES.includes(family));
     if (rows.length === 0) return undefined;
@@ -80,7 +79,7 @@ export class RecentChanges {
     return changed;
   }
 
-  /** Those with versions behind `above`, up to `upTo`, in order. Requires that it has all of them. */
+  /** Returns the changes in a range with versions in (above, upTo], sorted by version and key. Requires `above >= from`. */
   find(range: RowRange, above: number, upTo: number): ChangedRow[] {
     const found: ChangedRow[] = [];
     for (let i = this.#firstAbove(above); i < this.#list.length; i++) {
@@ -92,7 +91,7 @@ export class RecentChanges {
       }
     }
     found.sort((a, b) => a.version - b.version || compareArrays(a.key, b.key));
-    // Of several writes of one version the last one counts: nobody has seen the others.
+    // Of several writes to a key at one version only the last counts, because no reader can have seen the others.
     return found.filter((row, i) => !isSame(row, found[i + 1]));
   }
 
@@ -107,7 +106,7 @@ export class RecentChanges {
   }
 }
 
-/** Is one of them in the range? */
+/** True if one of the changes lies in the range. */
 export function touches({ rows }: ChangedRows, range: RowRange): boolean {
   const first = rows[firstIn(rows, range)];
   return first !== undefined && isIn(first, range);
@@ -115,11 +114,11 @@ export function touches({ rows }: ChangedRows, range: RowRange): boolean {
 
 const keyOf = ({ key }: BatchOperation): Uint8Array => key as Uint8Array;
 
-/** Sorting keeps the order of those that are equal. */
+/** The sort is stable, so several writes to one key keep their order. */
 const compareRows = (a: BatchOperation, b: BatchOperation): number =>
   a.family - b.family || compareArrays(keyOf(a), keyOf(b));
 
-/** The first one that is not before the range. */
+/** Returns the index of the first row at or after the start of the range. */
 function firstIn(rows: readonly BatchOperation[], { family, start }: RowRange): number {
   let [low, high] = [0, rows.length];
   while (low < high) {
@@ -134,7 +133,7 @@ function firstIn(rows: readonly BatchOperation[], { family, start }: RowRange): 
   return low;
 }
 
-/** Requires that it is not before the range. */
+/** Requires that the row is at or after the start of the range. */
 const isIn = (row: BatchOperation, { family, end }: RowRange): boolean =>
   row.family === family && (end === undefined || compareArrays(keyOf(row), end) < 0);
 

@@ -1,9 +1,17 @@
 /**
- * Who follows the changes of a region, at its leader. Nothing is remembered of them between two questions: each says how far it is, and the
- * log and the stored rows have the rest.
+ * The changefeed of a region, which its leader serves by long polling.
  *
- * What is told is final: every later entry has a later version than all that are applied here, whoever leads by then. Only the rows of a
- * transaction over several regions may come with an earlier one, so nothing behind the start of its locks is told while these are there.
+ * 1. A watcher's first request has no position, and gets the version at which the watch begins (version-history.ts).
+ * 2. Every further request names the position up to which the watcher has received changes. The leader keeps no state between
+ * requests,
+ *    so the watcher can continue at any later leader.
+ * 3. The leader looks for changes after that position in memory (recent-changes.ts), or else in the engine (stored-changes.ts).
+ * 4. If there are none, the request waits until an entry touches its range, or until its time is up.
+ *
+ * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all applied
+ * ones, whichever peer leads. Only the commit of a transaction across regions can write below that. The resolved version
+ * therefore stays below the startTs of every lock in the range. If a lock stays for long, the watcher gets NOKV_KEY_LOCKED and
+ * resolves it.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -36,7 +44,7 @@ import type { FoundChanges, StoredChanges } from './stored-changes.js';
 
 export interface RegionChangesHost {
   readonly clock: Clock;
-  /** The replica. */
+  /** The replica whose changes are served. */
   readonly peer: {
     readonly log: RegionLog;
     readonly locks: RegionLocks;
@@ -44,51 +52,51 @@ export interface RegionChangesHost {
   };
   readonly stored: StoredChanges;
   readonly logShare: Pick<LogShare, 'bytesEach'>;
-  /** The time of the region, wall milliseconds. */
+  /** The region time in wall milliseconds. */
   nowMs(): number;
-  /** May somebody have written at this version already, anywhere? */
+  /** True if PD may have issued this version already. */
   isGiven(version: number): boolean;
-  /** Asked again until it is so. */
+  /** `closeUpTo` is called at every turn until the version is closed. */
   readonly writes: Pick<RegionWrites, 'closeUpTo'>;
-  /** There is something for the next turn. */
+  /** Schedules a turn of the store for this peer. */
   wake(): void;
 }
 
-/** Somebody who waits. */
-interface Follower {
+/** A request that is waiting for changes. */
+interface Watcher {
   readonly pending: PendingRequest;
   readonly call: ChangesCall;
   after: ChangePlace;
-  /** Monotonic: when it is told that there is nothing. */
+  /** The monotonic time at which the request gets an empty response. */
   readonly dueMs: number;
-  /** In its range there may be something that was not told yet. */
+  /** True if the range may have changes that the watcher has not received. */
   isTouched: boolean;
-  /** The transaction that is in the way, by its start; 0: none is. */
+  /** The startTs of the transaction whose lock holds back the response, or 0. */
   lockedBy: number;
-  /** By then it is told of it. */
+  /** The monotonic time at which the watcher is told about that lock. */
   lockedMs: number;
 }
 
-/** Of a log, when somebody begins to follow. */
+/** How much of the Raft log is read into the cache when the first watcher arrives. */
 const READ_BYTES_MAX = 2 * MIB;
-/** Nobody has asked for so long: what lies in memory is given up. */
-const FORGET_MS = 60_000;
-const FOLLOWERS_MAX = 100_000;
+/** The cache is dropped after this time without a request. */
+const CACHE_IDLE_MS = 60_000;
+const WATCHERS_MAX = 100_000;
 /** The longest delay of a timer. */
 const WAIT_MS_MAX = 2 ** 31 - 1;
-/** Who commits over several regions needs some milliseconds. Behind it somebody has to look after the locks. */
+/** A commit across regions takes milliseconds. A lock that stays for this long is reported, so that the watcher can resolve it. */
 const LOCKED_MS = 100;
 
 export class RegionChanges {
   readonly #host: RegionChangesHost;
   readonly #past: PastVersions;
   #recent: RecentChanges | undefined;
-  readonly #followers: Set<Follower>;
+  readonly #watchers: Set<Watcher>;
   #timer: Timer | undefined;
   #timerMs: number;
-  #askedMs: number;
+  #lastRequestMs: number;
 
-  /** `from`: of the region from which this one is split off now. */
+  /** `from` is the changefeed of the parent if the region is being created by a split. */
   constructor(host: RegionChangesHost, from?: RegionChanges) {
     this.#host = host;
     const { maxVersion } = host.peer.row;
@@ -97,21 +105,21 @@ export class RegionChanges {
         ? new PastVersions(host.clock.monotonicMs(), maxVersion, host.peer.locks.oldest)
         : from.#past.copy();
     this.#recent = undefined;
-    this.#followers = new Set();
+    this.#watchers = new Set();
     this.#timer = undefined;
     this.#timerMs = Infinity;
-    this.#askedMs = 0;
+    this.#lastRequestMs = 0;
   }
 
   get count(): number {
-    return this.#followers.size;
+    return this.#watchers.size;
   }
 
   take(pending: PendingRequest): void {
     const call = pending.request.call as ChangesCall;
     const nowMs = this.#nowMs;
-    this.#askedMs = nowMs;
-    if (this.#followers.size >= FOLLOWERS_MAX) {
+    this.#lastRequestMs = nowMs;
+    if (this.#watchers.size >= WATCHERS_MAX) {
       pending.resolve(OVERLOADED);
       return;
     }
@@ -119,19 +127,19 @@ export class RegionChanges {
       familyNameOf(call.family);
       const { after } = call;
       if (after === undefined) {
-        pending.resolve(this.#beginningOf(call));
+        pending.resolve(this.#startPosition(call));
         return;
       }
       const dueMs = Math.min(pending.untilMs, nowMs + Math.min(call.waitMs, WAIT_MS_MAX));
       const none = { isTouched: true, lockedBy: 0, lockedMs: Infinity };
-      this.#look({ pending, call, after, dueMs, ...none });
+      this.#tryToAnswer({ pending, call, after, dueMs, ...none });
     } catch (error) {
       pending.resolve(refusedFor(error));
     }
   }
 
-  /** Whoever writes from that moment on does so behind the place. */
-  #beginningOf(call: ChangesCall): Reply {
+  /** Answers a watcher's first request with a position that precedes every write since `call.sinceMs`. */
+  #startPosition(call: ChangesCall): Reply {
     const row = this.#row;
     mustBeFree(row);
     mustHold(row, call);
@@ -151,7 +159,7 @@ export class RegionChanges {
     this.#past.takeIn(source.#past);
   }
 
-  /** Entries are applied. `isRangeNew`: the region has another range since then. */
+  /** Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version has changed. */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
     const row = this.#row;
     const { bytesEach } = this.#host.logShare;
@@ -159,52 +167,53 @@ export class RegionChanges {
     this.#past.note(this.#nowMs, row.maxVersion, this.#host.peer.locks.oldest);
     if (isRangeNew) {
       this.#recent = undefined;
-      this.refuseAll(refused('NOKV_EPOCH', 'Cannot answer: the region has another range by now'));
+      this.refuseAll(refused('NOKV_EPOCH', 'Cannot answer: the range of the region has changed'));
       return;
     }
     const changed: ChangedRows[] = [];
-    // Nobody has looked into the log so far.
+    // Without the cache, the changes of these entries are not examined, so every watcher has to look for itself.
     const isUnknown = this.#recent === undefined;
     for (const entry of isUnknown ? [] : entries) {
       const rows = this.#recent?.add(entry, bytesEach);
       if (rows !== undefined) changed.push(rows);
     }
-    for (const follower of this.#followers) {
-      follower.isTouched ||= isUnknown || changed.some((rows) => touches(rows, follower.call));
-      if (follower.isTouched || follower.call.upTo > 0) this.#look(follower);
+    for (const watcher of this.#watchers) {
+      watcher.isTouched ||= isUnknown || changed.some((rows) => touches(rows, watcher.call));
+      if (watcher.isTouched || watcher.call.upTo > 0) this.#tryToAnswer(watcher);
     }
-    const isForgotten = this.#followers.size === 0 && this.#nowMs - this.#askedMs > FORGET_MS;
+    const isForgotten =
+      this.#watchers.size === 0 && this.#nowMs - this.#lastRequestMs > CACHE_IDLE_MS;
     if (isForgotten) this.#recent = undefined;
   }
 
-  /** Of a leader, once a turn: some wait for an entry that says what is over. */
+  /** Closes the versions that watchers are waiting for. The leader calls this once per turn. */
   goOn(): void {
     let goal = 0;
-    for (const follower of this.#followers) goal = Math.max(goal, goalOf(follower));
+    for (const watcher of this.#watchers) goal = Math.max(goal, goalOf(watcher));
     if (goal > this.#row.maxVersion) this.#host.writes.closeUpTo(goal);
   }
 
-  /** Answers, if that is possible now. */
-  #look(follower: Follower): void {
-    const { call, after } = follower;
+  /** Answers a watcher if that is possible now, and otherwise lets it wait. */
+  #tryToAnswer(watcher: Watcher): void {
+    const { call, after } = watcher;
     const row = this.#row;
     try {
       mustBeFree(row);
       mustHold(row, call);
-      const goal = goalOf(follower);
+      const goal = goalOf(watcher);
       if (goal > row.maxVersion) {
         if (!this.#host.isGiven(goal)) throw unknownPlace();
         this.#host.wake();
-        this.#waitFor(follower);
+        this.#waitFor(watcher);
         return;
       }
       const lock = this.#oldestLock(call);
       const closed = Math.min(row.maxVersion, (lock?.start ?? Infinity) - 1);
-      if (closed < call.upTo) this.#waitForLock(follower, lock as HeldLock);
-      // What was told before was final, too.
-      else this.#tell(follower, Math.max(closed, after.version), lock);
+      if (closed < call.upTo) this.#waitForLock(watcher, lock as HeldLock);
+      // The watcher's position was final when it was given out, so the resolved version never falls below it.
+      else this.#sendChanges(watcher, Math.max(closed, after.version), lock);
     } catch (error) {
-      this.#end(follower, refusedFor(error));
+      this.#end(watcher, refusedFor(error));
     }
   }
 
@@ -219,32 +228,32 @@ export class RegionChanges {
     return oldest;
   }
 
-  #tell(follower: Follower, closed: number, lock: HeldLock | undefined): void {
-    const { call, after } = follower;
+  #sendChanges(watcher: Watcher, closed: number, lock: HeldLock | undefined): void {
+    const { call, after } = watcher;
     const upTo = call.upTo === 0 ? closed : Math.max(after.version, call.upTo);
-    const found = this.#find(follower, upTo);
+    const found = this.#find(watcher, upTo);
     if (found === undefined) {
-      void this.#read(follower, upTo);
+      void this.#catchUpScan(watcher, upTo);
       return;
     }
     const isNothing = firstBehind(found.rows, after) === found.rows.length;
-    if (!isNothing || call.upTo > 0 || follower.dueMs <= this.#nowMs) {
-      this.#end(follower, foundReply(pageOf(found, call, after, closed)));
+    if (!isNothing || call.upTo > 0 || watcher.dueMs <= this.#nowMs) {
+      this.#end(watcher, foundReply(pageOf(found, call, after, closed)));
       return;
     }
-    follower.after = { version: found.upTo, key: undefined };
+    watcher.after = { version: found.upTo, key: undefined };
     if (found.upTo < upTo) {
-      this.#look(follower);
+      this.#tryToAnswer(watcher);
       return;
     }
-    // Behind the lock there may be something already.
-    follower.isTouched = closed < this.#row.maxVersion;
-    if (follower.isTouched && lock !== undefined) this.#waitForLock(follower, lock);
-    else this.#waitFor(follower);
+    // There may already be changes above the lock's startTs.
+    watcher.isTouched = closed < this.#row.maxVersion;
+    if (watcher.isTouched && lock !== undefined) this.#waitForLock(watcher, lock);
+    else this.#waitFor(watcher);
   }
 
-  /** Changes up to `upTo`, or some of them; undefined: they have to be read first. */
-  #find({ call, after }: Follower, upTo: number): FoundChanges | undefined {
+  /** Returns the changes up to `upTo`, or a prefix of them. Returns undefined if they first have to be read from the engine. */
+  #find({ call, after }: Watcher, upTo: number): FoundChanges | undefined {
     const { peer, stored } = this.#host;
     const above = aboveOf(after);
     if (above >= upTo) return { above, upTo, rows: [] };
@@ -258,17 +267,17 @@ export class RegionChanges {
     return { above, upTo, rows };
   }
 
-  /** From the stored rows; then it is looked again. */
-  async #read(follower: Follower, upTo: number): Promise<void> {
-    const { pending, call, after } = follower;
+  /** Runs a catch-up scan for a watcher, and then tries again to answer it. */
+  async #catchUpScan(watcher: Watcher, upTo: number): Promise<void> {
+    const { pending, call, after } = watcher;
     const above = aboveOf(after);
     const isWanted = (): boolean => {
       if (above < this.#row.safePoint) throw historyGone();
       return !pending.isGone() && this.#nowMs < pending.untilMs;
     };
-    this.#followers.delete(follower);
+    this.#watchers.delete(watcher);
     try {
-      if (await this.#host.stored.read(call, above, upTo, isWanted)) this.#look(follower);
+      if (await this.#host.stored.read(call, above, upTo, isWanted)) this.#tryToAnswer(watcher);
       else pending.resolve(OVERLOADED);
     } catch (error) {
       pending.resolve(refusedFor(error));
@@ -283,28 +292,28 @@ export class RegionChanges {
     return this.#host.clock.monotonicMs();
   }
 
-  #end(follower: Follower, reply: Reply): void {
-    this.#followers.delete(follower);
-    follower.pending.resolve(reply);
+  #end(watcher: Watcher, reply: Reply): void {
+    this.#watchers.delete(watcher);
+    watcher.pending.resolve(reply);
   }
 
-  #waitForLock(follower: Follower, { start }: HeldLock): void {
-    if (follower.lockedBy !== start) {
-      follower.lockedBy = start;
-      follower.lockedMs = this.#nowMs + LOCKED_MS;
+  #waitForLock(watcher: Watcher, { start }: HeldLock): void {
+    if (watcher.lockedBy !== start) {
+      watcher.lockedBy = start;
+      watcher.lockedMs = this.#nowMs + LOCKED_MS;
     }
-    this.#followers.add(follower);
-    this.#lookAt(Math.min(follower.lockedMs, follower.dueMs));
+    this.#watchers.add(watcher);
+    this.#setTimer(Math.min(watcher.lockedMs, watcher.dueMs));
   }
 
-  #waitFor(follower: Follower): void {
-    follower.lockedBy = 0;
-    follower.lockedMs = Infinity;
-    this.#followers.add(follower);
-    this.#lookAt(follower.dueMs);
+  #waitFor(watcher: Watcher): void {
+    watcher.lockedBy = 0;
+    watcher.lockedMs = Infinity;
+    this.#watchers.add(watcher);
+    this.#setTimer(watcher.dueMs);
   }
 
-  #lookAt(ms: number): void {
+  #setTimer(ms: number): void {
     if (ms >= this.#timerMs) return;
     this.#timer?.cancel();
     this.#timerMs = ms;
@@ -317,36 +326,39 @@ export class RegionChanges {
     this.#timerMs = Infinity;
     const nowMs = this.#nowMs;
     let nextMs = Infinity;
-    for (const follower of [...this.#followers]) {
-      if (Math.min(follower.lockedMs, follower.dueMs) <= nowMs) this.#endWaiting(follower);
-      else nextMs = Math.min(nextMs, follower.lockedMs, follower.dueMs);
+    for (const watcher of [...this.#watchers]) {
+      if (Math.min(watcher.lockedMs, watcher.dueMs) <= nowMs) this.#endWaiting(watcher);
+      else nextMs = Math.min(nextMs, watcher.lockedMs, watcher.dueMs);
     }
-    if (nextMs < Infinity) this.#lookAt(nextMs);
+    if (nextMs < Infinity) this.#setTimer(nextMs);
   }
 
-  /** Its time is over: there is nothing, or something is in the way. */
-  #endWaiting(follower: Follower): void {
-    const lock = follower.lockedBy === 0 ? undefined : this.#oldestLock(follower.call);
-    if (lock?.start === follower.lockedBy) {
-      this.#end(follower, refusedFor(keyLocked(lock, this.#host.nowMs())));
-    } else if (goalOf(follower) > this.#row.maxVersion) this.#end(follower, OVERLOADED);
-    else this.#look(follower);
+  /**
+   * Ends the wait of a watcher with the lock that holds it back, with a retryable error if its version is still open, or with a
+   * page.
+   */
+  #endWaiting(watcher: Watcher): void {
+    const lock = watcher.lockedBy === 0 ? undefined : this.#oldestLock(watcher.call);
+    if (lock?.start === watcher.lockedBy) {
+      this.#end(watcher, refusedFor(keyLocked(lock, this.#host.nowMs())));
+    } else if (goalOf(watcher) > this.#row.maxVersion) this.#end(watcher, OVERLOADED);
+    else this.#tryToAnswer(watcher);
   }
 
-  /** Leadership is gone, or the range has changed: whoever has it now knows as much. */
+  /** Refuses all waiting requests when the leadership ends or the range changes. The watchers continue at the new leader. */
   refuseAll(reply = NOT_LEADER): void {
-    for (const { pending } of this.#followers) pending.resolve(reply);
-    this.#followers.clear();
+    for (const { pending } of this.#watchers) pending.resolve(reply);
+    this.#watchers.clear();
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#timerMs = Infinity;
   }
 }
 
-/** What has to be over before it can be answered. */
-const goalOf = ({ call, after }: Follower): number => Math.max(call.upTo, after.version);
+/** The version that the region must have closed before the watcher can be answered. */
+const goalOf = ({ call, after }: Watcher): number => Math.max(call.upTo, after.version);
 
-/** All changes up to that version were told. */
+/** The highest version of which the watcher has received all changes. */
 const aboveOf = ({ version, key }: ChangePlace): number =>
   key === undefined ? version : version - 1;
 
@@ -365,12 +377,16 @@ const beginning = (version: number, closed: number): Reply =>
   foundReply({ kind: 'changes', rows: [], to: { version, key: undefined }, closed });
 
 const historyGone = (): NokvError =>
-  new NokvError('NOKV_HISTORY_GONE', 'Cannot go on: what came behind that change is not all kept', {
-    hint: 'Read the rows anew, and watch from then on. A cluster keeps changes for ten minutes',
-  });
+  new NokvError(
+    'NOKV_HISTORY_GONE',
+    'Cannot resume the watch: the changes after this token are no longer kept',
+    {
+      hint: 'Read the rows again, and start a new watch. A cluster keeps changes for ten minutes',
+    },
+  );
 
 /** The error for a watch token whose version has not been issued yet. */
 export const unknownPlace = (): NokvError =>
-  new NokvError('NOKV_INVALID', 'Cannot go on: the token is of a time that is to come', {
-    hint: 'It is of another cluster, or of one that was set back since',
+  new NokvError('NOKV_INVALID', 'Cannot resume the watch: the token is from the future', {
+    hint: 'The token comes from another cluster, or the cluster has since been restored to an earlier state',
   });

@@ -1,6 +1,7 @@
 /**
- * Changes that are in no memory any more, read from the stored rows. One range at a time, for all regions of a store; what was read last
- * stays for a moment, because who asks for it takes it in several pages.
+ * The catch-up scan: reads changes that are older than the in-memory cache from the MVCC history in the engine. A store runs one
+ * such scan at a time for all its regions. It keeps the last result for a few seconds, because the watcher fetches it in several
+ * pages.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
@@ -9,14 +10,14 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { RowRange } from '../../rpc/messages/calls.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 
-/** All changes of a range behind one version, up to another one, in order. */
+/** All changes of a range with versions in (above, upTo], sorted by version and key. */
 export interface FoundChanges {
   readonly above: number;
   readonly upTo: number;
   readonly rows: readonly ChangedRow[];
 }
 
-/** Of one reading, about. */
+/** The approximate limit on the result of one scan. */
 const BYTES_MAX = 16 * MIB;
 const KEPT_MS = 5_000;
 
@@ -35,7 +36,7 @@ export class StoredChanges {
     this.#last = Promise.resolve();
   }
 
-  /** Those behind `above`, if they were read last: perhaps not all of them. */
+  /** Returns the result of the last scan if it covers this range and the versions just after `above`. */
   find(range: RowRange, above: number): FoundChanges | undefined {
     const found = this.#found;
     if (found === undefined || above < found.above || above >= found.upTo) return undefined;
@@ -43,8 +44,8 @@ export class StoredChanges {
   }
 
   /**
-   * Looks for those behind `above`, up to `upTo`: at least all of one version, and as many more as go into memory. `isWanted` is asked
-   * between two steps. Resolves to false when nobody wants them any more.
+   * Scans for the changes in (above, upTo], which `find` then returns. The result holds as many whole versions as fit, and at
+   * least one. `isWanted` is called between steps, and the promise resolves to false if it has cancelled the scan.
    * @throws (rejects) as `isWanted`; CorruptionError, IoError, ClosedError
    */
   read(range: RowRange, above: number, upTo: number, isWanted: () => boolean): Promise<boolean> {
@@ -60,7 +61,7 @@ export class StoredChanges {
     isWanted: () => boolean,
   ): Promise<boolean> {
     const range = { family, start: start?.slice(), end: end?.slice() };
-    // Another one may have asked for the same.
+    // An earlier scan in the queue may have produced the same result.
     if (this.find(range, above) !== undefined) return isWanted();
     const walk = this.#db.changesSince(family, range, { above, upTo, bytesMax: BYTES_MAX });
     for (let isMore = true; isMore;) {

@@ -1,9 +1,9 @@
 /**
- * Which version was the newest of a region at moments of the past: whoever wants to know what was written since then goes on behind it.
- * The further back, the fewer moments: then it is that of an earlier one.
+ * Records which version was a region's newest at past times, so that a watch can begin at the time of its client's call. The
+ * record is bounded: older marks are thinned out, and a lookup then returns an earlier version, which is safe.
  */
 
-/** By the monotonic clock. */
+/** The region's newest version from the monotonic time `ms` until the next mark. */
 interface Mark {
   readonly ms: number;
   readonly version: number;
@@ -13,7 +13,7 @@ interface Mark {
   readonly oldestChange: number;
 }
 
-/** Where a watcher begins that wants every change after some moment. */
+/** The starting point of a watcher that wants every change after a given time. */
 export interface PastVersion {
   /** Every row that was written after the moment has a later version. */
   readonly version: number;
@@ -26,7 +26,10 @@ export interface PastVersion {
 
 const MARKS_MAX = 256;
 
-/** Clocks travel in thousandths, and are rounded down on each way. Nothing is written within so short a time. */
+/**
+ * RPC messages round times down to a microsecond on each hop, so a mark is dated slightly earlier. Nothing is written in so short
+ * a time.
+ */
 const floorOf = (ms: number): number => ms - 0.003;
 
 const markOf = (ms: number, version: number, oldestLock: number): Mark => {
@@ -47,14 +50,14 @@ export class PastVersions {
     this.#marks = [markOf(ms, version, oldestLock)];
   }
 
-  /** For a region that is split off. */
+  /** Copies the history for the new region of a split. */
   copy(): PastVersions {
     const copy = new PastVersions(0, 0);
     copy.#marks = [...this.#marks];
     return copy;
   }
 
-  /** From now on this version is the newest one. `oldestLock`: the lowest startTs of the region's locks, or 0. */
+  /** Records that `version` is the newest one from `ms` on. `oldestLock` is the lowest startTs of the region's locks, or 0. */
   note(ms: number, version: number, oldestLock: number): void {
     if (version <= (this.#marks.at(-1) as Mark).version) return;
     this.#marks.push(markOf(ms, version, oldestLock));

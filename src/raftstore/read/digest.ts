@@ -1,6 +1,7 @@
 /**
- * A digest of the rows of a replica at one moment, in pages: each is the short work of one turn, and nothing is held between them.
- * All replicas that have applied the log so far answer the same, leader or not.
+ * Computes a digest of a replica's rows at one snapshot, for `nokv regions verify`. The work is split into short pages, and the
+ * store keeps no state between them. Every replica that has applied the requested index returns the same digest, whether it leads
+ * or not.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -15,12 +16,15 @@ import { found, refused, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
 import { familyNameOf } from './region-reader.js';
 
-/** A page ends after so long, */
+/** A page ends after this time. */
 const PAGE_MS = 5;
-/** or so many steps of the walk. */
+/** A page also ends after this many steps of the iteration. */
 const PAGE_STEPS = 16;
 
-/** `rangeVersion`: as the caller knows the region; 0: whichever it has. Else replicas would answer for different ranges. */
+/**
+ * `rangeVersion` is the epoch version that the caller expects, or 0 for any. It keeps replicas from answering for different
+ * ranges.
+ */
 export function digestPage(
   clock: Clock,
   db: ClusterDb,
@@ -29,7 +33,7 @@ export function digestPage(
   rangeVersion: number,
 ): Reply {
   if (rangeVersion !== 0 && row.rangeVersion > rangeVersion) {
-    return refused('NOKV_EPOCH', 'Cannot compute a digest: the region has another range by now');
+    return refused('NOKV_EPOCH', 'Cannot compute a digest: the range of the region has changed');
   }
   if (row.state !== 'live' || row.applied < call.applied) {
     const message = 'Cannot compute a digest: the replica is behind';
@@ -37,12 +41,12 @@ export function digestPage(
   }
   try {
     const { version, timeMs } = call.at;
-    // Who wrote before the moment may have settled some rows, and others not yet: not on every replica the same.
+    // A transaction that began before the snapshot may still commit into it, and replicas resolve its locks at different times.
     if (locks.oldest !== 0 && locks.oldest <= version) {
-      const message = 'Cannot compute a digest: a transaction is about to write rows';
+      const message = 'Cannot compute a digest: a transaction still holds locks';
       return refused('NOKV_BUSY', message, { isRetryable: true });
     }
-    if (version < row.safePoint || timeMs < wallMsOf(row.safePoint)) throw tooLongAgo(row);
+    if (version < row.safePoint || timeMs < wallMsOf(row.safePoint)) throw snapshotTooOld(row);
     return found({ kind: 'digest', ...readPage(clock, db, row, call) });
   } catch (error) {
     return refusedFor(error);
@@ -74,9 +78,9 @@ function readPage(clock: Clock, db: ClusterDb, row: RegionRow, call: DigestCall)
   }
 }
 
-function tooLongAgo({ safePoint }: RegionRow): NokvError {
-  return new NokvError('NOKV_CHANGED', 'Cannot compute a digest: the moment is too long ago', {
+function snapshotTooOld({ safePoint }: RegionRow): NokvError {
+  return new NokvError('NOKV_CHANGED', 'Cannot compute a digest: the snapshot is too old', {
     details: { oldest_ms: wallMsOf(safePoint) },
-    hint: 'Old versions, and rows that have expired, are kept for ten minutes: begin anew, with a later time',
+    hint: 'Old versions and expired rows are kept for ten minutes. Start again with a later time',
   });
 }

@@ -1,4 +1,4 @@
-/** About how many rows a region has of a range. The leader answers at once, without a quorum. */
+/** Estimates the number of rows that a region has in a range. The leader answers at once, without ReadIndex. */
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
@@ -11,7 +11,7 @@ import { familyNameOf } from './region-reader.js';
 
 export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {
   const { row, isLeader, term } = peer;
-  // A resting region must notice that its leader is gone.
+  // A hibernating follower has to wake up to notice that its leader is gone.
   if (!isLeader) peer.wake();
   if (!isLeader || row.appliedTerm !== term) return NOT_LEADER;
   const { family, start = new Uint8Array(0) } = call;

@@ -1,12 +1,18 @@
 /**
- * The reads that a leader was asked for. All that came since the last turn are confirmed by one question to the others: do I still lead?
- * Then they wait until everything that was committed by then is applied, and until nothing in flight will write into the moment that they
- * show.
+ * The read queue of a leader. A linearizable read goes through these stages:
  *
- * A read without a snapshot gets the region's newest version as one, and the client may go on reading at that version. Such a snapshot
- * contains every acknowledged write only for rows that were not locked then, because a lock may belong to an acknowledged transaction
- * with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD instead, and any other read of a row
- * that was locked and has been committed since is refused. The client keeps a snapshot within the region's range (snapshot-scopes.ts).
+ * 1. All reads of one turn share one ReadIndex request, by which a quorum confirms that this peer still leads.
+ * 2. The reads wait until the store has applied the commit index that ReadIndex returned.
+ * 3. read-rules.ts checks the snapshot and the locks. A read also waits for entries in flight that will write into its snapshot.
+ * 4. region-reader.ts reads the rows from the engine.
+ *
+ * A follower can serve a stale read without these stages once the region has closed that time (`serveStaleRead`).
+ *
+ * A read without a snapshot gets the region's newest version as one, and the client may go on reading at that version. Such a
+ * snapshot contains every acknowledged write only for rows that were not locked then, because a lock may belong to an
+ * acknowledged transaction with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD
+ * instead, and any other read of a row that was locked and has been committed since is refused. The client keeps a snapshot
+ * within the region's range (snapshot-scopes.ts).
  */
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
@@ -45,24 +51,27 @@ import type { PendingRequest } from '../write/write-queue.js';
 export interface RegionReadsHost {
   readonly db: ClusterDb;
   readonly row: RegionRow;
-  /** What readers of the engine saw when `row` was applied; 0: not known. Later on there may be rows that it does not tell of. */
+  /**
+   * The engine's visible sequence number when `row` was applied, or 0 if unknown. A higher one means that the engine may be ahead
+   * of `row`.
+   */
   readonly rowSeq: number;
   readonly clock: RegionClock;
   readonly order: RegionOrder;
   readonly reader: RegionReader;
   readonly rules: ReadRules;
   readonly proposals: Proposals;
-  /** The control plane says the order of writes. */
+  /** True if the region's versions follow the timestamps of PD. */
   readonly isOrdered: boolean;
   readonly env: Pick<Env, 'clock' | 'simulation'>;
-  /** Asks the others whether this store leads; `confirm` gets the context back. */
+  /** Starts a ReadIndex request. `confirm` later receives the same context. */
   readIndex(context: Uint8Array): void;
-  /** An entry shall tell the others the time. */
+  /** Proposes an entry that replicates the leader's time. */
   tellTime(): void;
   wantTimestamp(): void;
-  /** An entry shall bring the region to the present. */
+  /** Proposes an entry that advances the region's version to the present. */
   catchUp(): void;
-  /** A new timestamp from PD, or 0 if PD does not answer. */
+  /** Returns a new timestamp from PD, or 0 if PD does not answer. */
   timestamp(): Promise<number>;
   /** Handles a read as if it had just arrived. */
   retry(read: PendingRequest): void;
@@ -73,26 +82,30 @@ interface ConfirmedReads {
   readonly reads: readonly PendingRequest[];
 }
 
-/** It comes again when this entry is applied, or overruled. */
+/** A read that is evaluated again when `proposal` has been applied or overwritten. */
 interface HeldRead {
   readonly read: PendingRequest;
   readonly proposal: Proposal;
 }
 
-/** Reads of so long ago may come from any replica, */
+/** A stale read of at most this age makes the leader close versions regularly, so that followers can serve the next such reads. */
 const RECENT_MS = 60_000;
-/** which for this while is told the time of the region. */
-const PAST_MS = 10_000;
+/** How long the leader keeps closing versions after such a read. */
+const CLOSE_VERSIONS_MS = 10_000;
 
-/** While the control plane was silent each region had a time of its own. */
-const noOrder = (): NokvError =>
-  new NokvError('NOKV_CHANGED', 'Cannot read several regions as of that time: they had no order', {
-    hint: 'The control plane was silent then: choose another time, or read region by region',
-  });
+/** The error for a read across regions at a time when PD was down, and each region wrote in its own local order. */
+const noConsistentSnapshot = (): NokvError =>
+  new NokvError(
+    'NOKV_CHANGED',
+    'Cannot read several regions as of that time: they have no consistent snapshot',
+    {
+      hint: 'PD was unavailable at that time. Choose another time, or read region by region',
+    },
+  );
 
-/** Why a read has to come again. */
+/** The reasons for which a read is queued again. */
 type NotYet = typeof TIME_UNKNOWN | typeof NEEDS_TIMESTAMP | typeof IS_BEHIND;
-/** The first page of a scan whose range has a lock behind that page. */
+/** The result of a scan whose range has a lock beyond its first page. */
 interface LockAhead {
   readonly lockAhead: HeldLock;
 }
@@ -102,20 +115,22 @@ type Found = Result | Proposal | NotYet | LockAhead;
 const CLOCK_LAG_MS_MAX = 1_000;
 
 const staleSnapshot = (reason: string): NokvError =>
-  new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, { hint: 'Begin again' });
+  new NokvError('NOKV_CHANGED', `Cannot read at this snapshot: ${reason}`, {
+    hint: 'Start the read again',
+  });
 
 export class RegionReads {
   readonly #host: RegionReadsHost;
-  /** To be confirmed by the next question. */
+  /** The reads that the next ReadIndex request will cover. */
   #waiting: PendingRequest[];
-  /** By the number in the context of their question. */
+  /** The reads whose ReadIndex request is in flight, by the number in its context. */
   readonly #confirming: Map<number, readonly PendingRequest[]>;
   #lastNumber: number;
-  /** Confirmed, and not applied far enough. */
+  /** The reads that are confirmed and wait for their index to be applied. */
   #readable: ConfirmedReads[];
   #held: HeldRead[];
-  /** Somebody has read the recent past, monotonic. */
-  #pastUntilMs: number;
+  /** The monotonic time until which the leader closes versions for stale reads. */
+  #closeUntilMs: number;
 
   constructor(host: RegionReadsHost) {
     this.#host = host;
@@ -124,7 +139,7 @@ export class RegionReads {
     this.#lastNumber = 0;
     this.#readable = [];
     this.#held = [];
-    this.#pastUntilMs = 0;
+    this.#closeUntilMs = 0;
   }
 
   get count(): number {
@@ -136,8 +151,8 @@ export class RegionReads {
   }
 
   /**
-   * At a replica that does not lead: a read of the past, when nothing will be written into that any more. False: it is for the leader,
-   * which then tells the others the time now and then.
+   * Serves a stale read on a follower, if no later entry can write into its snapshot. Returns false if the read has to go to the
+   * leader, which then closes versions regularly so that followers can serve the next ones.
    */
   answerPast({ request, resolve }: PendingRequest): boolean {
     const { call } = request;
@@ -149,7 +164,7 @@ export class RegionReads {
     try {
       const at = pastMoment(call.at, times, row.safePoint);
       if (at === TIME_UNKNOWN || (isOrdered && at.version > row.maxVersion)) return false;
-      // The leader says why.
+      // The client gets the reason for this refusal from the leader.
       const isCommon = call.at.regionId === 0 || wereSeveral(row, at.version);
       if (isCommon && isRefused(row.refused, at.version)) return false;
       const result = this.#readAt(call, at, times);
@@ -161,12 +176,12 @@ export class RegionReads {
     return true;
   }
 
-  /** Does somebody read the recent past? Then other replicas could answer, if they knew the time. */
+  /** True if a client has recently made a stale read that followers could serve if the leader closed its versions. */
   hasPast(nowMs: number): boolean {
-    return nowMs < this.#pastUntilMs;
+    return nowMs < this.#closeUntilMs;
   }
 
-  /** Once a turn. */
+  /** Starts one ReadIndex request for all queued reads. The peer calls this once per turn. */
   askIndex(): void {
     if (this.#waiting.length === 0) return;
     const context = new Uint8Array(8);
@@ -178,7 +193,7 @@ export class RegionReads {
     this.#host.readIndex(context);
   }
 
-  /** A quorum has confirmed reads. */
+  /** Takes the results of ReadIndex requests that a quorum has confirmed. */
   confirm(states: readonly ReadState[]): void {
     for (const { index, requestContext } of states) {
       const { buffer, byteOffset } = requestContext;
@@ -191,7 +206,7 @@ export class RegionReads {
     this.answer();
   }
 
-  /** Those for which enough is applied. */
+  /** Answers the reads whose index has been applied, and those whose blocking entry is no longer in flight. */
   answer(): void {
     const { proposals } = this.#host;
     const due = this.#held.filter(({ proposal }) => !proposals.has(proposal));
@@ -216,7 +231,7 @@ export class RegionReads {
       const result = this.#read(call);
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
-        // The entry tells all replicas the time; the read then comes again.
+        // The read is repeated after an entry has replicated the leader's time.
         this.#host.tellTime();
         this.#waiting.push(read);
       } else if (result === NEEDS_TIMESTAMP) {
@@ -233,7 +248,7 @@ export class RegionReads {
     }
   }
 
-  /** An earlier leader may have named a snapshot by a clock that was ahead. @throws NokvError NOKV_CHANGED */
+  /** Refuses a snapshot that an earlier leader took with a clock that was far ahead. @throws NokvError NOKV_CHANGED */
   #mustReachTimeSoon(call: Call): void {
     const at = call.kind === 'get' || call.kind === 'scan' ? call.at : undefined;
     if (at === undefined || at.regionId === 0) return;
@@ -255,7 +270,7 @@ export class RegionReads {
     host.retry({ ...read, request: { ...read.request, call } });
   }
 
-  /** Also the entry that has to be applied first, or what has to be known. @throws what it is refused with */
+  /** Evaluates a read. Returns its result, or what it has to wait for. @throws the refusal of the read */
   #read(call: Call): Found {
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
@@ -264,9 +279,9 @@ export class RegionReads {
     mustHoldRead(row, call);
     const times = { regionMs: row.nowMs, leaderMs: clock.nowMs() };
     if (call.at?.version === 0 && call.at.timeMs > times.leaderMs - RECENT_MS) {
-      this.#pastUntilMs = this.#host.env.clock.monotonicMs() + PAST_MS;
+      this.#closeUntilMs = this.#host.env.clock.monotonicMs() + CLOSE_VERSIONS_MS;
     }
-    const at = this.#momentOf(call.at, times);
+    const at = this.#snapshotOf(call.at, times);
     return typeof at === 'symbol' ? at : this.#readAt(call, at, times);
   }
 
@@ -276,14 +291,15 @@ export class RegionReads {
       : this.#scan({ ...call, at }, times);
   }
 
-  #momentOf(at: ReadMoment | undefined, times: ReadTimes): ReadMoment | undefined | NotYet {
+  #snapshotOf(at: ReadMoment | undefined, times: ReadTimes): ReadMoment | undefined | NotYet {
     const { row, rules, order, isOrdered } = this.#host;
     if (at === undefined) return isOrdered ? rules.admitNewest(row) : undefined;
     if (at.version === 0) {
       const past = pastMoment(at, times, row.safePoint);
       const hadNoOrder = past !== TIME_UNKNOWN && order.refuses(past.version);
-      if (hadNoOrder && (at.regionId === 0 || wereSeveral(row, past.version))) throw noOrder();
-      // Alone the region follows the time itself.
+      if (hadNoOrder && (at.regionId === 0 || wereSeveral(row, past.version)))
+        throw noConsistentSnapshot();
+      // In local order, versions follow the region's own clock, so the read needs no timestamp from PD.
       const follows = isOrdered && !order.isAlone;
       const isOpen = past !== TIME_UNKNOWN && follows && !order.isPast(past.version, row);
       return isOpen ? NEEDS_TIMESTAMP : past;
@@ -299,7 +315,7 @@ export class RegionReads {
     const { reader, rules, row, db, rowSeq } = this.#host;
     const blocker = rules.blockerOfGet(call, call.at, times.leaderMs);
     if (blocker !== undefined) return blocker;
-    if (this.#isOwnSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
+    if (this.#isRegionSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
     return reader.get(call, times, row.maxVersion, db.reader.visibleSeq !== rowSeq);
   }
 
@@ -310,7 +326,7 @@ export class RegionReads {
     const last = page.isEnd ? undefined : page.rows.at(-1)?.key;
     const blocker = rules.blockerOfScan(call, last, times.leaderMs);
     if (blocker !== undefined) return blocker;
-    if (this.#isOwnSnapshot(call.at)) {
+    if (this.#isRegionSnapshot(call.at)) {
       const keys = reader.keysLockedAt(rangeRead(call, last), call.at.version);
       this.#mustNotMissCommit(call.family, keys, call.at);
     }
@@ -318,12 +334,12 @@ export class RegionReads {
     return lockAhead === undefined ? page : { lockAhead };
   }
 
-  /** True for a snapshot that a region has named, in a cluster whose transactions take locks. */
-  #isOwnSnapshot(at: ReadMoment | undefined): at is ReadMoment {
+  /** True for a snapshot that is a region's version and not a timestamp from PD, in a cluster whose transactions take locks. */
+  #isRegionSnapshot(at: ReadMoment | undefined): at is ReadMoment {
     return at !== undefined && at.regionId !== 0 && this.#host.isOrdered;
   }
 
-  /** @throws NokvError NOKV_CHANGED */
+  /** Refuses the read if one of the keys was locked at the snapshot and has been committed since. @throws NokvError NOKV_CHANGED */
   #mustNotMissCommit(family: number, keys: readonly Uint8Array[], at: ReadMoment): void {
     if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;
     throw staleSnapshot('a transaction was being committed when it was taken');
@@ -348,7 +364,7 @@ export class RegionReads {
     return { kind: 'write', unmet };
   }
 
-  /** Leadership is gone. Those that it has confirmed are answered all the same. */
+  /** Refuses the unconfirmed reads when the leadership ends. Confirmed reads stay valid and are still answered. */
   refuseAll(): void {
     for (const { resolve } of this.#waiting) resolve(NOT_LEADER);
     for (const reads of this.#confirming.values()) {
@@ -358,7 +374,7 @@ export class RegionReads {
     this.#confirming.clear();
   }
 
-  /** Takes out those for which it holds. */
+  /** Removes and returns the reads for which `isOver` is true. */
   takeOut(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#waiting, ...this.#held.map(({ read }) => read)].filter(isOver);
     if (over.length > 0) {
@@ -373,7 +389,7 @@ export class RegionReads {
     return over;
   }
 
-  /** The store stops. */
+  /** Refuses all reads, including confirmed ones, because the peer is stopping. */
   close(): void {
     this.refuseAll();
     const left = [

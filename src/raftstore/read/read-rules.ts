@@ -1,6 +1,6 @@
 /**
- * When a read may be answered: whether its moment is one that the region can show, whether a transaction has locked what it reads, and
- * whether an entry in flight will still write into that moment.
+ * Decides whether the leader may serve a read now. The region must be able to provide the snapshot, no transaction may hold a
+ * lock that could commit into the snapshot, and no entry in flight may write into it.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -23,13 +23,16 @@ import { rowName } from '../row-name.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import { tooLate } from '../txn/prewrite.js';
 
-/** The read needs a timestamp of the control plane first: then it may come again. */
+/** The read has to wait until the leader has received a timestamp from PD. */
 export const NEEDS_TIMESTAMP = Symbol('needs a timestamp');
-/** An entry has to bring the region to the present first. */
+/** The read has to wait for an entry that advances the region's version to the present. */
 export const IS_BEHIND = Symbol('is behind');
 
-/** The last version of a region is a moment that reads name, and is too old for that soon after the safe point has passed it. */
-const BEHIND_MS = 30_000;
+/**
+ * A newest version that is older than this is not given out as a snapshot, because the safe point could pass it while the client
+ * reads.
+ */
+const SNAPSHOT_AGE_MS_MAX = 30_000;
 
 export class ReadRules {
   readonly #locks: RegionLocks;
@@ -50,16 +53,16 @@ export class ReadRules {
   }
 
   /**
-   * A transaction reads at this timestamp, or commits at it. What is written from now on will be later.
-   * @throws ConflictError when the region cannot show that moment
+   * Admits a timestamp at which a transaction reads or commits. All later writes of the region get higher versions.
+   * @throws ConflictError if the region cannot provide that snapshot
    */
   admit(timestamp: number, { safePoint }: RegionRow): typeof NEEDS_TIMESTAMP | undefined {
     if (timestamp < safePoint || this.#order.refuses(timestamp)) throw tooLate(timestamp);
     if (this.#timestamps()?.isGiven(timestamp, this.#order.nowMs()) === false) {
       throw tooLate(timestamp);
     }
-    // Before a time of silence everything is as it was.
-    // A region that covers all keys orders its writes by itself, and never asks PD for a timestamp.
+    // In local order, the snapshots before the refused interval no longer change, so they need no timestamp from PD. A region
+    // that covers all keys assigns its own versions, and never asks PD for a timestamp.
     const isOrderedByPd = this.#timestamps() !== undefined && !this.#order.isAlone;
     if (isOrderedByPd && !this.#order.isFresh) return NEEDS_TIMESTAMP;
     this.#order.meet(timestamp);
@@ -67,23 +70,24 @@ export class ReadRules {
   }
 
   /**
-   * A read of the newest state names the last version as its snapshot. A commit can be validated against that version only if it is
-   * recent and not among the refused timestamps; otherwise the region moves on first.
+   * Admits a read of the newest state, which returns the region's last version as its snapshot. A commit can be validated against
+   * that version only if it is recent and not among the refused timestamps. Otherwise the region has to advance its version
+   * first.
    */
   admitNewest({ maxVersion }: RegionRow): typeof NEEDS_TIMESTAMP | typeof IS_BEHIND | undefined {
     if (this.#order.isAlone) return undefined;
     const latest = this.#timestamps()?.latest ?? 0;
-    const isRecent = wallMsOf(latest) - wallMsOf(maxVersion) <= BEHIND_MS;
+    const isRecent = wallMsOf(latest) - wallMsOf(maxVersion) <= SNAPSHOT_AGE_MS_MAX;
     if (isRecent && !this.#order.refuses(maxVersion)) return undefined;
     return this.#order.isFresh ? IS_BEHIND : NEEDS_TIMESTAMP;
   }
 
   /**
-   * `at`: as asked for. Returns the entry in flight that has to be applied first.
+   * Returns the entry in flight that must be applied before the keys are read at `at`, where undefined means the newest state.
    * @throws NokvError NOKV_KEY_LOCKED
    */
   blockerOfGet({ family, keys }: GetCall, at: ReadMoment | undefined, nowMs: number) {
-    if (this.#isQuiet(at)) return undefined;
+    if (this.#cannotBeBlocked(at)) return undefined;
     for (const key of keys) {
       const blocker = this.#blockerOf({ family, key }, versionOf(at), 0, nowMs);
       if (blocker !== undefined) return blocker;
@@ -91,13 +95,13 @@ export class ReadRules {
     return undefined;
   }
 
-  /** Likewise, for the part of the range that was read: up to the last row, or all of it. */
+  /** Like `blockerOfGet`, for the part of the range that a page has read: up to the key `last`, or all of it. */
   blockerOfScan(call: ScanCall, last: Uint8Array | undefined, nowMs: number): Proposal | undefined {
-    if (this.#isQuiet(call.at)) return undefined;
+    if (this.#cannotBeBlocked(call.at)) return undefined;
     return this.#rangeBlockers(versionOf(call.at), 0, nowMs)(rangeRead(call, last));
   }
 
-  /** Any one of the locks in a range. */
+  /** Returns any one lock in a range. */
   lockIn({ family, start, end }: RowRange): HeldLock | undefined {
     for (const [, lock] of this.#locks.all()) if (isWithin(lock, family, start, end)) return lock;
     return undefined;
@@ -116,8 +120,8 @@ export class ReadRules {
     return undefined;
   }
 
-  /** Nobody commits here in two steps, and nothing in flight matters to the read. */
-  #isQuiet(at: ReadMoment | undefined): boolean {
+  /** The fast path: true if the region has no locks, and no entry in flight can write into the snapshot. */
+  #cannotBeBlocked(at: ReadMoment | undefined): boolean {
     if (!this.#locks.isEmpty) return false;
     return at === undefined || at.regionId !== 0 || this.#proposals.count === 0;
   }
@@ -131,7 +135,7 @@ export class ReadRules {
     const name = rowName(family, key);
     const lock = this.#locks.find(name);
     if (lock !== undefined && lock.start !== own && lock.start <= version) {
-      return this.#endOf(name, lock, nowMs);
+      return this.#unlockingEntry(name, lock, nowMs);
     }
     if (version === NEWEST || this.#proposals.row(family, key) === undefined) return undefined;
     return this.#proposals.last(
@@ -158,29 +162,30 @@ export class ReadRules {
     );
     return (range) => {
       const lock = locks.find(range);
-      if (lock !== undefined) return this.#endOf(rowName(lock.family, lock.key), lock, nowMs);
+      if (lock !== undefined)
+        return this.#unlockingEntry(rowName(lock.family, lock.key), lock, nowMs);
       const change = version === NEWEST ? undefined : changes.find(range);
       return change && this.#proposals.last((one) => one === change);
     };
   }
 
-  /** The entry that is about to take the lock away. @throws NokvError NOKV_KEY_LOCKED when there is none */
-  #endOf(name: string, lock: HeldLock, nowMs: number): Proposal {
+  /** Returns the entry in flight that removes a lock. @throws NokvError NOKV_KEY_LOCKED if there is none */
+  #unlockingEntry(name: string, lock: HeldLock, nowMs: number): Proposal {
     const pending = this.#proposals.withLock(name);
     if (pending !== undefined && pending.changes.locks.get(name) === undefined) return pending;
     throw keyLocked(lock, nowMs);
   }
 }
 
-/** The part of its range that a page has read. `last`: its last key, or undefined if it reached the end. */
+/** Returns the part of a scan's range that a page has read. `last` is the page's last key, or undefined if it reached the end. */
 export function rangeRead(call: ScanCall, last: Uint8Array | undefined): RowRange {
   const { family, start, end, isReverse } = call;
   if (last === undefined) return { family, start, end };
-  return isReverse ? { family, start: last, end } : { family, start, end: behind(last) };
+  return isReverse ? { family, start: last, end } : { family, start, end: successorOf(last) };
 }
 
-/** The first key behind another one. */
-function behind(key: Uint8Array): Uint8Array {
+/** Returns the immediate successor of a key. */
+function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
@@ -188,7 +193,7 @@ function behind(key: Uint8Array): Uint8Array {
 
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
-/** The newest state has every transaction that was committed before the read came. */
+/** A read of the newest state must see every transaction that committed before it arrived, so every lock blocks it. */
 const versionOf = (at: ReadMoment | undefined): number => at?.version ?? NEWEST;
 
 function isKey({ key }: BatchOperation, wanted: Uint8Array): boolean {

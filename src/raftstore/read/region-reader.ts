@@ -1,6 +1,6 @@
 /**
- * Reads of a region on the engine, as of one moment: a version, and the time that decides what has expired. Pure of raft: who calls
- * knows that the region is applied far enough.
+ * MVCC reads of a region from the engine. A snapshot consists of a version, and of a time that decides which rows have expired.
+ * This file knows nothing of Raft: the caller ensures that the replica has applied enough of the log.
  */
 import { NokvError } from '../../base/errors.js';
 import type { SimulationHooks } from '../../base/simulation.js';
@@ -37,18 +37,21 @@ const FAMILY_NAMES: Readonly<Record<number, FamilyName>> = {
   [FAMILY_NOTES]: NOTES_FAMILY,
 };
 
-/** @throws NokvError NOKV_INVALID for a family that is none of users */
+/** @throws NokvError NOKV_INVALID for a column family that clients may not access */
 export function familyNameOf(family: number): FamilyName {
   const name = FAMILY_NAMES[family];
   if (name === undefined) throw new NokvError('NOKV_INVALID', 'Cannot read: no such column family');
   return name;
 }
 
-/** What lies between the time that all replicas know and the leader's: an expiry in there is not common knowledge yet. */
+/**
+ * The two times by which a read judges expiry. A row that expires between them has expired for the leader, but a new leader with
+ * a slower clock could still return it. Such a read waits until an entry has replicated the later time.
+ */
 export interface ReadTimes {
-  /** Of the region row. */
+  /** The replicated time in the region's metadata, in wall milliseconds. */
   readonly regionMs: number;
-  /** The leader's. */
+  /** The region time by the leader's clock. */
   readonly leaderMs: number;
 }
 
@@ -61,7 +64,7 @@ export const NO_ROWS: GetCall = {
   at: undefined,
 };
 
-/** Some row has expired for the leader and for nobody else: an entry has to say so before it may be told. */
+/** The read met a row that has expired only by the leader's clock. It has to be repeated after an entry has replicated that time. */
 export const TIME_UNKNOWN = Symbol('time unknown');
 
 export class RegionReader {
@@ -70,7 +73,7 @@ export class RegionReader {
   readonly #clearRowsMax: number;
   readonly #traffic: TrafficMeter | undefined;
 
-  /** `traffic`: rows that are read are counted there. */
+  /** The reader counts the rows that it reads in `traffic`. */
   constructor(
     db: ClusterDb,
     regionId: number,
@@ -84,8 +87,8 @@ export class RegionReader {
   }
 
   /**
-   * `newest`: the version of the last write that the region has applied. `isAhead`: the engine may have later ones already, which are not
-   * of the moment that the answer names.
+   * Reads keys. `newest` is the version of the region's last applied write. `isAhead` is true if the engine may already hold
+   * later writes, which must then be hidden, because they are not part of the snapshot that the response names.
    */
   get(
     call: GetCall,
@@ -94,7 +97,7 @@ export class RegionReader {
     isAhead: boolean,
   ): Result | typeof TIME_UNKNOWN {
     familyNameOf(call.family);
-    const at = call.at ?? this.#momentOf(times, newest);
+    const at = call.at ?? this.#newestSnapshot(times, newest);
     const versionMax = isAhead || call.at !== undefined ? at.version : SEQ_MAX;
     const judged = call.at === undefined ? times : timesAt(call.at, times);
     const values: (FoundValue | undefined)[] = [];
@@ -112,10 +115,10 @@ export class RegionReader {
   }
 
   /**
-   * The snapshot of a read of the newest state. Its time is the leader's clock: the last entry of an idle region is old, and rows have
-   * expired since. A region without a write has no version yet, and no row of any.
+   * Returns the snapshot for a read of the newest state. Its time is the leader's clock, because the last entry of an idle region
+   * is old and rows have expired since. A region without any write uses version 1, at which it has no rows.
    */
-  #momentOf({ regionMs, leaderMs }: ReadTimes, newest: number): ReadMoment {
+  #newestSnapshot({ regionMs, leaderMs }: ReadTimes, newest: number): ReadMoment {
     const [version, timeMs] = [Math.max(1, newest), Math.max(1, regionMs, leaderMs)];
     return { version, timeMs, regionId: this.#regionId };
   }
@@ -155,21 +158,21 @@ export class RegionReader {
     return !this.#db.hasNewerRow(family, rows.start, rows.end, since);
   }
 
-  /** Keys of the rows of a range, as the region has applied them; undefined: they are too many. */
+  /** Returns the keys of the applied rows in a range, or undefined if there are more than one write may clear. */
   keysIn(
     { family, start, end }: RowRange,
     { nowMs, maxVersion }: RegionRow,
   ): readonly Uint8Array[] | undefined {
     const range = { kind: 'scan', family, start, end, isReverse: false, isKeysOnly: true } as const;
     const limits = { rowsMax: this.#clearRowsMax, bytesMax: CLEAR_BYTES_MAX, at: undefined };
-    // Nobody is told: what only the leader knows to have expired is deleted with the others.
+    // No client sees this result, so rows that have expired only by the leader's clock are simply deleted with the others.
     const times = { regionMs: nowMs, leaderMs: 0 };
     const found = this.scan({ ...range, ...limits }, times, maxVersion);
     if (found === TIME_UNKNOWN || found.kind !== 'scan' || !found.isEnd) return undefined;
     return found.rows.map(({ key }) => key);
   }
 
-  /** The newest value of up to `versionMax`. */
+  /** Returns the newest value of a key up to `versionMax`. */
   value(
     family: number,
     key: Uint8Array,
@@ -183,9 +186,9 @@ export class RegionReader {
     return hasExpired(expiresAt, leaderMs) ? TIME_UNKNOWN : { value, expiresAt };
   }
 
-  /** `newest`: the version of the last write. */
+  /** Reads one page of a scan. `newest` is the version of the region's last applied write. */
   scan(call: ScanCall, times: ReadTimes, newest: number): Result | typeof TIME_UNKNOWN {
-    const at = call.at ?? this.#momentOf(times, newest);
+    const at = call.at ?? this.#newestSnapshot(times, newest);
     const judged = call.at === undefined ? times : timesAt(call.at, times);
     const snapshot = this.#db.snapshotAt(Math.max(1, judged.regionMs));
     try {
@@ -234,7 +237,10 @@ export class RegionReader {
   }
 }
 
-/** At a moment that all replicas know, what has expired by then is gone; of a later one, an entry has to tell them first. */
+/**
+ * Returns the times for a read at a given snapshot. If the snapshot is later than the replicated time, expiry in between is still
+ * unknown.
+ */
 const timesAt = ({ timeMs }: ReadMoment, { regionMs }: ReadTimes): ReadTimes => {
   return { regionMs: Math.min(regionMs, timeMs), leaderMs: timeMs };
 };

@@ -1,12 +1,14 @@
-/** Reads as of a time that is over: which version was the newest then. Pure. */
+/** Stale reads: converts a time in the past into the MVCC snapshot of that time. */
 import { NokvError } from '../../base/errors.js';
 import type { ReadMoment } from '../../rpc/messages/calls.js';
 import { lastTimestampOf } from '../region/timestamp.js';
 import { type ReadTimes, TIME_UNKNOWN } from './region-reader.js';
 
 /**
- * Whoever writes later does so at a later time of the region: so that has to have passed the moment. `safePoint`: older versions may be
- * gone. @throws NokvError NOKV_INVALID for a time that is to come, NOKV_CHANGED for one that is too long ago
+ * Returns the snapshot for a read at `asked`, which names a time if its version is 0. The snapshot is final only when the
+ * replicated region time has passed that time, because later entries then get higher versions. Until then the result is
+ * TIME_UNKNOWN.
+ * @throws NokvError NOKV_INVALID for a time in the future, NOKV_CHANGED for a snapshot below the safe point
  */
 export function pastMoment(
   asked: ReadMoment,
@@ -17,13 +19,17 @@ export function pastMoment(
   let at = asked;
   if (at.version === 0) {
     if (timeMs > times.leaderMs) {
-      throw new NokvError('NOKV_INVALID', 'Cannot read: that time is to come');
+      throw new NokvError('NOKV_INVALID', 'Cannot read: that time is in the future');
     }
     if (timeMs >= times.regionMs) return TIME_UNKNOWN;
     at = { version: lastTimestampOf(timeMs), timeMs, regionId: 0 };
   }
   if (at.version >= safePoint) return at;
-  throw new NokvError('NOKV_CHANGED', 'Cannot read: the moment of this read is too long ago', {
-    hint: 'A cluster keeps what was overwritten for ten minutes',
-  });
+  throw new NokvError(
+    'NOKV_CHANGED',
+    'Cannot read: the snapshot is older than the history that the cluster keeps',
+    {
+      hint: 'A cluster keeps old versions for ten minutes',
+    },
+  );
 }

@@ -28,7 +28,8 @@ export function commit(
   const isLocked = primaryLockOf(context, transaction) !== undefined;
   if (!isLocked && startTs <= region.safePoint) {
     // Compaction may have dropped a commit record this old, so its absence proves nothing to a client that repeats its commit.
-    const message = 'Cannot say whether the transaction is committed: it began too long ago';
+    const message =
+      'Cannot tell whether the transaction committed: its commit record may have expired';
     throw new TimeoutError(message, { outcome: 'unknown', retryable: false });
   }
   // A commit below the safe point or below startTs would change snapshots that have already been read.

@@ -1,6 +1,6 @@
 /**
- * The locks of a region, as it has applied them: which row is locked, by whom, until when. What a row shall become stays in the engine.
- * Every replica has them; there are few at a time.
+ * The lock table: an in-memory index of the Percolator locks that a replica has applied. The locks themselves are rows in the
+ * engine, and the values that they will write stay there. Every replica keeps a table, which is normally small.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
@@ -13,24 +13,24 @@ import type { RegionRow } from '../region/metadata.js';
 import { decodeLock, type OutcomeRow } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 
-/** A row, and the transaction that has locked it. */
+/** A locked key, and the transaction that holds the lock. `start` is the transaction's startTs. */
 export interface HeldLock {
   readonly family: number;
   readonly key: Uint8Array;
   readonly start: number;
   readonly primaryFamily: number;
   readonly primaryKey: Uint8Array;
-  /** Overdue from then on, wall milliseconds. */
+  /** The region time at which the lock expires, in wall milliseconds. */
   readonly untilMs: number;
 }
 
-/** What an entry in the making, or in flight, does to locks and outcomes. */
+/** The changes that a draft or an entry in flight makes to locks and commit records. */
 export class TransactionChanges {
-  /** By the names of locked rows; undefined: the lock goes. */
+  /** By the `rowName` of the key. A value of undefined means that the entry removes the lock. */
   readonly locks: Map<string, HeldLock | undefined>;
-  /** By the starts of transactions. */
+  /** The commit records, by startTs. */
   readonly outcomes: Map<number, OutcomeRow>;
-  /** Names of the rows that a transaction has locked here, by its start. */
+  /** The `rowName` of each key that the entry locks, by startTs. */
   readonly #names: Map<number, string[]>;
 
   constructor() {
@@ -46,7 +46,7 @@ export class TransactionChanges {
     else names.push(name);
   }
 
-  /** Some of them may be unlocked again. */
+  /** Returns the rows that the entry locks for a transaction, including those that it unlocks again. */
   lockedBy(start: number): readonly string[] {
     return this.#names.get(start) ?? [];
   }
@@ -56,7 +56,7 @@ export class TransactionChanges {
   }
 }
 
-/** By the family of locks: the one whose rows are locked. */
+/** Maps each column family of locks to the family whose rows it locks. */
 const LOCKED_FAMILIES: ReadonlyMap<number, number> = new Map(
   ROW_FAMILIES.map((family) => [locksOf(family), family]),
 );
@@ -65,7 +65,7 @@ export class RegionLocks {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
 
-  /** Reads those that are stored. @throws CorruptionError, FormatError */
+  /** Loads the region's locks from the engine. @throws CorruptionError, FormatError */
   constructor(db: ClusterDb, { start, end }: RegionRow) {
     this.#byName = new Map();
     this.#byStart = new Map();
@@ -96,7 +96,7 @@ export class RegionLocks {
     return this.#byName.size === 0;
   }
 
-  /** When the oldest transaction began that has locks here; 0: there are none. */
+  /** The lowest startTs of all locks, or 0 if there are none. */
   get oldest(): number {
     let oldest = 0;
     for (const start of this.#byStart.keys()) {
@@ -109,33 +109,33 @@ export class RegionLocks {
     return this.#byName.get(name);
   }
 
-  /** Of all rows, in no order. */
+  /** Returns all locks with their `rowName`, in no particular order. */
   all(): Iterable<[string, HeldLock]> {
     return this.#byName;
   }
 
-  /** Of a transaction. */
+  /** Returns the locks of the transaction with this startTs. */
   of(start: number): Iterable<[string, HeldLock]> {
     return this.#byStart.get(start) ?? [];
   }
 
-  /** Those of a region that this one has taken in. */
+  /** Adds the locks of a region that is merged into this one. */
   takeIn(other: RegionLocks): void {
     for (const lock of other.#byName.values()) this.#add(lock);
   }
 
-  /** An applied change of a row of any kind. */
+  /** Updates the table for an applied row change. Changes outside the lock families are ignored. */
   apply({ kind, family: stored, key, value }: BatchOperation): void {
     const family = LOCKED_FAMILIES.get(stored);
     if (family === undefined) return;
     const name = rowName(family, key as Uint8Array);
     const before = this.#byName.get(name);
     if (before !== undefined) this.#remove(name, before);
-    // The bytes of an entry may be large, and the lock stays for longer.
+    // The key is copied, so that the lock does not keep the buffer of a large entry alive.
     if (kind === KIND_PUT) this.#add(heldLock(family, (key as Uint8Array).slice(), value));
   }
 
-  /** The region has another range: those of others go. */
+  /** Drops the locks outside the region's range after a split. */
   keepWithin({ start, end }: Pick<RegionRow, 'start' | 'end'>): void {
     for (const [name, lock] of [...this.#byName]) {
       if (!isWithin(lock, lock.family, start, end)) this.#remove(name, lock);
@@ -163,7 +163,7 @@ function heldLock(family: number, key: Uint8Array, value: Uint8Array): HeldLock 
   return { family, key, start, primaryFamily, primaryKey: primaryKey.slice(), untilMs };
 }
 
-/** Is the row of the lock one from `start` up to `end`? undefined: no bound. */
+/** True if the locked key is in the family and in [start, end). An undefined bound is open. */
 export function isWithin(
   lock: HeldLock,
   family: number,

@@ -1,6 +1,6 @@
 /**
- * Locks as a leader sees them when it decides: those that are applied, with what is in flight on top, and what the entry in the making
- * adds.
+ * The locks and commit records as the leader sees them when it evaluates a request: the lock table, overlaid with the entries in
+ * flight and then with the draft of the next entry.
  */
 import { NokvError } from '../../base/errors.js';
 import { locksOf } from '../../engine/key.js';
@@ -19,22 +19,22 @@ export class LockView {
     this.#proposals = proposals;
   }
 
-  /** Most of the time there are none. */
+  /** True if there is certainly no lock, which is the common case. */
   isEmpty(draft: TransactionChanges): boolean {
     return this.#applied.isEmpty && draft.locks.size === 0 && !this.#proposals.hasLocks;
   }
 
   on({ family, key }: RowKey, draft: TransactionChanges): HeldLock | undefined {
-    return this.#now(rowName(family, key), draft);
+    return this.#current(rowName(family, key), draft);
   }
 
-  #now(name: string, draft: TransactionChanges): HeldLock | undefined {
+  #current(name: string, draft: TransactionChanges): HeldLock | undefined {
     if (draft.locks.has(name)) return draft.locks.get(name);
     const pending = this.#proposals.withLock(name);
     return pending === undefined ? this.#applied.find(name) : pending.changes.locks.get(name);
   }
 
-  /** All locks, except those of the transaction with the startTs `own`. */
+  /** Returns all locks except those of the transaction whose startTs is `own`. */
   ofOthers(draft: TransactionChanges, own: number): HeldLock[] {
     const locks = new Map<string, HeldLock | undefined>(this.#applied.all());
     for (const changes of [...this.#proposals.changes(), draft]) {
@@ -45,7 +45,7 @@ export class LockView {
       .filter(({ start }) => start !== own);
   }
 
-  /** Those of a transaction that will be there, also by what is in flight. */
+  /** Returns the locks of the transaction with this startTs. */
   of(start: number, draft: TransactionChanges): HeldLock[] {
     const names = new Set(draft.lockedBy(start));
     for (const changes of this.#proposals.changes()) {
@@ -53,22 +53,22 @@ export class LockView {
     }
     for (const [name] of this.#applied.of(start)) names.add(name);
     return [...names].flatMap((name) => {
-      const lock = this.#now(name, draft);
+      const lock = this.#current(name, draft);
       return lock?.start === start ? [lock] : [];
     });
   }
 
-  /** The row of a lock that an entry in flight sets; undefined: it is applied. */
+  /** Returns the encoded lock if an entry in flight sets it. Otherwise the caller reads it from the engine. */
   pending({ family, key }: HeldLock): Uint8Array | undefined {
     return this.#proposals.row(locksOf(family), key)?.value;
   }
 
-  /** The version of the last write of a key that is in flight, or 0. */
+  /** Returns the version of the last write in flight to a key, or 0. */
   pendingVersion({ family, key }: RowKey): number {
     return this.#proposals.row(family, key)?.version ?? 0;
   }
 
-  /** Of a transaction, if it is decided in what is in flight. */
+  /** Returns the commit record of a transaction if the draft or an entry in flight writes it. */
   outcome(start: number, draft: TransactionChanges): OutcomeRow | undefined {
     const inDraft = draft.outcomes.get(start);
     if (inDraft !== undefined) return inDraft;
@@ -80,10 +80,13 @@ export class LockView {
   }
 }
 
-/** Who meets a lock finds out what became of its transaction, and comes again. `nowMs`: the time of the region. */
+/**
+ * The error for a request that runs into a lock. Its details let the client resolve the lock and retry. `nowMs` is the region
+ * time.
+ */
 export function keyLocked(lock: HeldLock, nowMs: number): NokvError {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
-  return new NokvError('NOKV_KEY_LOCKED', 'Cannot go on: a transaction is about to write the key', {
+  return new NokvError('NOKV_KEY_LOCKED', 'Cannot access the key: it is locked by a transaction', {
     details: {
       family: lock.family,
       key: hex(lock.key),

@@ -1,6 +1,6 @@
 /**
  * Prewrite, the first phase of Percolator's two-phase commit. A transaction that writes in one region needs none of this: it commits as one
- * conditional write (write/write-decider.ts). A transaction across regions goes through these steps, which its client coordinates:
+ * conditional write (write/write-evaluator.ts). A transaction across regions goes through these steps, which its client coordinates:
  *
  * 1. The client gets startTs from PD and chooses one of its keys as the primary key.
  * 2. Prewrite. Each region checks the conditions of the write and locks its keys. A lock holds the new value and names the primary key.
@@ -21,7 +21,7 @@ import type { LockCall, Result, RowKey } from '../../rpc/messages/calls.js';
 import { holdsKey } from '../region/contains.js';
 import { encodeLock, type LockRow } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
-import { expiryOf } from '../write/write-decider.js';
+import { expiryOf } from '../write/write-evaluator.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';
 
 /** The TTL of a lock. A commit takes milliseconds, so a client that has sent no heartbeat for this long is presumed dead. */
@@ -29,7 +29,7 @@ export const LOCK_MS = 5_000;
 
 /**
  * Locks the keys of a write, unless one of its conditions fails.
- * @throws ConflictError if the transaction is already decided or began below the safe point; as WriteDecider.decide
+ * @throws ConflictError if the transaction is already decided or began below the safe point; as WriteEvaluator.evaluate
  */
 export function prewrite(context: TxnContext, call: LockCall): Result {
   const { writes, draft, region } = context;
@@ -38,7 +38,7 @@ export function prewrite(context: TxnContext, call: LockCall): Result {
   const isDecided =
     holdsKey(region, primary.key) && readCommitRecord(context, transaction) !== undefined;
   if (isDecided || startTs <= region.safePoint) throw tooLate(startTs);
-  writes.mustBeFree(call, draft, startTs);
+  writes.checkLocks(call, draft, startTs);
   const unmet = writes.firstUnmet(call, draft, region);
   if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
   const untilMs = draft.timeMs + LOCK_MS;

@@ -19,7 +19,7 @@ import {
   type OutcomeRow,
 } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
-import { deletion, type EntryDraft, type WriteDecider } from '../write/write-decider.js';
+import { deletion, type EntryDraft, type WriteDecider } from '../write/write-evaluator.js';
 import type { HeldLock } from './lock-table.js';
 import type { LockView } from './lock-view.js';
 
@@ -48,7 +48,7 @@ export function readCommitRecord(
   if (proposed !== undefined) return proposed;
   // The expiry time of a record is meant only for compaction, so this read ignores it by passing a time of 1 ms.
   const bytes = db.reader.get(outcomesOf(primary.family), primary.key, 1, startTs);
-  const stored = bytes === undefined ? undefined : decodeOutcome(bytes, 'an outcome');
+  const stored = bytes === undefined ? undefined : decodeOutcome(bytes, 'a commit record');
   return stored?.start === startTs ? stored : undefined;
 }
 

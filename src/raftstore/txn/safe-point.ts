@@ -1,26 +1,28 @@
 /**
- * Below which version the rows of a region need no history any more. A leader says so, and all replicas follow.
+ * The GC safe point of a region that assigns its own versions; all other regions get theirs from PD. Compaction may drop the MVCC
+ * history below the safe point. The leader proposes it in an entry, so all replicas agree on it.
  *
- * A read sees the newest version that there is when it begins, and may go on for HISTORY_MS. So the safe point is what was the newest so
- * long ago. The time of that version would be too late: it may be that nobody has written for an hour.
+ * A read uses the newest version at its start as its snapshot, and may continue for HISTORY_MS. The safe point is therefore the
+ * version that was the newest HISTORY_MS ago. The timestamp of that moment would be too high: in a region that had been idle for
+ * an hour, a read that began then still uses a version that is an hour old.
  */
 import type { SimulationHooks } from '../../base/simulation.js';
 import { timestampOf } from '../region/timestamp.js';
 import type { RegionRow } from '../region/metadata.js';
 
-/** Scans and reads of one moment may take that time. */
+/** How long a scan or a snapshot stays readable. */
 const HISTORY_MS = 600_000;
-/** The safe point moves in so many steps during that time. */
+/** The safe point advances this many times per HISTORY_MS. */
 const STEPS = 10;
 
 interface Mark {
-  /** Monotonic. */
+  /** The monotonic time at which `version` was the newest one. */
   readonly ms: number;
   readonly version: number;
 }
 
 export class SafePoint {
-  /** The newest versions at some moments, oldest first, one step apart; the first one is HISTORY_MS old, or there is none so old. */
+  /** One mark per step, oldest first. Only the first one can be HISTORY_MS old or older. */
   #marks: readonly Mark[];
 
   readonly #historyMs: number;
@@ -30,7 +32,10 @@ export class SafePoint {
     this.#marks = [];
   }
 
-  /** Of a leader, every second or so: the new safe point, or 0. `nowMs`: monotonic; `regionMs`: the time of the region. */
+  /**
+   * Returns a higher safe point, or 0 if none is due. The leader calls this about once a second, with the monotonic and the
+   * region time.
+   */
   next(
     { keepsHistory, maxVersion, safePoint }: RegionRow,
     nowMs: number,
@@ -42,7 +47,7 @@ export class SafePoint {
     const first = marks.findLastIndex(({ ms }) => nowMs - ms >= this.#historyMs);
     this.#marks = marks.slice(Math.max(0, first));
     if (first < 0 || keepsHistory) return 0;
-    // The clock of a leader may have been ahead.
+    // A version may lie in the future if the clock of an earlier leader was ahead.
     const old = timestampOf(regionMs - this.#historyMs);
     const next = Math.min((marks[first] as Mark).version, old);
     return next > safePoint ? next : 0;

@@ -1,9 +1,10 @@
 /**
- * The names of the writes that a region has seen last, with their answers: a write that is sent again gets its answer again, and is not
- * done twice. Every replica keeps them, in the order of the log.
+ * The deduplication table of a region: the request ids of its most recent writes, with their results. A write that a client sends
+ * again gets the first result and is not executed twice. Request ids travel in the log entries, so every replica builds the same
+ * table.
  *
- * A name that is not here is new, if it was first sent after this replica took up the last name that it has forgotten; else nobody can
- * tell, and the answer is "unknown".
+ * The table is bounded. A request id that is missing from it is certainly new only if the client first sent it after this replica
+ * applied the newest id that has been evicted. Otherwise the leader cannot tell, and reports an unknown outcome.
  */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -12,34 +13,34 @@ import type { RegionLog } from '../../raft/log/region-log.js';
 import { decodeCommands, type NamedCommand } from '../region/entry.js';
 import type { RegionRow } from '../region/metadata.js';
 
-/** Of the log that is read at a start. */
-const NAMES_BYTES_MAX = 64 * MIB;
-/** Names kept by each region. */
+/** At startup, the table is rebuilt from at most this much of the log. */
+const LOG_BYTES_MAX = 64 * MIB;
+/** The number of request ids that each region keeps. */
 export const KNOWN_COMMANDS_MAX = 200_000;
 
 export class KnownCommands {
   readonly #max: number;
-  /** Answers by number, by client. */
-  readonly #answers: Map<number, Map<number, number>>;
-  /** In the order of the log, from #first on. */
+  /** The results by client id, and then by the client's sequence number. */
+  readonly #results: Map<number, Map<number, number>>;
+  /** The request ids in log order. Those before `#first` are evicted. */
   #order: NamedCommand[];
-  /** When the name at the same place came, by the monotonic clock. */
+  /** For each element of `#order`, the monotonic time at which it was applied. */
   #times: number[];
   #first: number;
-  /** Names first sent before this moment may have been forgotten. */
+  /** A request that was first sent up to this monotonic time may have been evicted. */
   forgottenMs: number;
 
-  /** `forgottenMs`: the moment of the start, when the log had more names than are known now; else -Infinity. */
+  /** `forgottenMs` is the current time if earlier request ids are missing from the table, and otherwise -Infinity. */
   constructor(forgottenMs: number, max = KNOWN_COMMANDS_MAX) {
     this.#max = max;
-    this.#answers = new Map();
+    this.#results = new Map();
     this.#order = [];
     this.#times = [];
     this.#first = 0;
     this.forgottenMs = forgottenMs;
   }
 
-  /** For a region that is split off: whoever sends again may send to it. */
+  /** Copies the table for the new region of a split, to which a client may send its retry. */
   copy(): KnownCommands {
     const copy = new KnownCommands(this.forgottenMs, this.#max);
     for (let i = this.#first; i < this.#order.length; i++) {
@@ -48,11 +49,11 @@ export class KnownCommands {
     return copy;
   }
 
-  /** Names of a region that this one has taken in: in the order in which they came to this store. */
+  /** Adds the table of a merged region, interleaved in the order in which this store applied the requests. */
   takeIn(other: KnownCommands): void {
     const [order, times] = [this.#order, this.#times];
     let [i, j] = [this.#first, other.#first];
-    this.#answers.clear();
+    this.#results.clear();
     [this.#order, this.#times, this.#first] = [[], [], 0];
     this.forgottenMs = Math.max(this.forgottenMs, other.forgottenMs);
     while (i < order.length || j < other.#order.length) {
@@ -62,27 +63,27 @@ export class KnownCommands {
     }
   }
 
-  /** Its answer: `unmet` of NamedCommand. */
+  /** Returns the result of a known request: the index of its failed condition, or -1 if it was written. */
   find(client: number, number: number): number | undefined {
-    return this.#answers.get(client)?.get(number);
+    return this.#results.get(client)?.get(number);
   }
 
   add(command: NamedCommand, nowMs: number): void {
     const { client, number, unmet } = command;
-    let answers = this.#answers.get(client);
-    if (answers === undefined) this.#answers.set(client, (answers = new Map<number, number>()));
-    answers.set(number, unmet);
+    let results = this.#results.get(client);
+    if (results === undefined) this.#results.set(client, (results = new Map<number, number>()));
+    results.set(number, unmet);
     this.#order.push(command);
     this.#times.push(nowMs);
-    if (this.#order.length - this.#first > this.#max) this.#forgetFirst();
+    if (this.#order.length - this.#first > this.#max) this.#evictOldest();
   }
 
-  #forgetFirst(): void {
+  #evictOldest(): void {
     const { client, number } = this.#order[this.#first] as NamedCommand;
     this.forgottenMs = Math.max(this.forgottenMs, this.#times[this.#first] as number);
-    const answers = this.#answers.get(client);
-    answers?.delete(number);
-    if (answers?.size === 0) this.#answers.delete(client);
+    const results = this.#results.get(client);
+    results?.delete(number);
+    if (results?.size === 0) this.#results.delete(client);
     this.#first++;
     if (this.#first < this.#max) return;
     this.#order = this.#order.slice(this.#first);
@@ -91,14 +92,17 @@ export class KnownCommands {
   }
 }
 
-/** Names that a log has at a start; what was dropped from it before, or is in the log of another region, is forgotten as of now. */
+/**
+ * Rebuilds the table from the Raft log at startup. Request ids in truncated entries or in the log of a parent region count as
+ * evicted now.
+ */
 export function knownFrom(
   log: RegionLog,
   { applied, parents }: RegionRow,
   { clock, simulation }: Pick<Env, 'clock' | 'simulation'>,
 ): KnownCommands {
   const nowMs = clock.monotonicMs();
-  const skipped = Math.max(0, log.dataBytes - NAMES_BYTES_MAX);
+  const skipped = Math.max(0, log.dataBytes - LOG_BYTES_MAX);
   const first = Math.max(log.firstIndex(), log.indexWithin(skipped) + 1);
   const known = new KnownCommands(
     first > 2 || parents.length > 0 ? nowMs : Number.NEGATIVE_INFINITY,

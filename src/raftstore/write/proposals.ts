@@ -1,9 +1,9 @@
 /**
- * The entries that this replica proposed as leader and that are not applied here yet, oldest first: who waits for them, and what they
- * change, so that the next command is decided on top of them.
+ * The entries in flight: those that this peer proposed as leader and has not applied yet, oldest first. Each records its waiting
+ * requests and its row changes, so that the leader can evaluate the next request on top of it.
  *
- * The fate of an entry is known when its place in the log is applied: by an entry of the same term, which is it, or by another one. So
- * they stay after a leadership ends.
+ * The fate of a proposal is known only when its log index is applied. If the entry at that index has the proposal's term, it is
+ * the proposal; otherwise another leader has overwritten it. Proposals therefore outlive the leadership that made them.
  */
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
@@ -14,29 +14,29 @@ import type { TransactionChanges } from '../txn/lock-table.js';
 import { rowName } from '../row-name.js';
 
 export interface Waiter extends NamedCommand {
-  /** Monotonic milliseconds after which nobody waits. */
+  /** The deadline of the request on the monotonic clock. */
   readonly untilMs: number;
-  /** When its entry is applied. */
+  /** The response to send when the entry is applied. */
   readonly reply: Reply;
   resolve: ((reply: Reply) => void) | undefined;
 }
 
 export interface Proposal {
-  /** As it was given to the core, which hands it back by reference. */
+  /** The encoded entry. The Raft core hands back the same array, which is how `place` recognizes the proposal. */
   readonly data: Uint8Array;
   readonly entry: RegionEntry;
   readonly waiters: readonly Waiter[];
   readonly changes: TransactionChanges;
-  /** 0 until it has a place in the log. */
+  /** The log index, or 0 until the Raft core has appended the entry. */
   index: number;
   term: number;
 }
 
-/** Found in an entry in flight. */
+/** The state in which the entries in flight leave a row. */
 export interface PendingRow {
-  /** Who writes it last. */
+  /** The last proposal that writes the row. */
   readonly proposal: Proposal;
-  /** undefined: it is deleted. */
+  /** Undefined if the row is deleted. */
   readonly value: Uint8Array | undefined;
   readonly expiresAt: number;
   readonly version: number;
@@ -44,15 +44,15 @@ export interface PendingRow {
 
 export class Proposals {
   #list: Proposal[];
-  /** Those before have their place. */
+  /** The number of proposals at the front of the list that the Raft core has appended or dropped. */
   #placed: number;
   bytes: number;
-  /** By key, what the entries in flight leave; made when somebody asks, and anew when one of them is overruled. */
+  /** The rows that the proposals write, by `rowName`. It is built on demand, and discarded when a proposal is overwritten. */
   #rows: Map<string, PendingRow> | undefined;
-  /** How many of them change locks or outcomes. */
+  /** The number of proposals that change locks or commit records. */
   #lockEntries: number;
-  /** Of entries in flight and of the one in the making, by client. */
-  readonly #named: Map<number, Waiter[]>;
+  /** The waiters of all proposals and of the current draft, by client id. */
+  readonly #waitersByClient: Map<number, Waiter[]>;
 
   constructor() {
     this.#list = [];
@@ -60,21 +60,21 @@ export class Proposals {
     this.bytes = 0;
     this.#rows = undefined;
     this.#lockEntries = 0;
-    this.#named = new Map();
+    this.#waitersByClient = new Map();
   }
 
-  /** Do entries in flight lock or unlock rows? */
+  /** True if an entry in flight changes locks or commit records. */
   get hasLocks(): boolean {
     return this.#lockEntries > 0;
   }
 
-  /** The last entry in flight that does so to this row. */
+  /** Returns the last proposal that locks or unlocks the row with this `rowName`. */
   withLock(name: string): Proposal | undefined {
     if (this.#lockEntries === 0) return undefined;
     return this.#list.findLast(({ changes }) => changes.locks.has(name));
   }
 
-  /** Of the entries in flight, what they do to transactions. */
+  /** Returns the changes that the proposals make to locks and commit records, oldest first. */
   changes(): readonly TransactionChanges[] {
     if (this.#lockEntries === 0) return [];
     return this.#list.map(({ changes }) => changes).filter(({ isEmpty }) => !isEmpty);
@@ -91,7 +91,10 @@ export class Proposals {
     if (this.#rows !== undefined) addRows(this.#rows, proposal);
   }
 
-  /** The core appended these entries to the log. What was proposed before them and is not among them never gets there. */
+  /**
+   * Records the index and term of entries that the Raft core has appended. An earlier proposal that is not among them was
+   * dropped.
+   */
   place(entries: Entries): void {
     for (const entry of entries) {
       const at = this.#list.findIndex(({ data }, i) => i >= this.#placed && data === entry.data);
@@ -103,7 +106,7 @@ export class Proposals {
     }
   }
 
-  /** What the entries in flight leave of a row; undefined when none touches it. */
+  /** Returns the state in which the entries in flight leave a row, or undefined if none of them writes it. */
   row(family: number, key: Uint8Array): PendingRow | undefined {
     if (this.#list.length === 0) return undefined;
     if (this.#rows === undefined) {
@@ -113,45 +116,45 @@ export class Proposals {
     return this.#rows.get(rowName(family, key));
   }
 
-  /** The changes of all entries in flight, in a new array. */
+  /** Returns the row changes of all entries in flight, in a new array. */
   operations(): BatchOperation[] {
     return this.#list.flatMap(({ entry }) => entry.operations);
   }
 
-  /** The last entry in flight that has such a change. */
+  /** Returns the last proposal with a row change that matches. */
   last(isSuch: (change: BatchOperation) => boolean): Proposal | undefined {
     return this.#list.findLast(({ entry }) => entry.operations.some(isSuch));
   }
 
-  /** Is it still in flight? */
+  /** True if the proposal is still in flight. */
   has(proposal: Proposal): boolean {
     return this.#list.includes(proposal);
   }
 
-  /** Who waits for a command, when it was sent already and is not applied. */
+  /** Returns the waiter of a request id whose write has been evaluated but not applied. */
   find(client: number, number: number): Waiter | undefined {
-    return this.#named.get(client)?.find((waiter) => waiter.number === number);
+    return this.#waitersByClient.get(client)?.find((waiter) => waiter.number === number);
   }
 
-  /** From now on `find` knows it, until its entry is settled or dropped. One without a name is never asked for. */
+  /** Registers a waiter for `find` until its entry is applied or dropped. A write without a request id is not registered. */
   remember(waiter: Waiter): void {
     if (waiter.client === 0) return;
-    const waiters = this.#named.get(waiter.client);
-    if (waiters === undefined) this.#named.set(waiter.client, [waiter]);
+    const waiters = this.#waitersByClient.get(waiter.client);
+    if (waiters === undefined) this.#waitersByClient.set(waiter.client, [waiter]);
     else waiters.push(waiter);
   }
 
   forget(waiter: Waiter): void {
-    const waiters = this.#named.get(waiter.client);
+    const waiters = this.#waitersByClient.get(waiter.client);
     if (waiters === undefined) return;
     waiters.splice(waiters.indexOf(waiter), 1);
-    if (waiters.length === 0) this.#named.delete(waiter.client);
+    if (waiters.length === 0) this.#waitersByClient.delete(waiter.client);
   }
 
   /**
-   * The log is applied up to `index`, whose entry is of `term`: takes out what is decided. `termAt` is asked for places that
-   * were not applied before. What is left of older terms will never be applied: who led, was overruled and leads again must
-   * not decide on top of it.
+   * Removes and returns the proposals whose fate is known now that the log is applied up to `index`, whose entry has `term`.
+   * `termAt` is called only for newly applied indexes. Proposals of older terms beyond `index` are removed too: they can never be
+   * applied, and a peer that was deposed and leads again must not evaluate writes on top of them.
    */
   settle(
     index: number,
@@ -181,7 +184,7 @@ export class Proposals {
     return settled;
   }
 
-  /** They are in the engine now. */
+  /** Drops the rows of an applied proposal from the overlay, because the engine has them now. */
   #dropRows(proposal: Proposal): void {
     if (this.#rows === undefined) return;
     for (const { family, key } of proposal.entry.operations) {
@@ -190,7 +193,7 @@ export class Proposals {
     }
   }
 
-  /** Calls `end` for every waiter whose time is over. */
+  /** Calls `end` for every waiter whose deadline has passed. */
   expire(nowMs: number, end: (waiter: Waiter) => void): void {
     for (const { waiters } of this.#list) {
       for (const waiter of waiters) if (waiter.untilMs <= nowMs) end(waiter);

@@ -1,65 +1,72 @@
 /**
- * In which order a leader puts what it writes: the version and the time of its entries.
+ * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry.
  *
- * A region that covers all keys needs nobody for that. Where there are several, versions follow the timestamps of the control plane: a
- * write is one above the latest that the leader has met, and it asks for one after the write came. So whoever gets a timestamp later sees
- * the write, and whoever has read at an earlier one never will.
+ * A region that covers all keys derives its versions from its own clock. With several regions, versions follow the timestamps of
+ * PD. The leader requests a timestamp after a write has arrived, and gives the write a version just above the highest timestamp
+ * that it has observed. A transaction that gets its timestamp later therefore sees the write, and one that has already read at a
+ * lower timestamp never will.
  *
- * When the control plane does not answer, the region goes on in an order of its own. Timestamps that might miss some of that are refused:
- * from the earliest that may be given out meanwhile up to the first one that it hears again.
+ * While PD does not answer, the region continues in local order, with versions from its own clock. Such versions are not
+ * comparable with the timestamps that PD may be issuing to others, so a snapshot at one of those could miss writes. The region
+ * therefore refuses all timestamps from the first one that PD may have issued during the outage up to the first one that the
+ * leader receives afterwards. This interval is replicated with the entries.
  */
 import { NONE_REFUSED, type RefusedTimestamps, type RegionRow } from '../region/metadata.js';
 import { timestampOf, wallMsOf } from '../region/timestamp.js';
 import type { RegionClock } from '../time/region-clock.js';
 
-/** Might something of its time be missing at this timestamp? */
+/** True if the timestamp lies in the refused interval. An interval whose `to` is 0 is still open. */
 export function isRefused({ from, to }: RefusedTimestamps, timestamp: number): boolean {
   return from > 0 && timestamp >= from && (to === 0 || timestamp < to);
 }
 
 export class RegionOrder {
   readonly #clock: RegionClock;
-  /** The latest timestamp that this leadership has met. */
-  #seen: number;
-  /** It has asked for one, and got it. */
+  /** The highest timestamp that this leader has observed, from PD or in a request. */
+  #observed: number;
+  /** True once this leader has received a timestamp from PD that is not below the region's versions. */
   isFresh: boolean;
-  /** As the last entry in flight says it. */
+  /** The refused interval, including changes that are not applied yet. */
   refused: RefusedTimestamps;
-  /** Of the last entry that was proposed here. */
+  /** The version and the time of the last entry that this peer proposed. */
   #lastVersion: number;
   #lastMs: number;
 
   constructor(clock: RegionClock) {
     this.#clock = clock;
-    this.#seen = 0;
+    this.#observed = 0;
     this.isFresh = false;
     this.refused = NONE_REFUSED;
     this.#lastVersion = 0;
     this.#lastMs = 0;
   }
 
-  /** A leadership begins, or the region has taken in another one: what other leaders have met is not known here. */
+  /**
+   * Resets the state at the start of a term and after a merge, because this leader does not know which timestamps other leaders
+   * observed.
+   */
   begin({ refused, maxVersion }: RegionRow): void {
-    this.#seen = 0;
+    this.#observed = 0;
     this.isFresh = false;
     this.refused = refused;
-    // What is written before the control plane answers may lie before what they have met.
+    // Until PD answers, new versions may lie below timestamps at which those leaders have served reads.
     if (this.isAlone)
       this.refused = { from: Math.min(refused.from, Math.max(1, maxVersion)), to: 0 };
   }
 
-  /** Above it a timestamp has to be to end a time of silence. */
+  /** The highest version or timestamp that this leader knows. It asks PD for timestamps above this one. */
   highest({ maxVersion }: RegionRow): number {
-    return Math.max(maxVersion, this.#lastVersion, this.#seen);
+    return Math.max(maxVersion, this.#lastVersion, this.#observed);
   }
 
-  /** Every version from now on is later. */
+  /** The highest version that is applied or proposed. Every new entry gets a higher one. */
   lastOf({ maxVersion }: RegionRow): number {
     return Math.max(maxVersion, this.#lastVersion);
   }
 
   /**
-   * A timestamp that was asked for in this leadership. False: something has got a later version since then, so that another one is needed.
+   * Takes a timestamp that PD has issued to this leader, which also ends a period of local order. Returns false if the region's
+   * versions have passed the timestamp in the meantime, so that the caller has to request another one.
    */
   hear(timestamp: number, row: RegionRow): boolean {
     const highest = this.lastOf(row);
@@ -68,65 +75,65 @@ export class RegionOrder {
       if (timestamp <= highest) return false;
       this.refused = { from: this.refused.from, to: timestamp };
     }
-    // Versions must not run ahead of what was given out: a transaction that begins later would miss them.
-    if (this.#seen < highest) return false;
+    // Versions must not run ahead of PD's timestamps, or a transaction that begins later would miss those writes.
+    if (this.#observed < highest) return false;
     this.isFresh = true;
     return true;
   }
 
-  /** The control plane does not answer. */
+  /** True while the region writes in local order because PD does not answer. */
   get isAlone(): boolean {
     const { from, to } = this.refused;
     return from > 0 && to === 0;
   }
 
-  /** A transaction reads or writes at it: later writes have to be later. */
+  /** Records that a transaction reads or commits at this timestamp, so that all later writes get higher versions. */
   meet(timestamp: number): void {
-    if (timestamp <= this.#seen) return;
-    this.#seen = timestamp;
+    if (timestamp <= this.#observed) return;
+    this.#observed = timestamp;
     this.#clock.hear(wallMsOf(timestamp));
   }
 
-  /** Nobody has answered: what is written from now on has an order of this region alone. */
+  /** Switches to local order after PD has failed to answer, and opens the refused interval. */
   goOnAlone(row: RegionRow): void {
     if (this.isAlone) return;
     const { from, to } = this.refused;
-    const first = this.isFresh ? this.#seen + 1 : Math.max(1, row.maxVersion);
+    const first = this.isFresh ? this.#observed + 1 : Math.max(1, row.maxVersion);
     const isRecent = from > 0 && to > row.safePoint;
     this.refused = { from: isRecent ? Math.min(from, first) : first, to: 0 };
     this.isFresh = false;
   }
 
-  /** May a transaction with this timestamp not read or write here? */
+  /** True if a transaction must not read or write in this region at the timestamp. */
   refuses(timestamp: number): boolean {
     return isRefused(this.refused, timestamp);
   }
 
-  /** Has everybody who may still write here met so late a timestamp? */
+  /** True if every future write of this leader gets a version above the timestamp. */
   isPast(timestamp: number, { maxVersion }: RegionRow): boolean {
-    return timestamp <= Math.max(this.#seen, maxVersion);
+    return timestamp <= Math.max(this.#observed, maxVersion);
   }
 
-  /** Of the next entry. `follows`: the control plane says the order. */
+  /** Returns the version and the time of the next entry. `follows` is true if the region's versions follow the timestamps of PD. */
   next(row: RegionRow, follows: boolean): { readonly version: number; readonly timeMs: number } {
     const timeMs = Math.max(this.#clock.nowMs(), row.nowMs, this.#lastMs);
     const least = follows && this.isFresh ? 0 : timestampOf(timeMs);
-    const version = Math.max(least, row.maxVersion + 1, this.#lastVersion + 1, this.#seen + 1);
+    const version = Math.max(least, row.maxVersion + 1, this.#lastVersion + 1, this.#observed + 1);
     return { version, timeMs };
   }
 
-  /** `version` 0: it has no rows. */
+  /** Records a proposed entry. `version` is the version that the entry writes or closes, or 0 if it does neither. */
   proposed(version: number, timeMs: number): void {
     this.#lastVersion = Math.max(version, this.#lastVersion);
     this.#lastMs = timeMs;
   }
 
-  /** The time of the region, wall milliseconds. */
+  /** The region time in wall milliseconds. */
   nowMs(): number {
     return this.#clock.nowMs();
   }
 
-  /** Would an entry tell the others a later time? */
+  /** True if a new entry would carry a later time than the last one. */
   get hasNewTime(): boolean {
     return this.#lastMs < this.#clock.nowMs();
   }

@@ -1,6 +1,18 @@
 /**
- * The commands that wait for their turn at a leader, and what it makes of them: one entry, or a few, for all that came together. Where the
- * control plane says the order of writes, those of a turn wait until it has given a timestamp for them.
+ * The write queue of a leader. A write, or a step of a transaction, goes through these stages:
+ *
+ * 1. `take` validates the request and queues it, or refuses it if too much is pending.
+ * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts).
+ *    The steps of a transaction carry their own timestamps and normally skip this stage.
+ * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
+ * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/). It adds them to a draft
+ * entry,
+ *    which many requests share.
+ * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
+ * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
+ *
+ * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher versions.
+ * Stale reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
  */
 import { assert, AssertionError } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
@@ -39,12 +51,12 @@ import {
   EntryDraft,
   type Write,
   type WriteDecider,
-} from './write-decider.js';
+} from './write-evaluator.js';
 
-/** Somebody who waits for an answer. */
+/** A request whose client is waiting for the response. */
 export interface PendingRequest {
   readonly request: Request;
-  /** Monotonic milliseconds after which nobody waits. */
+  /** The deadline of the request on the monotonic clock. */
   readonly untilMs: number;
   readonly isGone: () => boolean;
   readonly resolve: (reply: Reply) => void;
@@ -54,21 +66,21 @@ interface PendingWrite extends PendingRequest {
   readonly bytes: number;
 }
 
-/** Writes that have got a timestamp, or wait for it. */
-interface Stamped {
+/** A batch of writes that share one timestamp request to PD. */
+interface TimestampBatch {
   writes: readonly PendingWrite[];
-  /** Of timestamps: each entry takes one. */
+  /** The number of timestamps requested. Each entry uses one. */
   count: number;
   isAnswered: boolean;
-  /** The first one; 0: nobody has answered. */
+  /** The first of the timestamps, or 0 if PD did not answer. */
   timestamp: number;
 }
 
 export interface RegionWritesHost {
   readonly row: RegionRow;
-  /** undefined: the region orders its writes by itself. */
+  /** The source of timestamps from PD. It is undefined if the region assigns its own versions. */
   readonly timestamps: StoreTimestamps | undefined;
-  /** In which it leads; 0: it does not. */
+  /** The term in which this peer leads, or 0 if it is not the leader. */
   readonly term: number;
   readonly proposals: Proposals;
   readonly known: KnownCommands;
@@ -77,9 +89,9 @@ export interface RegionWritesHost {
   readonly writes: WriteDecider;
   readonly locks: LockView;
   readonly db: ClusterDb;
-  /** Gives an entry to the core. Returns its data, or why it is not taken. */
+  /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
-  /** There is something for the next turn. */
+  /** Schedules a turn of the store for this peer. */
   wake(): void;
 }
 
@@ -101,41 +113,43 @@ export interface AdminProposer {
   afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void>;
 }
 
-/** An entry is closed when its rows have this many bytes. */
+/** The leader starts a new entry when the rows of the current one reach this size. */
 const ENTRY_BYTES = MIB;
-/** Writes and entries under way, bytes: above it new ones are refused. */
+/** New writes are refused while the queued writes and the entries in flight exceed this size. */
 export const PENDING_BYTES_MAX = 64 * MIB;
 export const PENDING_REQUESTS_MAX = 100_000;
-/** Questions for timestamps under way. */
-const ASKS_MAX = 16;
+/** The limit on timestamp requests in flight. */
+const TIMESTAMP_REQUESTS_MAX = 16;
 
 export class RegionWrites implements AdminProposer {
   readonly #host: RegionWritesHost;
   #waiting: PendingWrite[];
-  /** Also of those that have their timestamp, or wait for it. */
+  /** The size of all writes in `#waiting` and `#batches`. */
   #bytes: number;
-  /** In order. */
-  #stamped: Stamped[];
-  /** Somebody needs a timestamp, and writes nothing. */
-  #isWanted: boolean;
-  /** The entry that changes the range of the region. */
+  /** The batches that have requested a timestamp and are not proposed yet, oldest first. */
+  #batches: TimestampBatch[];
+  /** True if the next turn must request a timestamp even without a write, for example for a read. */
+  #wantsTimestamp: boolean;
+  /** The last proposed entry of a split or a merge. */
   #rangeChange: Proposal | undefined;
-  /** Nothing is written for a moment. */
+  /** True during `afterPdCatchesUp`. */
   #isPaused: boolean;
 
   constructor(host: RegionWritesHost) {
     this.#host = host;
     this.#waiting = [];
     this.#bytes = 0;
-    this.#stamped = [];
-    this.#isWanted = false;
+    this.#batches = [];
+    this.#wantsTimestamp = false;
     this.#rangeChange = undefined;
     this.#isPaused = false;
   }
 
-  /** Is there something for the next turn? */
+  /** True if the next turn has something to do here. */
   get hasWork(): boolean {
-    return this.#waiting.length > 0 || this.#isWanted || this.#stamped[0]?.isAnswered === true;
+    return (
+      this.#waiting.length > 0 || this.#wantsTimestamp || this.#batches[0]?.isAnswered === true
+    );
   }
 
   take(pending: PendingRequest): void {
@@ -157,9 +171,9 @@ export class RegionWrites implements AdminProposer {
     this.#bytes += bytes;
   }
 
-  /** Asks for a timestamp with the next turn. */
+  /** Makes the next turn request a timestamp from PD. */
   wantTimestamp(): void {
-    this.#isWanted = true;
+    this.#wantsTimestamp = true;
   }
 
   get isChangingRange(): boolean {
@@ -187,13 +201,16 @@ export class RegionWrites implements AdminProposer {
     wake();
   }
 
-  /** The region has taken in another one: timestamps that were given out before may be earlier than what was read there. */
+  /**
+   * Discards the timestamps of all batches after a merge. They may be lower than timestamps at which the source region has served
+   * reads.
+   */
   beginAnew(): void {
     this.#waiting = [...this.#all()];
-    this.#stamped = [];
+    this.#batches = [];
   }
 
-  /** Of a leader, behind an applied entry of its own term. */
+  /** Requests timestamps, and proposes the writes that have one. Requires a leader that has applied an entry of its own term. */
   propose(): void {
     if (this.isBlocked) return;
     const { timestamps, order, row } = this.#host;
@@ -202,62 +219,70 @@ export class RegionWrites implements AdminProposer {
       return;
     }
     if (timestamps === undefined) {
-      this.#decideAll(this.#takeWaiting(), Infinity);
+      this.#proposeAll(this.#takeWaiting(), Infinity);
       return;
     }
-    this.#decideTimed();
-    const isDue = this.#waiting.length > 0 || this.#isWanted;
-    if (isDue && this.#stamped.length < ASKS_MAX) {
-      this.#isWanted = false;
-      this.#ask({ writes: this.#takeWaiting(), count: 0, isAnswered: false, timestamp: 0 });
+    this.#proposeTxnSteps();
+    const isDue = this.#waiting.length > 0 || this.#wantsTimestamp;
+    if (isDue && this.#batches.length < TIMESTAMP_REQUESTS_MAX) {
+      this.#wantsTimestamp = false;
+      this.#enqueueBatch({
+        writes: this.#takeWaiting(),
+        count: 0,
+        isAnswered: false,
+        timestamp: 0,
+      });
     }
     for (;;) {
-      const [next] = this.#stamped;
+      const [next] = this.#batches;
       if (next?.isAnswered !== true) return;
       if (next.timestamp === 0) order.goOnAlone(row);
       else if (!order.hear(next.timestamp, row)) {
-        this.#askFor(next);
+        this.#requestTimestamps(next);
         return;
       }
-      this.#stamped.shift();
-      const left = this.#decideAll(next.writes, next.timestamp === 0 ? Infinity : next.count);
+      this.#batches.shift();
+      const left = this.#proposeAll(next.writes, next.timestamp === 0 ? Infinity : next.count);
       if (left.length === 0) continue;
       const again = { writes: left, count: 0, isAnswered: false, timestamp: 0 };
-      this.#stamped.unshift(again);
-      this.#askFor(again);
+      this.#batches.unshift(again);
+      this.#requestTimestamps(again);
       return;
     }
   }
 
-  /** What locks and settles has timestamps of its own, which the region only has to meet: it waits for no other. */
-  #decideTimed(): void {
+  /**
+   * Proposes the steps of transactions ahead of the queue. They carry timestamps from PD already, so the region only has to
+   * observe those.
+   */
+  #proposeTxnSteps(): void {
     const { order, timestamps } = this.#host;
     if (!order.isFresh || order.isAlone) return;
-    const timed = this.#waiting.filter(isTimed);
-    if (timed.length === 0) return;
-    this.#waiting = this.#waiting.filter((write) => !isTimed(write));
-    for (const { request } of timed) {
+    const steps = this.#waiting.filter(isTxnStep);
+    if (steps.length === 0) return;
+    this.#waiting = this.#waiting.filter((write) => !isTxnStep(write));
+    for (const { request } of steps) {
       for (const timestamp of timestampsOf(request.call)) {
         if (timestamps?.isPlausible(timestamp, order.nowMs()) === true) order.meet(timestamp);
       }
     }
-    this.#decideAll(timed, Infinity);
+    this.#proposeAll(steps, Infinity);
   }
 
-  #ask(stamped: Stamped): void {
-    this.#stamped.push(stamped);
-    this.#askFor(stamped);
+  #enqueueBatch(batch: TimestampBatch): void {
+    this.#batches.push(batch);
+    this.#requestTimestamps(batch);
   }
 
-  #askFor(stamped: Stamped): void {
+  #requestTimestamps(batch: TimestampBatch): void {
     const { timestamps, order, row, wake } = this.#host;
-    stamped.isAnswered = false;
-    const bytes = stamped.writes.reduce((sum, write) => sum + write.bytes, 0);
-    // Each entry has one of its own.
-    stamped.count = 1 + 2 * Math.ceil(bytes / ENTRY_BYTES);
-    void timestamps?.next(stamped.count, order.highest(row)).then((timestamp) => {
-      stamped.timestamp = timestamp;
-      stamped.isAnswered = true;
+    batch.isAnswered = false;
+    const bytes = batch.writes.reduce((sum, write) => sum + write.bytes, 0);
+    // Each entry needs its own timestamp, and this is an upper estimate of the number of entries.
+    batch.count = 1 + 2 * Math.ceil(bytes / ENTRY_BYTES);
+    void timestamps?.next(batch.count, order.highest(row)).then((timestamp) => {
+      batch.timestamp = timestamp;
+      batch.isAnswered = true;
       wake();
     });
   }
@@ -268,8 +293,8 @@ export class RegionWrites implements AdminProposer {
     return writes;
   }
 
-  /** Returns those for which `entriesMax` entries had no room. */
-  #decideAll(writes: readonly PendingWrite[], entriesMax: number): readonly PendingWrite[] {
+  /** Evaluates and proposes writes in at most `entriesMax` entries. Returns the writes that did not fit. */
+  #proposeAll(writes: readonly PendingWrite[], entriesMax: number): readonly PendingWrite[] {
     if (writes.length === 0) return writes;
     const { order } = this.#host;
     let draft = this.newDraft();
@@ -277,22 +302,22 @@ export class RegionWrites implements AdminProposer {
     let entries = 0;
     for (const [i, write] of writes.entries()) {
       const { call } = write.request;
-      if (write.isGone() || this.#answerKnown(write) || this.#refuseTimestamps(write)) {
+      if (write.isGone() || this.#deduplicate(write) || this.#refuseTimestamps(write)) {
         this.#bytes -= write.bytes;
         continue;
       }
-      const begun = beginningOf(call);
-      if (isFull(draft, call) || begun >= draft.version) {
+      const floor = versionFloorOf(call);
+      if (isFull(draft, call) || floor >= draft.version) {
         if (waiters.length > 0) {
           this.#proposeEntry(draft, waiters);
           if (++entries >= entriesMax) return writes.slice(i);
         }
-        order.meet(begun);
+        order.meet(floor);
         [draft, waiters] = [this.newDraft(), []];
       }
       this.#bytes -= write.bytes;
       try {
-        waiters.push(this.#decide(write, draft));
+        waiters.push(this.#evaluate(write, draft));
       } catch (error) {
         // The draft may hold a part of the write, so it must not be proposed.
         if (error instanceof AssertionError) throw error;
@@ -318,8 +343,11 @@ export class RegionWrites implements AdminProposer {
     }
   }
 
-  /** Adds it to the draft. @throws what it is refused with; then nothing was added */
-  #decide(write: PendingWrite, draft: EntryDraft): Waiter {
+  /**
+   * Evaluates a request and adds its row changes to the draft. @throws the refusal of the request, in which case the draft is
+   * unchanged
+   */
+  #evaluate(write: PendingWrite, draft: EntryDraft): Waiter {
     const { row, db, locks, writes, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
     const { call, command } = request;
@@ -328,7 +356,8 @@ export class RegionWrites implements AdminProposer {
       const result = evaluateTxnStep({ db, locks, writes, region: row, draft }, call);
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
     }
-    if (call.kind !== 'write') throw new NokvError('NOKV_INVALID', 'Cannot do that: no command');
+    if (call.kind !== 'write')
+      throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
     this.#host.traffic.keys.note(call.operations[0]?.key);
     const unmet = writes.decide(call, draft, row);
     const [client, number] = [command?.client ?? 0, command?.number ?? 0];
@@ -338,8 +367,8 @@ export class RegionWrites implements AdminProposer {
     return waiter;
   }
 
-  /** True when the write was sent before: its answer is that of the first time. */
-  #answerKnown(write: PendingWrite): boolean {
+  /** Handles a write that may have been sent before. Returns false if the write is certainly new and has to be evaluated. */
+  #deduplicate(write: PendingWrite): boolean {
     const { command } = write.request;
     if (command === undefined) return false;
     const { known, proposals } = this.#host;
@@ -351,7 +380,7 @@ export class RegionWrites implements AdminProposer {
     }
     const same = proposals.find(client, number);
     if (same !== undefined) {
-      // Whoever asked first is gone, or asks again.
+      // The first attempt is still in flight. Both attempts get its result, because the client may be waiting for either.
       const { resolve } = same;
       same.resolve = (reply) => {
         resolve?.(reply);
@@ -364,14 +393,14 @@ export class RegionWrites implements AdminProposer {
     return true;
   }
 
-  /** An entry without rows yet, at the time of now. */
+  /** Starts an empty entry with the next version and the current region time. */
   newDraft(): EntryDraft {
     const { order, row, timestamps } = this.#host;
     const { version, timeMs } = order.next(row, timestamps !== undefined);
     return new EntryDraft(version, timeMs);
   }
 
-  /** Lets all replicas know that nothing more is written at the versions up to now. */
+  /** Closes all versions up to now, so that followers can serve stale reads of the recent past. */
   closePast(): void {
     const { order, row, timestamps } = this.#host;
     if (timestamps !== undefined) {
@@ -382,7 +411,7 @@ export class RegionWrites implements AdminProposer {
     this.#proposeEntry(draft, [], { closed: timestamps?.latest ?? draft.version });
   }
 
-  /** The same up to now, in a region that nobody has written for a while. */
+  /** Advances the version of an idle region to the latest timestamp from PD, so that a read gets a recent snapshot. */
   catchUp(): void {
     const { order, row, timestamps, proposals } = this.#host;
     if (timestamps === undefined || !order.isFresh || proposals.count > 0) return;
@@ -391,7 +420,10 @@ export class RegionWrites implements AdminProposer {
     if (closed > row.maxVersion) this.#proposeEntry(this.newDraft(), [], { closed });
   }
 
-  /** Nothing shall be written at versions up to this one any more: an entry says so, unless one does already, or it cannot be now. */
+  /**
+   * Closes all versions up to `version`. If the leader first needs a timestamp from PD, it requests one, and the caller has to
+   * call again.
+   */
   closeUpTo(version: number): void {
     const { order, row, timestamps, wake } = this.#host;
     if (version <= order.lastOf(row)) return;
@@ -400,10 +432,14 @@ export class RegionWrites implements AdminProposer {
       return;
     }
     this.wantTimestamp();
-    if (this.#stamped.length === 0) wake();
+    if (this.#batches.length === 0) wake();
   }
 
-  /** Lets all replicas know of a time, and of what may go: nothing below that can be read or depended on, so it is a version, too. */
+  /**
+   * Proposes an entry without rows that replicates the region time, the GC safe point, and the log index `keepFrom` below which
+   * all replicas may truncate. A value of 0 changes nothing. The entry also closes the safe point, so that no later write lands
+   * below it.
+   */
   proposeNews(safePoint: number, keepFrom: number): void {
     this.#proposeEntry(this.newDraft(), [], { safePoint, keepFrom, closed: safePoint });
   }
@@ -414,7 +450,7 @@ export class RegionWrites implements AdminProposer {
     more: Partial<Pick<RegionEntry, 'safePoint' | 'keepFrom' | 'closed' | 'split' | 'merge'>> = {},
   ): void {
     const { proposals, order, row } = this.#host;
-    // What would come behind a change of the range has no effect.
+    // An entry after a range change has no effect, and a prepared merge source takes only the entries of its merge.
     if (this.isChangingRange || (row.tie !== undefined && more.merge === undefined)) return;
     const { version, timeMs, commands, operations, changes } = draft;
     const { from, to } = order.refused;
@@ -456,7 +492,10 @@ export class RegionWrites implements AdminProposer {
     }
   }
 
-  /** The entries up to there are applied, and `row` says so. `rangeVersion`: of the region before the first of them. */
+  /**
+   * Responds to the requests whose fate is known now that `entries` are applied. `rangeVersion` is the epoch version before these
+   * entries.
+   */
   settle(
     entries: readonly Entry[],
     { applied, appliedTerm }: RegionRow,
@@ -473,32 +512,32 @@ export class RegionWrites implements AdminProposer {
       for (const { reply, resolve } of proposal.waiters) {
         if (!isApplied) resolve?.(NOT_LEADER);
         else if (isKept) resolve?.(reply);
-        else resolve?.(refused('NOKV_EPOCH', 'Cannot write: the region has another range by now'));
+        else resolve?.(refused('NOKV_EPOCH', 'Cannot write: the range of the region has changed'));
       }
     }
   }
 
-  /** Leadership is gone: what was not proposed is not done. */
+  /** Refuses all writes that have not been proposed, by default because the leadership has ended. */
   refuseAll(reply = NOT_LEADER): void {
     for (const { resolve } of this.#all()) resolve(reply);
     this.#waiting = [];
-    this.#stamped = [];
-    this.#isWanted = false;
+    this.#batches = [];
+    this.#wantsTimestamp = false;
     this.#bytes = 0;
   }
 
   *#all(): Iterable<PendingWrite> {
-    for (const { writes } of this.#stamped) yield* writes;
+    for (const { writes } of this.#batches) yield* writes;
     yield* this.#waiting;
   }
 
-  /** Takes out those for which it holds. */
+  /** Removes and returns the queued writes for which `isOver` is true. */
   takeOut(isOver: (write: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#all()].filter(isOver);
     if (over.length === 0) return over;
     this.#waiting = this.#waiting.filter((write) => !isOver(write));
-    for (const stamped of this.#stamped) {
-      stamped.writes = stamped.writes.filter((write) => !isOver(write));
+    for (const batch of this.#batches) {
+      batch.writes = batch.writes.filter((write) => !isOver(write));
     }
     this.#bytes = [...this.#all()].reduce((sum, { bytes }) => sum + bytes, 0);
     return over;
@@ -520,29 +559,35 @@ function evaluateTxnStep(context: TxnContext, call: LockCall | SettleCall): Resu
   }
 }
 
-/** Checks what a client sent, so that what is in the log can be applied everywhere. @throws NokvError NOKV_INVALID */
+/** Validates a request, so that every replica can apply its entry, and returns its size. @throws NokvError NOKV_INVALID */
 function checkCommand(call: Call): number {
   if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
   if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
   const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.version > 0;
-  if (isBad) throw new NokvError('NOKV_INVALID', 'Cannot settle: only a commit has a version');
+  if (isBad)
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot resolve the transaction: a commit needs a commit timestamp, and no other step may have one',
+    );
   return 0;
 }
 
-/** Of the transaction, when it has read at a timestamp. */
-const startOf = (call: Call): number =>
+/** The timestamp at which the transaction of a write has read, or 0 for a blind write. */
+const readTsOf = (call: Call): number =>
   call.kind === 'write' || call.kind === 'lock' ? (call.start ?? 0) : 0;
 
 function timestampsOf(call: Call): readonly number[] {
-  const all = call.kind === 'lock' ? [call.transaction.start, startOf(call)] : [beginningOf(call)];
+  const all =
+    call.kind === 'lock' ? [call.transaction.start, readTsOf(call)] : [versionFloorOf(call)];
   return all.filter((timestamp) => timestamp > 0);
 }
 
-const isTimed = ({ request: { call } }: PendingWrite): boolean =>
+const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
   call.kind === 'lock' || call.kind === 'settle';
 
-/** What is written behind it must have a later version. */
-const beginningOf = (call: Call): number => (call.kind === 'settle' ? call.version : startOf(call));
+/** The timestamp that the version of the request's entry must exceed: commitTs for a commit, and otherwise the read timestamp. */
+const versionFloorOf = (call: Call): number =>
+  call.kind === 'settle' ? call.version : readTsOf(call);
 
 /** @throws NokvError NOKV_EPOCH unless all rows of a write lie in the region */
 function mustHoldAll(row: RegionRow, write: Write): void {

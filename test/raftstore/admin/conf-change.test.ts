@@ -40,9 +40,11 @@ describe('a leader', () => {
     const alone = rowOf(new Map([[101, 1]]));
     const refused = (...addresses: string[]) => memberChangeOf(alone, added, knownAt(...addresses));
     expect(refused('0.0.0.0:1', '10.0.0.2:1')).toMatch(
-      /^others cannot go to 0.0.0.0:1; .* store 1 /,
+      /^other stores cannot connect to 0.0.0.0:1; .* store 1 /,
     );
-    expect(refused('10.0.0.1:1', '[::]:1')).toMatch(/^others cannot go to \[::\]:1; .* store 2 /);
+    expect(refused('10.0.0.1:1', '[::]:1')).toMatch(
+      /^other stores cannot connect to \[::\]:1; .* store 2 /,
+    );
     expect(refused('10.0.0.1:1', '10.0.0.2:1')).toBeTypeOf('object');
   });
 

@@ -352,10 +352,12 @@ describe('members of a region', () => {
     const messageOf = async (call: Change, address = ''): Promise<string | undefined> =>
       (await group.do(callOf(call, address))).failure?.message;
     const stranger = { isAdded: true, storeId: 9, peerId: 2 ** 41 };
-    expect(await messageOf(stranger)).toMatch(/nobody knows the address of store 9/);
-    expect(await messageOf(stranger, 'nowhere')).toMatch(/"nowhere" is no address/);
-    expect(await messageOf({ isAdded: false, storeId: 9, peerId: 0 })).toMatch(/is no member/);
-    expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(/is a member/);
+    expect(await messageOf(stranger)).toMatch(/the address of store 9 is unknown/);
+    expect(await messageOf(stranger, 'nowhere')).toMatch(/"nowhere" is not a valid address/);
+    expect(await messageOf({ isAdded: false, storeId: 9, peerId: 0 })).toMatch(/is not a member/);
+    expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(
+      /is already a member/,
+    );
     expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(/leads/);
     group.kill(one);
     await group.pass(3000);

@@ -18,7 +18,7 @@ import { bytes, type TwoRegions } from '../two-regions.js';
 export const countAllAsReady = (): Undo =>
   patch(
     Merges.prototype,
-    'hear',
+    'receive',
     (original) =>
       function (this: Merges, fromStore, note) {
         const from = note.state === 'ready' ? [1, 2, 3, 4, 5, 6, 7] : [fromStore];

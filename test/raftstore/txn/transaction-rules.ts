@@ -11,7 +11,7 @@ import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import { RegionWrites } from '../../../src/raftstore/write/write-queue.js';
-import { WriteDecider } from '../../../src/raftstore/write/write-decider.js';
+import { WriteDecider } from '../../../src/raftstore/write/write-evaluator.js';
 import { patch, type Undo } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
 
@@ -103,7 +103,7 @@ export const RULES: readonly Rule[] = [
       return [between, await two.read('z')];
     },
     expected: ['NOKV_KEY_LOCKED', 'new'],
-    switchOff: () => patch(WriteDecider.prototype, 'mustBeFree', () => () => undefined),
+    switchOff: () => patch(WriteDecider.prototype, 'checkLocks', () => () => undefined),
   },
   {
     story: 'a scan does not pass by a locked row that was not there before',

@@ -1,7 +1,7 @@
 /** The largest write that a client may send, with all that it depends on, is taken, and fits a message. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT as family } from '../../../src/engine/key.js';
-import { checkWrite } from '../../../src/raftstore/write/write-decider.js';
+import { checkWrite } from '../../../src/raftstore/write/write-evaluator.js';
 import {
   type RowOperation,
   type Unchanged,

@@ -1,6 +1,8 @@
 /**
- * What a leader makes of the writes that wait: one entry of plain row changes for as many as fit, each with its name and its answer.
- * Decided on top of what is applied and what is in flight, without waiting: a key that everybody writes costs no round trip each.
+ * Evaluates writes on the leader: it checks locks, conditions and the read set, and turns each write into plain row changes.
+ *
+ * A write is evaluated on the applied state, overlaid with the entries in flight and with the draft of the next entry. It
+ * therefore never waits for an earlier write to commit, and a hot key does not cost one Raft round trip per write.
  */
 import { compareArrays, equalBytes } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -39,13 +41,13 @@ const NOTHING = new Uint8Array(0);
 const CLEARS_MAX = 1_000;
 /** An entry must fit one frame to the followers, together with the smaller writes that share it. */
 const ENTRY_BYTES_MAX = FRAME_BYTES_MAX_CALL - 2 * MIB;
-/** The most that an entry needs for a locked row, beside keys and value. */
+/** An upper bound on the bytes that a lock takes in an entry, apart from its keys and its value. */
 const LOCK_OVERHEAD_BYTES = 56;
 
-/** Also of one that locks. */
+/** The fields that a plain write and a prewrite have in common. */
 export type Write = Omit<WriteCall, 'kind'>;
 
-/** Checks what a client sent, so that what is in the log can be applied everywhere. @throws NokvError NOKV_INVALID */
+/** Validates a write, so that every replica can apply its entry, and returns its size. @throws NokvError NOKV_INVALID */
 export function checkWrite(call: Write): number {
   const { conditions, unchanged = [], clears = [], operations } = call;
   if (operations.length + conditions.length > WRITE_OPERATIONS_MAX) {
@@ -135,14 +137,14 @@ function invalid(reason: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot write: ${reason}`);
 }
 
-/** An entry in the making. */
+/** The log entry that the leader is assembling from one or more requests. */
 export class EntryDraft {
   readonly version: number;
   readonly timeMs: number;
   readonly commands: NamedCommand[];
   readonly operations: BatchOperation[];
   readonly changes: TransactionChanges;
-  /** Rows of locks that it sets, by the name of the locked row. */
+  /** The encoded locks that this entry sets, by the `rowName` of the locked key. */
   readonly lockRows: Map<string, Uint8Array>;
   bytes: number;
 
@@ -174,11 +176,12 @@ export class WriteDecider {
   }
 
   /**
-   * Adds a checked write to the draft; returns the position of the first condition that does not hold, or -1.
-   * @throws NokvError NOKV_INVALID when it clears too many rows, NOKV_KEY_LOCKED; then nothing was added
+   * Adds a validated write to the draft and returns -1. If a condition fails, it adds nothing and returns the index of that
+   * condition.
+   * @throws NokvError NOKV_INVALID if the write clears too many rows, or NOKV_KEY_LOCKED; the draft is then unchanged
    */
   decide(call: Write, draft: EntryDraft, row: RegionRow): number {
-    this.mustBeFree(call, draft, 0);
+    this.checkLocks(call, draft, 0);
     const unmet = this.firstUnmet(call, draft, row);
     if (unmet >= 0) return unmet;
     for (const operation of this.operationsOf(call, draft, row)) {
@@ -187,8 +190,11 @@ export class WriteDecider {
     return -1;
   }
 
-  /** `own`: the transaction whose locks do not count. @throws NokvError NOKV_KEY_LOCKED */
-  mustBeFree(call: Write, draft: EntryDraft, own: number): void {
+  /**
+   * Checks that no key of the write is locked, except by the transaction whose startTs is `own`. @throws NokvError
+   * NOKV_KEY_LOCKED
+   */
+  checkLocks(call: Write, draft: EntryDraft, own: number): void {
     const { changes, timeMs } = draft;
     if (this.#locks.isEmpty(changes)) return;
     const check = (lock: HeldLock | undefined): void => {
@@ -206,7 +212,7 @@ export class WriteDecider {
     for (const range of call.clears ?? []) checkRange(range);
   }
 
-  /** The position of the first condition that does not hold, or -1. */
+  /** Returns the index of the first condition that fails, or -1. The reads of the read set are numbered after the conditions. */
   firstUnmet({ conditions, unchanged = [] }: Write, draft: EntryDraft, row: RegionRow): number {
     const unmet = conditions.findIndex((condition) => !this.#holds(condition, draft, row));
     if (unmet >= 0) return unmet;
@@ -215,7 +221,10 @@ export class WriteDecider {
     return changed < 0 ? -1 : conditions.length + changed;
   }
 
-  /** The operations of a write, after a delete for each row that it clears. @throws NokvError NOKV_INVALID when they do not fit an entry */
+  /**
+   * Returns a delete for each row that the write clears, followed by its operations. @throws NokvError NOKV_INVALID if they
+   * exceed an entry
+   */
   operationsOf(call: Write | LockCall, draft: EntryDraft, row: RegionRow): readonly RowOperation[] {
     const { clears = [] } = call;
     const operations =
@@ -226,7 +235,10 @@ export class WriteDecider {
     return operations;
   }
 
-  /** A delete for each row that the ranges have, or get from a change in flight. The limits count for all ranges together. */
+  /**
+   * Returns a delete for each row in the ranges, including rows that are still in flight. The limits apply to all ranges
+   * together.
+   */
   #cleared(ranges: readonly RowRange[], draft: EntryDraft, row: RegionRow): RowOperation[] {
     const puts = this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT);
     const index = new RowIndex(() => [...puts]);
@@ -242,14 +254,17 @@ export class WriteDecider {
         deletes.push({ type: 'del', family, key });
         bytes += key.length;
       }
-      // A scan ends after the key that passes its limit.
+      // A scan stops only after the key that exceeds its limit, so the check allows for one more key.
       if (deletes.length > CLEAR_ROWS_MAX || bytes > CLEAR_BYTES_MAX + KEY_BYTES_MAX)
         throw tooManyToClear();
     }
     return deletes;
   }
 
-  /** The changes that are decided and not applied yet, in a new array. The keys of a region's changes are always bytes. */
+  /**
+   * Returns a new array of the row changes that are evaluated but not applied yet. The keys of a region's changes are always
+   * bytes.
+   */
   #inFlight(draft: EntryDraft): (BatchOperation & RowKey)[] {
     return this.#proposals.operations().concat(draft.operations) as (BatchOperation & RowKey)[];
   }
@@ -260,7 +275,10 @@ export class WriteDecider {
     return found.length === value.length && equalBytes(found, 0, value, 0, value.length);
   }
 
-  /** What is in the draft, or in flight, comes after every read. */
+  /**
+   * Validates one read of a read set. A change in the draft or in flight is newer than every read, so it always counts as a
+   * conflict.
+   */
   #isUnchanged(
     read: Unchanged,
     draft: EntryDraft,
@@ -268,7 +286,7 @@ export class WriteDecider {
     inFlight: RowIndex<RowKey>,
   ): boolean {
     const { family, rows, since, expiresAt } = read;
-    // Of deletes below it nothing may be left.
+    // Compaction may have dropped a delete below the safe point, so an older read cannot be validated.
     if (since < safePoint || !isLive(expiresAt, draft.timeMs)) return false;
     const isWritten =
       'key' in rows
@@ -280,7 +298,7 @@ export class WriteDecider {
     return !isWritten && this.#reader.isUnchanged(read);
   }
 
-  /** The value as the draft would find it, at its time. */
+  /** Returns the value of a key as of the draft, including its changes and judged at its time. */
   #find(
     family: number,
     key: Uint8Array,
@@ -298,7 +316,7 @@ export class WriteDecider {
     if (pending !== undefined) {
       return isLive(pending.expiresAt, draft.timeMs) ? pending.value : undefined;
     }
-    // The entry carries the draft's time: what has expired by then is gone for every replica.
+    // The entry carries the draft's time, so a row that has expired by then is gone for every replica.
     const times = { regionMs: row.nowMs, leaderMs: draft.timeMs };
     const stored = this.#reader.value(family, key, times);
     return stored === TIME_UNKNOWN ? undefined : stored?.value;
@@ -331,6 +349,9 @@ export function deletion(family: number, key: Uint8Array, version: number): Batc
   return { kind: KIND_DELETE, family, key, value: NOTHING, expiresAt: 0, version };
 }
 
-/** Wall milliseconds; 0: never. A time beyond what an entry can store becomes the latest one that it can. */
+/**
+ * Returns the expiry time in wall milliseconds, or 0 for never. A time that an entry cannot store becomes the latest one that it
+ * can.
+ */
 export const expiryOf = ({ ttlMs, expiresAt }: PutOperation, timeMs: number): number =>
   ttlMs > 0 ? Math.min(timeMs + ttlMs, Number.MAX_SAFE_INTEGER) : expiresAt;
