@@ -1,14 +1,16 @@
 /**
  * Configuration change: adding, removing or replacing a replica of a region.
  *
- * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join` to the new store,
- *    which has drawn a peer id and created an uninitialized replica.
- * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft snapshot. A voter that
- *    is to be removed is demoted to a learner. The entry also records which replicas are leaving, so any later leader can continue.
- * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has caught up, and removes
- *    a demoted one. In a replacement, promotion and demotion happen together through joint consensus. A leader that is itself being
- *    replaced first transfers its leadership.
- * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is destroyed.
+ * 1. Trigger. An operator or PD sends a `members` command to the leader. Before an addition, the sender has sent `join` to the new
+ *    store, which has drawn a peer id and created an uninitialized replica.
+ * 2. The leader proposes the first step (`memberChangeOf`). A new replica becomes a learner, and catches up from a Raft snapshot. A
+ *    voter that is to be removed is demoted to a learner. The entry also records which replicas are leaving, so any later leader can
+ *    continue.
+ * 3. At every tick the leader proposes the next step, if one is due (`nextChangeOf`). It promotes a learner that has caught up, and
+ *    removes a demoted one. In a replacement, promotion and demotion happen together through joint consensus. A leader that is
+ *    itself being replaced first transfers its leadership.
+ * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is
+ *    destroyed.
  *
  * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
  */
@@ -161,7 +163,8 @@ function leaderRemovalRefusal(
 ): string {
   const next = members.voters.find((id) => id !== peerId);
   if (next === undefined) return `store ${storeId} is the only member`;
-  return `store ${storeId} is the leader; transfer the leadership first: nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
+  const command = `nokv regions transfer-leader --region ${regionId} --store ${stores.get(next)}`;
+  return `store ${storeId} is the leader; transfer the leadership first: ${command}`;
 }
 
 /** Plans the addition of a learner, which receives the log but does not vote yet. */

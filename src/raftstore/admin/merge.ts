@@ -1,23 +1,25 @@
 /**
- * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no row moves.
+ * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no row
+ * moves.
  *
- * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores finish or roll
- *    back the merge by themselves (`Merges`).
- * 2. Prepare merge (`tie`) is an entry in the source's log that records the target's epoch version. From then on the source serves no
- *    reads or writes.
+ * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores finish
+ *    or roll back the merge by themselves (`Merges`).
+ * 2. Prepare merge (`tie`) is an entry in the source's log that records the target's epoch version. From then on the source serves
+ *    no reads or writes.
  * 3. Each store that has applied this entry holds all rows of the source, and reports `ready` to the other stores at every tick.
- * 4. Commit merge (`take`) is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends the
- *    target's range and destroys the source replica in one batch.
- * 5. Rollback merge (`raise`). If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an entry that
- *    only advances the target's epoch version. When the source's leader sees that version, it proposes the same kind of entry in its own
- *    log, and the source serves again.
+ * 4. Commit merge (`take`) is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends
+ *    the target's range and destroys the source replica in one batch.
+ * 5. Rollback merge (`raise`). If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an
+ *    entry that only advances the target's epoch version. When the source's leader sees that version, it proposes the same kind of
+ *    entry in its own log, and the source serves again.
  *
- * The source never gives up alone. Commit and rollback are both entries in the target's log for the same epoch version, so exactly one of
- * them takes effect. A store that has applied that entry and still has the source replica therefore knows that the merge was rolled back.
- * A store that lacks the target learns the result (`taken` or `free`) from the others. region/merge.ts computes the metadata after each entry.
+ * The source never gives up alone. Commit and rollback are both entries in the target's log for the same epoch version, so exactly
+ * one of them takes effect. A store that has applied that entry and still has the source replica therefore knows that the merge was
+ * rolled back. A store that lacks the target learns the result (`taken` or `free`) from the others. region/merge.ts computes the
+ * metadata after each entry.
  *
- * The same messages clean up two kinds of uninitialized replicas: those of a split that was abandoned (see split.ts), and those that wait to
- * be added to a region which has since been merged away.
+ * The same messages clean up two kinds of uninitialized replicas: those of a split that was abandoned (see split.ts), and those that
+ * wait to be added to a region which has since been merged away.
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';

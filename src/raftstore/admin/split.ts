@@ -2,18 +2,20 @@
  * Region split. The parent region keeps the keys below the split key, and a new region takes the rest. No row moves, because all
  * replicas of a store share one engine.
  *
- * 1. Trigger. In a cluster with PD, each store periodically checks the regions that it leads, and splits those that are too large or too
- *    busy (`AutoSplitter`). For `nokv regions split`, the client's admin code performs steps 2 and 3 instead and sends a `split` request.
+ * 1. Trigger. In a cluster with PD, each store periodically checks the regions that it leads, and splits those that are too large or
+ *    too busy (`AutoSplitter`). For `nokv regions split`, the client's admin code performs steps 2 and 3 instead and sends a `split`
+ *    request.
  * 2. The leader gets the id of the new region from PD, which never gives out an id twice.
  * 3. The leader sends `join` to every store of the parent. Each store draws the peer id of its future replica and persists an
  *    uninitialized replica, so all of these stores must be up. No other store takes part.
- * 4. The leader checks the request and proposes the split entry (`proposeSplit`). It proposes nothing else until that entry is applied or lost.
- * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes them in one batch.
- *    The store then starts the new replica, which campaigns at once on the store that leads the parent.
+ * 4. The leader checks the request and proposes the split entry (`proposeSplit`). It proposes nothing else until that entry is
+ *    applied or lost.
+ * 5. Every replica applies the entry: region/split.ts computes the metadata of both regions, and the applier writes them in one
+ *    batch. The store then starts the new replica, which campaigns at once on the store that leads the parent.
  *
- * If step 3 or 4 fails, the leader sends `forget`, and the stores destroy the uninitialized replicas. A store that gets neither the split
- * entry nor `forget` destroys its replica when the parent's epoch version has advanced, because the split can then never be applied.
- * After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
+ * If step 3 or 4 fails, the leader sends `forget`, and the stores destroy the uninitialized replicas. A store that gets neither the
+ * split entry nor `forget` destroys its replica when the parent's epoch version has advanced, because the split can then never be
+ * applied. After a minute it asks the leader to advance that version; merge.ts implements this together with the rollback of merges.
  */
 import type { Env, Timer } from '../../base/env.js';
 import { compareArrays } from '../../base/bytes.js';

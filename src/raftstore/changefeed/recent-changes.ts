@@ -91,7 +91,7 @@ export class RecentChanges {
       }
     }
     found.sort((a, b) => a.version - b.version || compareArrays(a.key, b.key));
-    // Of several writes to a key at one version only the last counts, because no reader can have seen the others.
+    // Only the last write to a key at one version counts, because no reader can have seen the others.
     return found.filter((row, i) => !isSame(row, found[i + 1]));
   }
 

@@ -3,15 +3,13 @@
  *
  * 1. A watcher's first request has no position, and gets the version at which the watch begins (version-history.ts).
  * 2. Every further request names the position up to which the watcher has received changes. The leader keeps no state between
- * requests,
- *    so the watcher can continue at any later leader.
+ *    requests, so the watcher can continue at any later leader.
  * 3. The leader looks for changes after that position in memory (recent-changes.ts), or else in the engine (stored-changes.ts).
  * 4. If there are none, the request waits until an entry touches its range, or until its time is up.
  *
- * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all applied
- * ones, whichever peer leads. Only the commit of a transaction across regions can write below that. The resolved version
- * therefore stays below the startTs of every lock in the range. If a lock stays for long, the watcher gets NOKV_KEY_LOCKED and
- * resolves it.
+ * A response is final up to its resolved version (`closed`), because every later entry has a higher version than all applied ones,
+ * whichever peer leads. Only the commit of a transaction across regions can write below that. The resolved version therefore stays
+ * below the startTs of every lock in the range. If a lock stays for long, the watcher gets NOKV_KEY_LOCKED and resolves it.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';

@@ -9,10 +9,10 @@
  * A follower can serve a stale read without these stages once the region has closed that time (`serveStaleRead`).
  *
  * A read without a snapshot gets the region's newest version as one, and the client may go on reading at that version. Such a
- * snapshot contains every acknowledged write only for rows that were not locked then, because a lock may belong to an
- * acknowledged transaction with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD
- * instead, and any other read of a row that was locked and has been committed since is refused. The client keeps a snapshot
- * within the region's range (snapshot-scopes.ts).
+ * snapshot contains every acknowledged write only for rows that were not locked then, because a lock may belong to an acknowledged
+ * transaction with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD instead, and any
+ * other read of a row that was locked and has been committed since is refused. The client keeps a snapshot within the region's range
+ * (snapshot-scopes.ts).
  */
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';

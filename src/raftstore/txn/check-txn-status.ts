@@ -25,7 +25,7 @@ export function checkTxnStatus(
   // A delayed prewrite may have left locks here after the decision.
   if (record !== undefined) return resolveLocks(context, transaction, record.version);
   const lock = primaryLockOf(context, transaction);
-  // Regions are prewritten in parallel, so the primary lock may be missing only because it is still on its way. In that case
+  // Regions are prewritten in parallel, so the primary lock may be missing only because its prewrite is in flight. In that case
   // the transaction counts as alive until the lock that the caller met has expired.
   const isAlive =
     lock === undefined

@@ -1,12 +1,15 @@
 /**
- * Prewrite, the first phase of Percolator's two-phase commit. A transaction that writes in one region needs none of this: it commits as one
- * conditional write (write/write-evaluator.ts). A transaction across regions goes through these steps, which its client coordinates:
+ * Prewrite, the first phase of Percolator's two-phase commit. A transaction that writes in one region needs none of this: it commits
+ * as one conditional write (write/write-evaluator.ts). A transaction across regions goes through these steps, which its client
+ * coordinates:
  *
  * 1. The client gets startTs from PD and chooses one of its keys as the primary key.
- * 2. Prewrite. Each region checks the conditions of the write and locks its keys. A lock holds the new value and names the primary key.
+ * 2. Prewrite. Each region checks the conditions of the write and locks its keys. A lock holds the new value and names the primary
+ *    key.
  * 3. Heartbeat (heartbeat.ts). While a slow transaction is alive, the client extends the lock on the primary key.
- * 4. Commit (commit.ts). The client gets commitTs from PD and commits the primary key. The primary's region writes a commit record, and
- *    that single entry decides the transaction. The client then commits the other regions, or rolls all of them back (rollback.ts).
+ * 4. Commit (commit.ts). The client gets commitTs from PD and commits the primary key. The primary's region writes a commit record,
+ *    and that single entry decides the transaction. The client then commits the other regions, or rolls all of them back
+ *    (rollback.ts).
  * 5. A client that runs into a lock checks the status of the transaction at the primary key (check-txn-status.ts), which rolls the
  *    transaction back if its lock has expired. That client then commits or rolls back the lock that it met (resolve-lock.ts).
  *

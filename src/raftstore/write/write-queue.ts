@@ -2,17 +2,16 @@
  * The write queue of a leader. A write, or a step of a transaction, goes through these stages:
  *
  * 1. `take` validates the request and queues it, or refuses it if too much is pending.
- * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts).
- *    The steps of a transaction carry their own timestamps and normally skip this stage.
+ * 2. In a cluster with several regions, all writes of one turn wait for one timestamp request to PD (timestamp-assignment.ts). The
+ *    steps of a transaction carry their own timestamps and normally skip this stage.
  * 3. The leader looks up the request id (deduplication.ts), and answers a repeated request with the first result.
  * 4. The leader evaluates the request into plain row changes (write-evaluator.ts, or the files in txn/). It adds them to a draft
- * entry,
- *    which many requests share.
+ *    entry, which many requests share.
  * 5. The leader proposes the entry to Raft and tracks it (proposals.ts), so that later requests are evaluated on top of it.
  * 6. `onApplied` responds when the entry has been applied on this store, or has been overwritten by another leader.
  *
- * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher versions.
- * Stale reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
+ * An entry can also close a version (its field `closed`), which promises all replicas that later entries have higher versions. Stale
+ * reads on followers and changefeeds rely on this promise, which is known elsewhere as a closed timestamp.
  */
 import { assert, AssertionError } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
