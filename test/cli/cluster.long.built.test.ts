@@ -74,7 +74,7 @@ describe('nokv cluster', () => {
     expect(nokv('regions', '--cluster', first.address)).toMatch(/leader/);
     expect(nokv(...to, '3')).toContain('store 3 leads already');
     const { status, stderr } = statusOf(...to, '9');
-    expect([status, stderr]).toEqual([2, expect.stringContaining('store 9 is no member')]);
+    expect([status, stderr]).toEqual([2, expect.stringContaining('store 9 has no voter')]);
   });
 
   it('takes a node that lost its disk for what it is', () => {

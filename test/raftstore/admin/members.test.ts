@@ -358,7 +358,9 @@ describe('members of a region', () => {
     expect(await messageOf({ isAdded: true, storeId: one, peerId: 5 })).toMatch(
       /is already a member/,
     );
-    expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(/leads/);
+    expect(await messageOf({ isAdded: false, storeId: leader, peerId: 0 })).toMatch(
+      /is the leader/,
+    );
     group.kill(one);
     await group.pass(3000);
     expect(await messageOf({ isAdded: false, storeId: other, peerId: 0 })).toMatch(/too few/);
