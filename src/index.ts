@@ -19,10 +19,10 @@ import { createNodeEnv } from './env/node-env.js';
 import type { MetricsServer, MetricsServerOptions } from './metrics/metrics-server.js';
 
 /**
- * Opens the database in `workdir`, creating it when it is not there. With `keyEncoding` and `valueEncoding` its keys and values are
- * what these make of them, else bytes: docs/guides/encodings.md
- * @throws LockedError when another process holds it, CorruptionError, FormatError, ModeError, IoError,
- * NokvError with code NOKV_INVALID for a bad option; docs/reference/errors.md
+ * Opens the database in `workdir`, and creates it if it does not exist. Keys and values are bytes unless `keyEncoding` or
+ * `valueEncoding` is given. See docs/guides/encodings.md.
+ * @throws LockedError if another process has the database open; CorruptionError, FormatError, ModeError, IoError; NokvError with
+ * code NOKV_INVALID for a bad option. See docs/reference/errors.md.
  */
 export function open<KE extends Asked = undefined, VE extends Asked = undefined>(
   workdir: string,
@@ -38,9 +38,9 @@ export function open(workdir: string, options: OpenOptions = {}): Promise<unknow
 }
 
 /**
- * In another thread of the process that has a database open: reads it beside that one, from the same memory and files.
- * `handle` is that of `db.handle`. Close the reader before the thread ends. docs/reference/api.md
- * @throws ClosedError, BusyError, TimeoutError when the thread of the database does not answer
+ * Attaches a worker thread to a database that another thread of this process has open. The reader shares that database's memory
+ * and files. Pass `db.handle` as `handle`, and close the reader before the thread exits. See docs/reference/api.md.
+ * @throws ClosedError, BusyError; TimeoutError if the thread that owns the database does not respond
  */
 export function attach<KE extends Asked = undefined, VE extends Asked = undefined>(
   handle: DbHandle,
@@ -56,8 +56,8 @@ export function attach(handle: DbHandle, options: AttachOptions = {}): unknown {
 }
 
 /**
- * Builds tables outside of any database, for `Db.ingest`: rows in the order of their keys, files in `directory`, which is
- * created when it is not there. Nothing is written before the first row. docs/guides/external-tables.md
+ * Creates a writer that builds SST files in `directory` for `Db.ingest`, without a database. Rows must be added in key order.
+ * Nothing is written before the first row, and the directory is created if needed. See docs/guides/external-tables.md.
  * @throws NokvError NOKV_INVALID for a bad option
  */
 export function openTableWriter(directory: string, options: TableWriterOptions = {}): TableWriter {
@@ -65,10 +65,10 @@ export function openTableWriter(directory: string, options: TableWriterOptions =
 }
 
 /**
- * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile, /debug/pprof/heap. It listens on
- * 127.0.0.1 by default. Only profiles can require a password (docs/reference/stats.md). Node's HTTP code is loaded
- * here, not with the library.
- * @throws IoError when the address cannot be taken
+ * Serves the stats of a database over HTTP: /debug/vars, /metrics, /debug/pprof/profile and /debug/pprof/heap. The server listens
+ * on 127.0.0.1 by default. Only the profiles can require a password (docs/reference/stats.md). Node's HTTP module is loaded by
+ * this call, not when the library is imported.
+ * @throws IoError if the address cannot be bound
  */
 export async function startMetricsServer(
   db: Pick<Db, 'stats'>,
@@ -79,11 +79,11 @@ export async function startMetricsServer(
 }
 
 export { listBackups, pruneBackups, restoreBackup, verifyBackups } from './api/backups.js';
-/** Options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. The parser is loaded by this call only. */
+/** Loads options from a TOML file: `open(dir, await loadOptions('nokv.toml'))`. Only this call loads the TOML parser. */
 export { loadOptions } from './api/open-workdir.js';
-/** `open` with an environment of the caller's making: another log, file system, clock or executor. */
+/** Like `open`, but with a custom environment: the caller supplies the log, file system, clock and executor. */
 export { openDb as openWithEnv } from './api/open.js';
-/** The environment that `open` uses, with another log for instance. docs/internals/env.md */
+/** Creates the environment that `open` uses, for example to replace its log. See docs/internals/env.md. */
 export { createNodeEnv } from './env/node-env.js';
 export type { NodeEnvOptions } from './env/node-env.js';
 export type {

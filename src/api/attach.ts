@@ -1,4 +1,4 @@
-/** Readers in other threads as programs see them: with encodings and collections. Without encodings every call is the engine's. */
+/** The public type of readers in worker threads. It adds encodings and collections to the engine's reader. */
 import type { Env } from '../base/env.js';
 import {
   BYTE_ROWS,
@@ -21,7 +21,7 @@ import type { Snapshot } from '../engine/read/snapshot.js';
 import { ReadingView } from './row-view.js';
 import type { Scan, ScanOptions } from './types.js';
 
-/** The reads of a database or of a collection, in another thread. Each is as the database has it. */
+/** The read methods of a database or collection in a worker thread. They behave like the same methods of `Db`. */
 export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
   get(key: Given<K>, options?: ReadOptions): V | undefined;
   getMany(keys: readonly Given<K>[], options?: ReadOptions): (V | undefined)[];
@@ -35,7 +35,7 @@ export interface ReaderRows<K = Uint8Array, V = Uint8Array> {
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): ReaderRows<CK, CV>;
 }
 
-/** What `attach` gives. */
+/** The reader that `attach` returns. */
 export interface Reader<K = Uint8Array, V = Uint8Array>
   extends ReaderRows<K, V>, Omit<EngineReader, keyof ReaderRows> {}
 
@@ -64,7 +64,7 @@ class TypedReader extends ReaderView {
   }
 }
 
-/** Gives a `Reader` with the types of the encodings. @throws as `attach` */
+/** Implements `attach`, whose overloads give the result its `Reader` type. */
 export function attachReader(
   env: Env,
   handle: DbHandle,

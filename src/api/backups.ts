@@ -1,4 +1,4 @@
-/** Backups on the disks of this machine: for programs, and for "nokv backup". Making one of an open database is Db.backup. */
+/** Backup functions on the local file system, for programs and for "nokv backup". Use `Db.backup` to back up an open database. */
 import type { Env } from '../base/env.js';
 import { hasCode } from '../base/errors.js';
 import {
@@ -22,8 +22,8 @@ import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
 
 /**
- * Adds a backup of a workdir, which another process may have open and write to.
- * @throws as Db.backup; NokvError NOKV_NOT_FOUND when there is no database
+ * Adds a backup of `workdir` to `directory`. Another process may be writing to the workdir.
+ * @throws the errors of `Db.backup`; NokvError NOKV_NOT_FOUND if there is no database
  */
 export async function backupWorkdir(
   workdir: string,
@@ -35,7 +35,7 @@ export async function backupWorkdir(
     try {
       return await backupOnce(env, workdir, directory, options);
     } catch (error) {
-      // A writer that flushes faster than its files can be opened; each of them tried many times already.
+      // NOKV_CHANGED means that the writer replaced its files faster than they could be opened, despite many retries.
       if (!hasCode(error, 'NOKV_CHANGED') || attempt === ATTEMPTS_MAX) throw error;
     }
     await env.clock.sleep(PAUSE_MS * attempt);
@@ -60,8 +60,9 @@ async function backupOnce(
 }
 
 /**
- * Makes a backup an ordinary workdir: `target`, which must be empty or absent. Every byte is checked. Returns which backup it was.
- * @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; CorruptionError naming the damaged file, FormatError, IoError: then nothing is left
+ * Restores a backup into `target`, which must be empty or not exist, and verifies every byte. The result is an ordinary workdir.
+ * Returns the description of the restored backup. A failed restore leaves no files behind.
+ * @throws NokvError NOKV_NOT_FOUND or NOKV_INVALID; CorruptionError naming the corrupt file; FormatError, IoError
  */
 export function restoreBackup(
   directory: string,
@@ -71,12 +72,12 @@ export function restoreBackup(
   return restoreWith(createNodeEnv(), directory, target, options);
 }
 
-/** The backups of a directory, oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError */
+/** Lists the backups in a directory, oldest first. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; FormatError */
 export function listBackups(directory: string): BackupEntry[] {
   return listWith(createNodeEnv(), directory);
 }
 
-/** Reads every file of the backups, and says which are damaged. @throws as listBackups, IoError */
+/** Reads every file of the backups and reports the corrupt ones. @throws the errors of `listBackups`; IoError */
 export function verifyBackups(
   directory: string,
   options: VerifyOptions = {},
@@ -85,8 +86,9 @@ export function verifyBackups(
 }
 
 /**
- * Removes all backups but the newest `keep` of each database, and the files that only they needed. A database at another path, or a
- * new one at the same path, counts separately. @throws as listBackups, LockedError, IoError
+ * Removes all backups except the newest `keep` of each database, and the files that only the removed backups needed. A database
+ * at another path, or a new one at the same path, counts separately.
+ * @throws the errors of `listBackups`; LockedError, IoError
  */
 export function pruneBackups(
   directory: string,

@@ -1,4 +1,4 @@
-/** Deletes a range of keys, as one range delete: what it costs does not depend on the number of rows. */
+/** Implements `clear`. It writes one range tombstone, so its cost does not depend on the number of rows. */
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { KIND_RANGE_DELETE, NO_EXPIRY } from '../engine/entry.js';
@@ -16,7 +16,7 @@ export type ClearOptions = Omit<DeleteRangeOptions, 'columnFamily'>;
 
 const NAMES: ReadonlySet<string> = new Set(['durability', 'version']);
 
-/** `format`: of the keys. Rejects with what is wrong with the arguments; nothing was deleted then. */
+/** `format` encodes the bounds of the range. If an argument is invalid, the promise rejects and nothing is deleted. */
 export async function clear(
   db: EngineDb,
   format: RowFormat,

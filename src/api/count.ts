@@ -1,4 +1,4 @@
-/** Counts the rows of a range as of one moment, in steps: other work runs in between. Reads no values. */
+/** Implements `count`. It walks the keys of a snapshot without reading values, and yields to the event loop regularly. */
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
 import { AT_END, AT_KEY } from '../engine/read/key-walk.js';
@@ -6,16 +6,19 @@ import { checkNames, NAMES } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 
 export interface CountOptions {
-  /** Rejects with its reason, soon after it was aborted. */
+  /** Aborts the count. The promise then rejects soon with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
 const OPTION_NAMES: ReadonlySet<string> = new Set(['signal']);
-/** Keys between two turns of the event loop, and those among them that are gone, which a step may pass at a time. */
+/** The count yields after TURN_KEYS keys. One step skips at most GONE_KEYS deleted or expired keys. */
 const TURN_KEYS = 1024;
 const GONE_KEYS = 64;
 
-/** `format`: of the keys. Rejects with TypeError, RangeError, CorruptionError, IoError, ClosedError, the reason of the signal. */
+/**
+ * `format` encodes the bounds of the range.
+ * @throws (rejects) TypeError, RangeError, CorruptionError, IoError, ClosedError, or the abort reason of the signal
+ */
 export async function count(
   db: EngineDb,
   format: RowFormat,

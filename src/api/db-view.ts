@@ -1,6 +1,6 @@
 /**
- * Rows of a database with encodings: all of them, or those of a collection. What it does is done by the calls of bytes, in one
- * database: batches and transactions over several views are atomic.
+ * A view of a database or of one collection that encodes and decodes keys and values. All views delegate to the same byte-level
+ * database, so batches and transactions that span several views are atomic.
  */
 import { assert } from '../base/assert.js';
 import {
@@ -68,7 +68,7 @@ export class DbView extends RowView<EngineDb> implements Place {
     return count(this.rows, this.format, range, options);
   }
 
-  /** Operations say with `in` where they belong; else it is here, with the encodings of the options. */
+  /** An operation with `in` applies to that collection. Any other applies to this view, with the encodings in `options`. */
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
       const stored = storedOperations(operations, this.formatOf(options), (place) => {
@@ -100,7 +100,7 @@ export class DbView extends RowView<EngineDb> implements Place {
   }
 
   #viewOf(transaction: Transaction): TransactionView {
-    assert(transaction instanceof ByteTransaction, 'db-view: encoded-db.ts says what begins');
+    assert(transaction instanceof ByteTransaction, 'db-view: EncodedDb begins ByteTransactions');
     return new TransactionView(transaction, this.format);
   }
 
@@ -116,7 +116,7 @@ export class DbView extends RowView<EngineDb> implements Place {
     return this.rows.view(this.#bodyOf(fn), options);
   }
 
-  /** What is no function is for the engine to refuse. */
+  /** Wraps `fn` so that it receives a view. If `fn` is not a function, it is passed on for the engine to reject. */
   #bodyOf(fn: Body): (transaction: Transaction) => unknown {
     if (typeof fn !== 'function') return fn;
     return (transaction) => fn(this.#viewOf(transaction));
@@ -127,7 +127,7 @@ export class DbView extends RowView<EngineDb> implements Place {
     return new CollectionView(this.rows, collectionFormat(this.format, name, options), name);
   }
 
-  /** Names of the collections in it that have rows. It looks at one or two rows of each. */
+  /** Returns the names of the non-empty collections directly inside this view. Reads one or two rows of each. */
   collections(): string[] {
     const base = innerPrefix(this.format.prefix);
     const names: string[] = [];
@@ -155,7 +155,7 @@ export class CollectionView extends DbView {
   }
 }
 
-/** What a call throws comes as a rejection. */
+/** Runs `call` and turns a synchronous exception into a rejection. */
 function promised(call: () => unknown): Promise<void> {
   try {
     return call() as Promise<void>;

@@ -1,7 +1,7 @@
 /**
- * The database of bytes: the engine's calls (src/engine/db.ts), encodings and collections (encoded-db.ts), and those that stand
- * on them. Each of these is a call to a file of its own. Programs see it as the interface of open.ts; a database opened with
- * encodings (typed-db.ts) has the same calls.
+ * The database class for byte keys and values. It extends the engine (src/engine/db.ts) and its encodings and collections
+ * (encoded-db.ts) with backups. Programs see it through the `Db` interface in open.ts. A database opened with encodings
+ * (typed-db.ts) has the same methods.
  */
 import {
   type BackupOptions,
@@ -12,9 +12,9 @@ import { EncodedDb } from './encoded-db.js';
 
 export class Db extends EncodedDb {
   /**
-   * Adds a backup of this moment to the directory of backups `directory`, which is made when it is not there; writes
-   * go on. docs/reference/api.md
-   * @throws NokvError NOKV_INVALID, NOKV_MODE; LockedError, CorruptionError, IoError; earlier backups stay whole
+   * Adds a backup of the current state to `directory`, which is created if needed. Writes continue during the backup, and a
+   * failure does not affect earlier backups. See docs/reference/api.md.
+   * @throws NokvError NOKV_INVALID or NOKV_MODE; LockedError, CorruptionError, IoError
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
     return createBackup(this.parts, () => this.refresh(), directory, options);

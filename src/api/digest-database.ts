@@ -1,6 +1,6 @@
 /**
- * One digest of all live rows of a database: what a migration must not change. Versions, times of expiry and families are part of it; where
- * and how the rows are stored is not. Rows of the system are left out.
+ * Computes a digest of all live rows of a database, which a migration must preserve. The digest covers versions, expiry times and
+ * column families, but not the physical layout. Rows of the system family are excluded.
  */
 import type { Db } from '../engine/db.js';
 import { digestEmptyKey } from '../engine/digest/empty-key.js';
@@ -8,8 +8,8 @@ import { sumOf } from '../engine/digest/row-digest.js';
 import { FAMILIES, type FamilyTotals, NOTHING } from '../engine/digest/family-totals.js';
 
 /**
- * Of the rows that live at `atMs`, wall milliseconds. Requires that the database stands still: it is open read-only.
- * `onProgress` is awaited every few rows, with the bytes so far; what it throws ends the pass.
+ * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it read-only.
+ * `onProgress` is awaited every few rows with the bytes read so far, and can abort the pass by throwing.
  * @throws CorruptionError, IoError
  */
 export async function digestDatabase(

@@ -1,6 +1,6 @@
 /**
- * The engine's database, whose calls of rows also take encodings, and which has collections. Without encodings every call is the
- * engine's. Its types are those of bytes; what programs see is the interface of open.ts.
+ * Extends the engine's database with collections and per-call encodings. A call without encodings goes straight to the engine.
+ * The signatures here use bytes; programs see the generic `Db` interface in open.ts.
  */
 import type { Watch, WatchOptions } from '../base/change.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
@@ -114,7 +114,7 @@ export class EncodedDb extends EngineDb {
   }
 }
 
-/** Has the operation a place or an encoding of its own? What is no object is for the engine to refuse. */
+/** True if the operation names its own collection or encoding. A non-object is left for the engine to reject. */
 function isPlaced(operation: unknown): boolean {
   if (typeof operation !== 'object' || operation === null) return false;
   return 'in' in operation || isEncoded(operation);

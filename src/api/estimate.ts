@@ -1,4 +1,4 @@
-/** About how many rows there are, at once. */
+/** Implements `estimate`, which approximates the size of a range without reading rows. */
 import { ClosedError } from '../base/errors.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { Db as EngineDb } from '../engine/db.js';
@@ -6,7 +6,7 @@ import { estimateRange, type RangeEstimate } from '../engine/read/range-estimate
 import { familyOf, NAMES, rangeOf } from '../engine/requests.js';
 import { storedRange } from '../encoding/call-options.js';
 
-/** `format`: of the keys. @throws TypeError, RangeError, ClosedError */
+/** `format` encodes the bounds of the range. @throws TypeError, RangeError, ClosedError */
 export function estimate(db: EngineDb, format: RowFormat, given: object = {}): RangeEstimate {
   const state = db.parts.state();
   if (state === undefined) throw new ClosedError('estimate');

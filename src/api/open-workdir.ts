@@ -1,4 +1,4 @@
-/** How commands that write open a workdir: options of a file, if one is named, under what the command itself asks for. */
+/** Opens a workdir for commands that write. A command's own options override those of an options file. */
 import type { Fs } from '../base/env.js';
 import { hasCode, NokvError } from '../base/errors.js';
 import { type Db, openDb } from '../engine/db.js';
@@ -8,22 +8,25 @@ import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 
-/** Options of a TOML file. @throws NokvError NOKV_INVALID naming file, line and key; NOKV_NOT_FOUND; IoError */
+/** Loads options from a TOML file. @throws NokvError NOKV_INVALID naming file, line and key; NOKV_NOT_FOUND; IoError */
 export async function loadOptions(path: string): Promise<OpenOptions> {
   const { fs } = createNodeEnv();
-  // The parser takes a while to load.
+  // The parser is imported lazily because it is slow to load.
   const file = settledPath(fs, path);
   const { readOptions } = await import('./options-file.js');
   return readOptions(fs, file);
 }
 
-/** What the command itself says of an opening. */
+/** The options that the command itself sets. */
 export interface OwnOptions extends OpenOptions {
-  /** Begin a database also in a directory that holds other files. Default false. */
+  /** Allows creating a database in a directory that holds other files. Default false. */
   readonly amongFiles?: boolean;
 }
 
-/** `optionsFile` is undefined without one; `own` options win. @throws what `open`, loadOptions and mustHaveRoom throw */
+/**
+ * Opens with the options of `optionsFile`, if any, overridden by `own`.
+ * @throws the errors of `open`, `loadOptions` and `mustHaveRoom`
+ */
 export async function openWorkdir(
   workdir: string,
   optionsFile: string | undefined,
@@ -55,7 +58,7 @@ export function mustHaveRoom(fs: Fs, workdir: string): void {
   });
 }
 
-/** The engine's hint names an option of the library. */
+/** Replaces the engine's error, whose hint names a library option, with one for the command line. */
 function notFound(workdir: string, cause: unknown): NokvError {
   return new NokvError('NOKV_NOT_FOUND', 'Cannot open: there is no database', {
     details: { workdir },

@@ -1,4 +1,4 @@
-/** Opening a database, and its type: bytes as long as nobody asks for encodings. */
+/** Opens a database and defines the public `Db` type. Keys and values are bytes unless the caller chooses encodings. */
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { EncodingOptions } from '../encoding/row-format.js';
@@ -13,10 +13,10 @@ import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js'
 import { TypedDb } from './typed-db.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
 
-/** An open database with keys `K` and values `V`. `Db` alone is one of bytes. */
+/** An open database with keys of type `K` and values of type `V`. Both default to bytes. */
 export interface Db<K = Uint8Array, V = Uint8Array>
   extends RowCalls<K, V>, Omit<ByteDb, keyof RowCalls<unknown, unknown> | 'exportTables'> {
-  /** Writes the rows of a range to tables, for `ingest`. docs/guides/external-tables.md */
+  /** Writes a consistent snapshot of a range to SST files, for `ingest`. See docs/guides/external-tables.md. */
   exportTables(
     range: KeyRange<K>,
     directory: string,

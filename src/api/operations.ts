@@ -1,4 +1,4 @@
-/** The types of the operations of a batch, which may be of several collections. */
+/** The types of batch operations. One batch may write to several collections. */
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { DeleteOptions, DeleteRangeOptions, Place, PutOptions } from './types.js';
 
@@ -21,20 +21,20 @@ type AnyOperation = Operation<unknown, unknown>;
 type Unchecked = any;
 type UncheckedOperation = Operation<Unchecked, Unchecked>;
 
-/** Of the rows whose batch it is. */
+/** An operation on the database or collection whose `batch` is called. */
 export type OwnOperation<K, V> = Operation<K, V> & {
   readonly in?: undefined;
   readonly keyEncoding?: undefined;
   readonly valueEncoding?: undefined;
 };
 
-/** With encodings of its own: nobody checks the types of key and value. */
+/** An operation with its own encodings. The compiler does not check the types of its key and value. */
 type EncodedOperation = UncheckedOperation & { readonly in?: Place<unknown, unknown> } & (
     | { readonly keyEncoding: Encoding; readonly valueEncoding?: Encoding }
     | { readonly keyEncoding?: Encoding; readonly valueEncoding: Encoding }
   );
 
-/** One operation of a batch for rows of `K` and `V`. `P` is what it says with `in`: key and value have the types of that. */
+/** A batch operation for keys `K` and values `V`. If it names a collection `P` with `in`, it has that collection's types. */
 export type OperationIn<P, K, V> =
   | OwnOperation<K, V>
   | EncodedOperation
@@ -42,7 +42,7 @@ export type OperationIn<P, K, V> =
         ? Operation<PK, PV>
         : never));
 
-/** One operation of a batch that is put together somewhere else. With `in` nobody checks the types of key and value. */
+/** A batch operation that is built outside the call. With `in`, the compiler does not check the types of its key and value. */
 export type BatchInput<K = Uint8Array, V = Uint8Array> =
   | OwnOperation<K, V>
   | EncodedOperation

@@ -1,10 +1,10 @@
 /**
- * Options of `open()` from a TOML file. Names may be written in any case and with any separators
- * (`cacheBytes`, `cache_bytes`, `Cache-Bytes`, a table `[cache]` with `bytes`), sizes as "64MiB" too.
+ * Reads the options of `open()` from a TOML file. Names may use any case and any separators (`cacheBytes`, `cache_bytes`,
+ * `Cache-Bytes`, or `bytes` in a table `[cache]`), and sizes may be written as "64MiB".
  *
- * TOML comes from a package, which is loaded with this file only: neither `open()` nor a command without
- * --options pays for it. The package does not say where in the file a value stands, so that an error looks it
- * up: by the shortest beginning of the file that parses and has the key.
+ * Only this file imports the TOML parser, so `open()` and commands without --options do not pay for loading it. The parser does
+ * not report the positions of values. To find the line for an error, this file looks for the shortest prefix of the text that
+ * parses and contains the key.
  */
 import { parse, TomlDate, TomlError, type TomlTable } from 'smol-toml';
 import { parseBytes } from '../base/byte-size.js';
@@ -16,7 +16,7 @@ import { decodeText } from '../base/text.js';
 import { OPTION_RULES, type OpenOptions, resolveOptions, RULE_FIELDS } from '../engine/options.js';
 import { readInputFile } from '../env/input-file.js';
 
-/** Larger files are no options. */
+/** A larger file cannot be an options file, and is rejected. */
 const FILE_BYTES_MAX = MIB;
 
 /** A setting as the file spells it. */
@@ -25,11 +25,11 @@ interface Setting {
   readonly value: unknown;
 }
 
-/** Settings by plain name: lower case, without separators. */
+/** Settings by normalized name (see `plainName`): lower case, without separators. */
 type Settings = ReadonlyMap<string, Setting>;
 
 /**
- * Reads and checks a file of options; what it does not say is left out.
+ * Reads and validates an options file. The result has only the options that the file sets.
  * @throws NokvError NOKV_INVALID naming file, line and key; NOKV_NOT_FOUND; IoError
  */
 export function readOptions(fs: Fs, path: string): OpenOptions {
@@ -45,7 +45,7 @@ export function readOptions(fs: Fs, path: string): OpenOptions {
   return parseOptions(decodeText(readInputFile(fs, path, FILE_BYTES_MAX), path), path);
 }
 
-/** The same from text; `file` is for errors. */
+/** Parses and validates the text of an options file. `file` is used only in error messages. */
 export function parseOptions(text: string, file: string): OpenOptions {
   return new OptionsText(text, file).options();
 }
@@ -77,7 +77,7 @@ class OptionsText {
     return options;
   }
 
-  /** `isThere` finds the place of a name that comes twice. */
+  /** Flattens a table into settings and rejects duplicate names. `isThere` locates the duplicate for the error message. */
   #settings(table: TomlTable, isThere = repeats): Settings {
     return settingsOf(table, '', (setting, other) => {
       const what = `"${setting.spelling}" is "${other.spelling}" again`;
@@ -85,7 +85,7 @@ class OptionsText {
     });
   }
 
-  /** The value as `open()` takes it; a wrong one is left to resolveOptions. */
+  /** Converts a value to the form that `open()` takes. An invalid value is passed through for resolveOptions to reject. */
   #valueOf(name: keyof OpenOptions, value: unknown): unknown {
     const rule = OPTION_RULES[name];
     if ((rule.kind === 'policies' || rule.kind === 'prefixes') && Array.isArray(value)) {
@@ -98,7 +98,7 @@ class OptionsText {
     return isSize && typeof value === 'string' ? sizeOf(value) : value;
   }
 
-  /** One rule of an option that is a list of tables. */
+  /** Converts one rule of an option that is an array of tables. */
   #rule(
     option: string,
     fields: readonly string[],
@@ -138,7 +138,7 @@ class OptionsText {
     });
   }
 
-  /** An error of resolveOptions, with the place of what it names. */
+  /** Adds the file and line of the offending option to an error from resolveOptions. */
   #located(error: NokvError, settings: Settings): NokvError {
     const { option, value, expected } = error.details;
     const [, name = '', index, field] =
@@ -162,7 +162,7 @@ class OptionsText {
     return invalid(this.#file, line, what, error.details, `Got ${String(value)}`);
   }
 
-  /** The line, from 1, of the first statement after which the file has something. */
+  /** Returns the 1-based line of the first statement that makes `isThere` true for the file up to that statement. */
   #lineWhere(isThere: (table: TomlTable) => boolean): number | undefined {
     const lines = this.#text.split('\n');
     let after = 0;
@@ -171,7 +171,7 @@ class OptionsText {
       try {
         table = parse(lines.slice(0, count).join('\n'));
       } catch {
-        continue; // the line goes on in the next one
+        continue; // The statement continues on the next line.
       }
       if (isThere(table)) return after + 1;
       after = count;
@@ -191,7 +191,7 @@ function parseToml(text: string, file: string): TomlTable {
   }
 }
 
-/** Tables inside tables only add to the name: `[cache]` with `bytes` is `cache.bytes`. The first of a name counts. */
+/** Flattens nested tables: `bytes` in `[cache]` becomes `cache.bytes`. If a name occurs twice, the first one wins. */
 function settingsOf(
   table: TomlTable,
   prefix: string,
@@ -228,7 +228,7 @@ function isTable(value: unknown): value is TomlTable {
   return typeof value === 'object' && value?.constructor !== Array && !(value instanceof TomlDate);
 }
 
-/** `list`: plain name of an option that is a list of rules; without `plain`: is there such a rule at all? */
+/** True if rule `index` of the option `list` has the field `plain`, or, without `plain`, exists. Both names are normalized. */
 function hasRuleField(
   table: TomlTable,
   list: string,
@@ -241,7 +241,7 @@ function hasRuleField(
   return isTable(rule) && Object.keys(rule).some((key) => plainName(key) === plain);
 }
 
-/** Bytes, or the text itself when it is no size. */
+/** Parses a size into bytes. Returns the text unchanged if it is not a size. */
 function sizeOf(text: string): number | string {
   try {
     return parseBytes(text);

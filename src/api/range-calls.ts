@@ -1,4 +1,4 @@
-/** The calls over ranges of keys: of a database, and of a collection. */
+/** The range methods that databases and collections share. */
 import type { Change, Watch, WatchOptions } from '../base/change.js';
 import type { CountOptions } from './count.js';
 import type { ClearOptions } from './clear.js';
@@ -6,24 +6,27 @@ import type { As, Asked, CallEncodings, Range } from '../encoding/types.js';
 import type { ScanOptions } from './types.js';
 import type { RangeEstimate } from '../engine/read/range-estimate.js';
 
-/** A range of a column family. Bounds that are given all count; without any, it has all keys. */
+/** A key range in a column family. All given bounds apply together. Without bounds, the range covers all keys. */
 export type KeyRange<K = Uint8Array> = Range<K> & Pick<ScanOptions, 'columnFamily'>;
-/** The same as of a moment. */
+/** A key range with an optional snapshot or version to read at. */
 export type CountRange<K = Uint8Array> = KeyRange<K> & Pick<ScanOptions, 'snapshot' | 'version'>;
 
 type WatchRange<K> = KeyRange<K> & Pick<WatchOptions, 'after' | 'signal'>;
 
 export interface RangeCalls<K, V> {
-  /** Changes of a range, as they come, or behind a token. docs/guides/watch.md @throws ClosedError, ReadOnlyError, TypeError, RangeError */
+  /**
+   * Streams the changes to a range, starting now or after the token `after`. See docs/guides/watch.md.
+   * @throws ClosedError, ReadOnlyError, TypeError, RangeError
+   */
   watch<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WatchRange<As<K, KE>> & CallEncodings<KE, VE>,
   ): Watch<Change<As<K, KE>, As<V, VE>>>;
   watch(options?: WatchRange<K>): Watch<Change<K, V>>;
 
   /**
-   * Deletes every key of a range at one moment, as one range delete: whatever their number. Without a range, all keys.
-   * docs/reference/api.md
-   * @throws TypeError, RangeError (rejects) for a range that is none, or that no key can be in: nothing was deleted
+   * Deletes all keys of a range atomically with one range tombstone, however many there are. Without a range, deletes all keys.
+   * See docs/reference/api.md.
+   * @throws (rejects) TypeError or RangeError if the range is invalid or cannot contain any key. Nothing is deleted then.
    */
   clear<KE extends Asked = undefined>(
     range: KeyRange<As<K, KE>> & CallEncodings<KE, Asked>,
@@ -31,13 +34,16 @@ export interface RangeCalls<K, V> {
   ): Promise<void>;
   clear(range?: KeyRange<K>, options?: ClearOptions): Promise<void>;
 
-  /** About how many rows a range has, and bytes of their keys and values, at once: no row is read. docs/reference/api.md */
+  /**
+   * Estimates the number of rows in a range and the bytes of their keys and values, without reading rows. See
+   * docs/reference/api.md.
+   */
   estimate<KE extends Asked = undefined>(
     range: KeyRange<As<K, KE>> & CallEncodings<KE, Asked>,
   ): RangeEstimate;
   estimate(range?: KeyRange<K>): RangeEstimate;
 
-  /** How many rows a range has, exactly, as of one moment. Other work runs in between. */
+  /** Counts the rows of a range exactly, from a consistent snapshot. Yields to the event loop while it counts. */
   count<KE extends Asked = undefined>(
     range: CountRange<As<K, KE>> & CallEncodings<KE, Asked>,
     options?: CountOptions,

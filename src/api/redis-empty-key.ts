@@ -1,13 +1,13 @@
 /**
- * The empty key of Redis database 0 in an export. No scan shows it: it lies among the notes of a store (docs/internals/redis-storage.md).
- * It is not the plain empty key, and a database may have both.
+ * Adds the empty key of Redis database 0 to an export. Scans do not return that key, because it is stored in a hidden column
+ * family (docs/internals/redis-storage.md). It is distinct from the plain empty key, and a database may have both.
  */
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';
 import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
 import { NOTES_FAMILY } from '../engine/requests.js';
 import type { RowRange, RowStore, StoredRow } from './row-store.js';
 
-/** Does an ascending scan of this range begin at the empty key of the default family? */
+/** True if an ascending scan of this range starts at the empty key of the default column family. */
 export function coversEmptyKey(range: RowRange): boolean {
   const { columnFamily = 'default', limit } = range;
   const keys = keyRangeOf(range);
@@ -19,7 +19,7 @@ export function asRedisRow<R extends StoredRow>(row: R): R & { readonly isRedis:
   return { ...row, key: new Uint8Array(0), isRedis: true };
 }
 
-/** The rows of a range in ascending order, after the empty key of Redis. */
+/** Yields the rows of a range in ascending order, preceded by the empty Redis key if the range covers it. */
 export async function* exportedPages(
   store: RowStore,
   range: RowRange,
@@ -35,10 +35,10 @@ export async function* exportedPages(
 
 async function readRedisRow(store: RowStore): Promise<StoredRow | undefined> {
   if (store.notes === undefined) return undefined;
-  // The workdir of a node has it where the cluster has.
+  // The workdir of a cluster node keeps the key in NOTES_FAMILY, as the cluster does.
   for (const columnFamily of new Set([store.notes.columnFamily, NOTES_FAMILY])) {
     if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) continue;
-    // It may be the head of a collection, which must match the rows that the scan finds.
+    // The row may be the header of a Redis collection, so it must come from the same snapshot as the rows of the scan.
     store.holdMoment?.();
     return store.get(REDIS_EMPTY_KEY, { columnFamily });
   }

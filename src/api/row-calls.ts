@@ -1,6 +1,6 @@
 /**
- * The calls of whatever has rows: a database, a collection, a transaction. Each has two forms. The first one is for a call that
- * names encodings, and has their types; the second one has those of the database or collection.
+ * The public row methods of databases, collections and transactions. Most have two overloads. The first is for a call that passes
+ * its own encodings, and takes its types from them. The second uses the types of the database or collection.
  */
 import type { Encoding, Given } from '../encoding/encoding.js';
 import type { As, Asked, CallEncodings, TypedEncodings } from '../encoding/types.js';
@@ -29,47 +29,52 @@ import type {
   TxnPutOptions,
 } from './types.js';
 
-/** Options of reads `R`; `Past` are those of scans that a transaction has not. */
+/** The read methods. `R` is the type of the read options, and `Past` names the scan options that a transaction does not accept. */
 interface Reads<K, V, R, Past extends string = never> {
-  /** The newest value of a key, or undefined. @throws CorruptionError, ClosedError, NokvError NOKV_ENCODING, TypeError, RangeError */
+  /**
+   * Returns the newest value of a key, or undefined if the key does not exist.
+   * @throws CorruptionError, ClosedError, NokvError NOKV_ENCODING, TypeError, RangeError
+   */
   get<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: R & CallEncodings<KE, VE>,
   ): As<V, VE> | undefined;
   get(key: Given<K>, options?: R): V | undefined;
 
-  /** The values of several keys as of one moment, in their order. */
+  /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
   getMany<KE extends Asked = undefined, VE extends Asked = undefined>(
     keys: readonly Given<As<K, KE>>[],
     options: R & CallEncodings<KE, VE>,
   ): (As<V, VE> | undefined)[];
   getMany(keys: readonly Given<K>[], options?: R): (V | undefined)[];
 
-  /** Is there a value? Reads no value-log file. */
+  /** Returns true if the key exists. Does not read the value log. */
   has<KE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: R & CallEncodings<KE, Asked>,
   ): boolean;
   has(key: Given<K>, options?: R): boolean;
 
-  /** Rows of a range as of one moment; see ScanOptions. Close it when it is not read to its end. */
+  /** Returns the rows of a range from a consistent snapshot; see ScanOptions. Close the scan if you do not read it to the end. */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: Omit<ScanOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
   ): Scan<As<K, KE>, As<V, VE>>;
   scan(options?: Omit<ScanOptions<K>, Past>): Scan<K, V>;
 
-  /** An iterator that can seek, over the same ranges as a scan (limit, reverse and keysOnly are the caller's). */
+  /** Returns a seekable, bidirectional iterator. It takes the options of `scan`, except `limit`, `reverse` and `keysOnly`. */
   iterator<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: Omit<IteratorOptions<As<K, KE>>, Past> & CallEncodings<KE, VE>,
   ): DbIterator<As<K, KE>, As<V, VE>>;
   iterator(options?: Omit<IteratorOptions<K>, Past>): DbIterator<K, V>;
 }
 
-/** Of a database and of a collection. */
+/** The methods that databases and collections share. */
 export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, V>, Place<K, V> {
   /**
-   * Sets a key. Key and value are copied before it returns. Resolves when the write is visible and as durable as asked;
-   * rejects with IoError, ReadOnlyError, BusyError, and ConflictError when ifAbsent or ifValue does not hold: nothing was written.
+   * Sets the value of a key. The key and value are copied before the call returns. The promise resolves once the write is visible
+   * and has the requested durability.
+   * @throws (rejects) IoError, ReadOnlyError, BusyError; ConflictError if `ifAbsent` or `ifValue` does not hold, in which case
+   * nothing was written
    */
   put<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -78,7 +83,7 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   ): Promise<void>;
   put(key: Given<K>, value: Given<V>, options?: PutOptions<V>): Promise<void>;
 
-  /** Deletes a key; fine when it is not there. */
+  /** Deletes a key. Deleting a key that does not exist is not an error. */
   del<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: DeleteOptions<As<V, VE>> & CallEncodings<KE, VE>,
@@ -94,8 +99,8 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   deleteRange(start: Given<K>, end: Given<K>, options?: DeleteRangeOptions): Promise<void>;
 
   /**
-   * Writes all operations or none; later ones win on the same key. An operation with `in` belongs to that collection. Their bytes
-   * must stay unchanged until it settles.
+   * Applies all operations atomically. If several write the same key, the last one wins. An operation with `in` applies to that
+   * collection. The caller must not modify the keys and values until the promise settles.
    */
   batch<const P extends readonly unknown[]>(
     operations: readonly [...{ [I in keyof P]: OperationIn<P[I], K, V> }],
@@ -108,8 +113,9 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   batch(operations: readonly DeclaredOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /**
-   * All stored versions of a key, newest first, deletes too. Sure to be there: managed ones, and what open snapshots see. They are
-   * held as of the call, until it is read to its end or returned from.
+   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old
+   * versions, but it keeps managed versions and those that an open snapshot sees. The generator pins its data until it finishes
+   * or `return()` is called.
    */
   versions<KE extends Asked = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -117,40 +123,42 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   ): Generator<KeyVersion<As<V, VE>>, void, void>;
   versions(key: Given<K>, options?: VersionsOptions): Generator<KeyVersion<V>, void, void>;
 
-  /** Pins the present: reads with it repeat until it is closed. */
+  /** Takes a snapshot of the current state. Reads that use it see the same data until it is closed. */
   snapshot(): Snapshot;
 
   /**
-   * Begins a transaction; end it by commit or rollback. docs/guides/transactions.md
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. See docs/guides/transactions.md.
    * @throws ClosedError, ReadOnlyError, TypeError, RangeError, NokvError NOKV_INVALID
    */
   begin(options?: BeginOptions): Transaction<K, V>;
 
   /**
-   * Calls `fn` in a transaction and commits it. After a conflict `fn` is called again, in another one, up to `retries` times: it must have
-   * no effects of its own. What it throws rolls back and is thrown on. Resolves only when it is committed, or `fn` rolled it back.
-   * @throws TransactionDoneError (rejects) when it expired, or the database was closed, while `fn` ran; and as `commit`
+   * Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again in a new transaction, up to `retries` times, so
+   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown. The promise resolves
+   * only if the transaction committed or `fn` rolled it back.
+   * @throws (rejects) TransactionDoneError if the transaction expired or the database was closed while `fn` ran; any error of
+   * `commit`
    */
   transaction<T>(
     fn: (transaction: Transaction<K, V>) => T | Promise<T>,
     options?: TransactionOptions,
   ): Promise<T>;
 
-  /** As `transaction`, with one attempt. */
+  /** Like `transaction`, but does not retry after a conflict. */
   update<T>(
     fn: (transaction: Transaction<K, V>) => T | Promise<T>,
     options?: UpdateOptions,
   ): Promise<T>;
 
-  /** Calls `fn` in a read-only transaction, which ends with it, or with the promise that it returns. */
+  /** Runs `fn` in a read-only transaction. The transaction ends when `fn` returns, or when the promise that `fn` returns settles. */
   view<T>(
     fn: (transaction: Transaction<K, V>) => T,
     options?: Omit<BeginOptions, 'readOnly' | 'isolation'>,
   ): T;
 
   /**
-   * A part of the database with a name, whose keys touch no others. Encodings that are not given are those of what it is in.
-   * It is made of nothing: there is nothing to create or to close. docs/guides/encodings.md
+   * Returns a collection: a named key space that is separate from all other keys. It inherits the encodings that `options` does
+   * not set. A collection is only a key prefix, so it needs no creating or closing. See docs/guides/encodings.md.
    * @throws TypeError, RangeError for a bad name or encoding
    */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
@@ -159,11 +167,11 @@ export interface RowCalls<K, V> extends Reads<K, V, ReadOptions>, RangeCalls<K, 
   ): Collection<As<K, KE>, As<V, VE>>;
   collection<CK, CV>(name: string, options: TypedEncodings<CK, CV>): Collection<CK, CV>;
 
-  /** Names of the collections in it that have rows, sorted; not of those within them. */
+  /** Returns the sorted names of the non-empty collections at this level, without their nested collections. */
   collections(): string[];
 }
 
-/** A named part of a database. */
+/** A named key space within a database. */
 export interface Collection<K = Uint8Array, V = Uint8Array> extends RowCalls<K, V> {
   readonly name: string;
 }
@@ -173,15 +181,16 @@ type EngineCalls = Omit<
   keyof Reads<unknown, unknown, unknown> | 'put' | 'del' | 'deleteRange' | 'clear'
 >;
 
-/** One step of several reads and writes. docs/guides/transactions.md */
+/** A group of reads and writes that commits atomically. See docs/guides/transactions.md. */
 export interface Transaction<K = Uint8Array, V = Uint8Array>
   extends EngineCalls, Reads<K, V, TxnReadOptions, 'snapshot' | 'version' | 'reuse'> {
-  /** The same transaction on the rows of a collection, or of the database opened with encodings. */
+  /** Returns a view of this transaction on a collection, or on a database that was opened with encodings. */
   in<CK, CV>(place: Place<CK, CV>): Transaction<CK, CV>;
 
   /**
-   * Sets a key at the commit; copies key and value.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError: nothing was changed
+   * Buffers a write of a key until the commit. The key and value are copied.
+   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError. The transaction is unchanged
+   * then.
    */
   put<KE extends Encoding | undefined = undefined, VE extends Asked = undefined>(
     key: Given<As<K, KE>>,
@@ -190,14 +199,17 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
   ): void;
   put(key: Given<K>, value: Given<V>, options?: TxnPutOptions): void;
 
-  /** Deletes a key at the commit; fine when it is not there. @throws as put */
+  /** Buffers a delete of a key until the commit. The key need not exist. @throws the errors of `put` */
   del<KE extends Asked = undefined>(
     key: Given<As<K, KE>>,
     options: TxnDeleteOptions & CallEncodings<KE, Asked>,
   ): void;
   del(key: Given<K>, options?: TxnDeleteOptions): void;
 
-  /** Deletes every key in [start, end) at the commit: a write of every key of the range, there or not. @throws as put */
+  /**
+   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not.
+   * @throws the errors of `put`
+   */
   deleteRange<KE extends Asked = undefined>(
     start: Given<As<K, KE>>,
     end: Given<As<K, KE>>,
@@ -205,7 +217,7 @@ export interface Transaction<K = Uint8Array, V = Uint8Array>
   ): void;
   deleteRange(start: Given<K>, end: Given<K>, options?: TxnDeleteOptions): void;
 
-  /** Deletes every key of a range at the commit, as `deleteRange`; without a range, all keys. @throws as put */
+  /** Like `deleteRange`, but takes the bounds of a scan. Without a range, deletes all keys. @throws the errors of `put` */
   clear<KE extends Asked = undefined>(
     range: KeyRange<As<K, KE>> & CallEncodings<KE, Asked>,
     options?: Pick<TxnDeleteOptions, 'version'>,

@@ -1,4 +1,4 @@
-/** Scans and iterators over rows that have encodings: those of bytes, decoded row by row. */
+/** Wraps the byte-level scans and iterators to decode each row. */
 import type { RowFormat } from '../encoding/row-format.js';
 import type { DbIterator } from '../engine/read/db-iterator.js';
 import type { Row as ByteRow } from '../engine/iterators/row-batch.js';
@@ -7,7 +7,7 @@ import type { Row } from './types.js';
 
 type AnyRow = Row<unknown, unknown>;
 
-/** A row that cannot be decoded closes the scan when it is iterated; `next` and `take` throw, and the scan stays open behind it. */
+/** If a row cannot be decoded, a `for` loop throws and closes the scan. `next` and `take` throw but leave it open after that row. */
 export class DecodedScan implements Iterable<AnyRow>, AsyncIterable<AnyRow> {
   readonly #scan: Scan;
   readonly #format: RowFormat;

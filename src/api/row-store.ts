@@ -1,7 +1,7 @@
 /**
- * Rows as the commands of rows (get, put, del, count, scan, import, export) see them, wherever they are kept: in a database that this
- * process has opened (db-rows.ts), or behind a client. Who brings another place implements `RowStore`, and src/tools/open-rows.ts
- * opens it.
+ * The storage interface of the data commands (get, put, del, count, scan, import, export). It hides whether the rows are in a
+ * database that this process opened (db-rows.ts) or behind a client. To add a backend, implement `RowStore` and open it in
+ * src/tools/open-rows.ts.
  */
 import type { Row } from '../engine/iterators/row-batch.js';
 import type { FamilyName } from '../engine/options.js';
@@ -16,7 +16,7 @@ import type {
 
 /** A row, owned by the receiver. */
 export interface StoredRow extends Row {
-  /** Wall milliseconds at which it is gone; 0: never. */
+  /** The expiry time in wall-clock milliseconds, or 0 if the row never expires. */
   readonly expiresAt: number;
 }
 
@@ -26,54 +26,54 @@ export type RowRange = Omit<ScanOptions, 'snapshot' | 'version'>;
 /** For `for await`, which takes either. */
 export type RowPages = Iterable<readonly StoredRow[]> | AsyncIterable<readonly StoredRow[]>;
 
-/** Of a batch: a put or a delete. */
+/** A put or delete in a batch. */
 export type RowWrite = Exclude<BatchInput, { readonly type: 'deleteRange' }>;
 
 export interface RowStore {
-  /** undefined when the key is not there. */
+  /** Resolves to undefined if the key does not exist. */
   get(key: Uint8Array, options?: Pick<ReadOptions, 'columnFamily'>): Promise<StoredRow | undefined>;
 
   /**
-   * The rows of a range as of one moment, in pages that are not empty. What cannot be read is thrown behind the rows before it.
-   * Returning early ends it.
+   * Yields the rows of a range from one snapshot, in non-empty pages. A read error is thrown after the rows that precede it.
+   * Leaving the loop early closes the scan.
    */
   scan(range: RowRange): RowPages;
 
-  /** All later reads are of one moment. Absent: writes of others do not show anyway. */
+  /** Makes all later reads use one snapshot. A store omits this method if it never sees concurrent writes. */
   holdMoment?(): void;
 
   put(key: Uint8Array, value: Uint8Array, options?: Omit<PutOptions, 'version'>): Promise<void>;
 
-  /** Fine when the key is not there. */
+  /** Deleting a key that does not exist is not an error. */
   del(key: Uint8Array, options?: Omit<DeleteOptions, 'version'>): Promise<void>;
 
-  /** Writes all operations or none. Several calls may be under way at a time, and take effect in their order. */
+  /** Applies all operations atomically. Concurrent calls take effect in the order in which they were made. */
   batch(operations: readonly RowWrite[], options?: WriteOptions): Promise<void>;
 
-  /** Deletes every key in [start, end) at one moment. Absent: the store cannot. */
+  /** Deletes every key in [start, end) atomically. A store that does not support this omits the method. */
   deleteRange?(
     start: Uint8Array,
     end: Uint8Array,
     options?: Pick<DeleteOptions, 'columnFamily'>,
   ): Promise<void>;
 
-  /** Keys and values of one batch, bytes: more is refused. Absent: as much as an import ever has. */
+  /** The maximum bytes of keys and values in one batch. If undefined, the store accepts any batch that an import builds. */
   readonly batchBytesMax?: number;
 
-  /** Where an import notes how far it came. Without it an import that was cut begins at its first line again. */
+  /** Where an import records its progress. Without it, an interrupted import restarts at its first line. */
   readonly notes?: ImportNotes;
 
   close(): Promise<void>;
 }
 
-/** Rows that no user sees. */
+/** Hidden rows that record the progress of imports. */
 export interface ImportNotes {
-  /** Where they are: batches can write there, too. */
+  /** The column family of these rows. A batch can write to it together with the imported data. */
   readonly columnFamily: FamilyName;
-  /** Tells this import from others that write to the same store meanwhile; 0: there can be none. */
+  /** Distinguishes this import from concurrent imports into the same store. 0 if there can be none. */
   readonly run: number;
-  /** What is noted under the keys that are there. */
+  /** Returns the values of those keys that exist. */
   read(keys: readonly string[]): Promise<Uint8Array[]>;
-  /** Takes what was written out of the log, so that the next open need not. */
+  /** Flushes the imported data, so that the next open does not have to replay it from the WAL. */
   flush(): Promise<void>;
 }

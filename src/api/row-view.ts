@@ -1,6 +1,6 @@
 /**
- * Rows with encodings, over those of a database or of a transaction. Each call makes bytes of what it gets, calls the one of bytes,
- * and decodes what that gives. Types are in types.ts: here keys and values are unknown.
+ * Applies encodings on top of a database or transaction. Each method encodes its arguments, calls the byte-level method and
+ * decodes the result. Keys and values are `unknown` here; the public types are in types.ts.
  */
 import {
   callFormat,
@@ -15,7 +15,7 @@ import { checkKeys, type Key, type ScanOptions, type Value } from '../engine/req
 import type { Scan } from '../engine/read/scan.js';
 import { DecodedIterator, DecodedScan } from './row-cursors.js';
 
-/** What databases and transactions have in common. A write of a transaction gives no promise. */
+/** The byte-level methods that databases and transactions share. A transaction's writes do not return promises. */
 export interface ByteRows {
   get(key: Key, options?: object): Uint8Array | undefined;
   getMany(keys: readonly Key[], options?: object): (Uint8Array | undefined)[];
@@ -28,7 +28,7 @@ export interface ByteRows {
 }
 
 export class ReadingView<R extends Pick<ByteRows, 'get' | 'getMany' | 'has' | 'scan'>> {
-  /** How its rows are stored. */
+  /** The encodings and key prefix of this view. */
   readonly format: RowFormat;
   protected readonly rows: R;
 
@@ -62,7 +62,7 @@ export class ReadingView<R extends Pick<ByteRows, 'get' | 'getMany' | 'has' | 's
     return new DecodedScan(scan, format, (options as ScanOptions | undefined)?.keysOnly === true);
   }
 
-  /** That of the view, unless a call asks for encodings. @throws TypeError */
+  /** Returns the view's format, overridden by any encodings in the options of a call. @throws TypeError */
   protected formatOf(options: CallOptions | undefined): RowFormat {
     return callFormat(this.format, options);
   }

@@ -1,4 +1,4 @@
-/** Gets out of a damaged workdir what can be read: as rows, or as a new database. The old one is only read. */
+/** Salvages the readable rows of a corrupt workdir, as a stream or into a new database. The corrupt workdir is never modified. */
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -18,7 +18,7 @@ import type { RowRange, StoredRow } from './row-store.js';
 
 /** What could not be read, and what that means for the rest. */
 export interface SalvageReport {
-  /** Rows in whose place a newer value, or a delete, may be lost. */
+  /** Number of rows that may be stale, because a newer value or a delete may have been lost. */
   readonly doubtful_rows: number;
   /** Rows whose value cannot be read. */
   readonly lost_values: number;
@@ -27,7 +27,7 @@ export interface SalvageReport {
 
 export interface SalvagedRows {
   readonly pages: Iterable<readonly StoredRow[]>;
-  /** Whole when the pages have been taken. */
+  /** Returns the report, which is complete once all pages have been read. */
   report(): SalvageReport;
   close(): void;
 }
@@ -39,11 +39,11 @@ export interface RepairReport extends SalvageReport {
 }
 
 export interface RepairOptions {
-  /** Keep rows in doubt. */
+  /** Keeps rows that may be stale. */
   readonly keepDoubtful: boolean;
   readonly signal: AbortSignal;
   readonly onProgress: (rows: number) => void;
-  /** Removes `out`, of which only a part was written. */
+  /** Called after a failure to remove the partly written `out`. */
   readonly onFailure: () => Promise<void>;
 }
 
@@ -67,15 +67,15 @@ function* exportedRows(salvage: Salvage, range: RowRange): Generator<SalvagedRow
   yield* salvage.read(rangeOf(familyOf(range), range));
 }
 
-/** One row, or none. */
+/** Returns the row of the empty Redis key, if there is one. */
 function redisEmptyKey(salvage: Salvage): SalvagedRow[] {
   const family = familyOf({ columnFamily: SYSTEM_FAMILY });
   return [...salvage.read(rangeOf(family, { gte: REDIS_EMPTY_KEY, lte: REDIS_EMPTY_KEY }))];
 }
 
 /**
- * Writes what can be read into a new database.
- * @throws as salvageRows; NokvError NOKV_INVALID when `out` is there and not empty
+ * Writes the readable rows into a new database at `out`.
+ * @throws the errors of `salvageRows`; NokvError NOKV_INVALID if `out` exists and is not empty
  */
 export async function repairWorkdir(
   workdir: string,
@@ -138,7 +138,7 @@ function openSalvage(
   }
 }
 
-/** A store of a cluster is replaced by its other replicas: what it holds alone is no database. */
+/** A cluster store is not a complete database, so it cannot be salvaged. It is rebuilt from the other replicas instead. */
 function mustBeStandalone({ fs }: Env, workdir: string): void {
   const found = readMode(fs, workdir);
   if (found.mode !== STANDALONE) throw wrongMode(workdir, found, [STANDALONE]);

@@ -1,6 +1,6 @@
 /**
- * Databases that several parts of a program open by their path: one `Db` for all of them, which the last one closes. The options are
- * those of the first.
+ * Lets several parts of a program open the same workdir. They share one reference-counted `Db`, which is opened with the options
+ * of the first user and closed by the last.
  */
 import type { Env } from '../base/env.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -13,17 +13,17 @@ interface Place {
   closed: Promise<void> | undefined;
 }
 
-/** By the real path. */
-// eslint-disable-next-line no-restricted-syntax -- a directory has one lock in the process: nobody else could own this
+/** The open databases by real path. */
+// eslint-disable-next-line no-restricted-syntax -- the directory lock is per process, so this table must be global
 const places = new Map<string, Place>();
 
 export interface SharedDb {
   readonly db: Db;
-  /** Idempotent; resolves when the database is closed, or others still use it. */
+  /** Releases this reference, and closes the database if it was the last. Idempotent. */
   readonly close: () => Promise<void>;
 }
 
-/** @throws as `openDb` */
+/** Opens the database or adds a reference to it. @throws the errors of `openDb` */
 export async function openShared(
   env: Env,
   workdir: string,

@@ -1,6 +1,6 @@
 /**
- * Transactions as programs see them: the engine's, with encodings for a call, and views of collections. `TransactionView` is one
- * with encodings of its own.
+ * The transactions that programs use. `ByteTransaction` adds per-call encodings and collections to the engine's transaction.
+ * `TransactionView` is a view of it with fixed encodings.
  */
 import { BYTE_ROWS, isEncoded, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
@@ -24,14 +24,14 @@ import {
 import type { Savepoint } from '../engine/txn/write-set.js';
 import { RowView } from './row-view.js';
 
-/** What belongs to a database and has rows: a collection, or the database itself. */
+/** A key space of a database: a collection, or the database itself. */
 export interface Place {
   readonly format: RowFormat;
-  /** Of which database? @throws RangeError when it is another one */
+  /** Checks that this key space belongs to the database of `parts`. @throws RangeError otherwise */
   mustBeOf(parts: TransactionParts): void;
 }
 
-/** Without encodings every call is the engine's. */
+/** A call without encodings goes straight to the engine's transaction. */
 export class ByteTransaction extends EngineTransaction {
   readonly #parts: TransactionParts;
 

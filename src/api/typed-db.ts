@@ -1,4 +1,4 @@
-/** A database that was opened with encodings: rows as its view has them, and every other call as it is. */
+/** A database that was opened with encodings. It inherits the row methods from DbView and delegates all others unchanged. */
 import { hasBounds, storedRange } from '../encoding/call-options.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import type { EntryReader } from '../engine/read/entry-reader.js';

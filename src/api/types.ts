@@ -1,7 +1,4 @@
-/**
- * The types of rows in a program's own terms: keys `K` and values `V`, and other ones for a call that names encodings. Without
- * parameters they are the types of bytes.
- */
+/** The public row types, generic in the key type `K` and the value type `V`. Both default to bytes. */
 import type { Given } from '../encoding/encoding.js';
 import type { Range } from '../encoding/types.js';
 import type { DbIterator as ByteIterator } from '../engine/read/db-iterator.js';
@@ -17,7 +14,7 @@ import type { KeyVersion as ByteVersion } from '../engine/txn/versions.js';
 
 export interface Row<K = Uint8Array, V = Uint8Array> {
   readonly key: K;
-  /** Of a keys-only scan: no bytes, or undefined where values have an encoding. */
+  /** In a keys-only scan, this is empty, or undefined if values have an encoding. */
   readonly value: V;
 }
 
@@ -31,29 +28,29 @@ export type DeleteOptions<V = Uint8Array> = Plain<ByteDeleteOptions> & {
   readonly ifValue?: Given<V> | undefined;
 };
 
-/** Rows of a range as of one moment. */
+/** The rows of a range, read from a consistent snapshot. */
 export interface Scan<K = Uint8Array, V = Uint8Array>
   extends Iterable<Row<K, V>>, AsyncIterable<Row<K, V>>, Pick<ByteScan, 'close'> {
-  /** The next row, or undefined at the end (the scan is closed then). */
+  /** Returns the next row. At the end, closes the scan and returns undefined. */
   next(): Row<K, V> | undefined;
-  /** Up to `count` rows at once, fewer at the end only. */
+  /** Returns the next `count` rows, or fewer if the scan ends. */
   take(count: number): Row<K, V>[];
-  /** Goes on at the first row at or behind a key, in the direction of the scan and within its range. docs/reference/api.md */
+  /** Continues at the first row at or after `key` in scan direction, within the scan's range. See docs/reference/api.md. */
   seek(key: Given<K>): void;
   [Symbol.iterator](): ScanIterator<Row<K, V>>;
   [Symbol.dispose](): void;
 }
 
-/** It stands on a row, and moves. */
+/** A bidirectional iterator. `key` and `value` are those of the current row. */
 export interface DbIterator<K = Uint8Array, V = Uint8Array> extends Omit<
   ByteIterator,
   'key' | 'value' | 'seek' | 'seekForPrev'
 > {
   readonly key: K;
   readonly value: V;
-  /** To the first row with a key >= `key`. */
+  /** Moves to the first row with a key >= `key`. */
   seek(key: Given<K>): boolean;
-  /** To the last row with a key <= `key`. */
+  /** Moves to the last row with a key <= `key`. */
   seekForPrev(key: Given<K>): boolean;
 }
 
@@ -63,8 +60,8 @@ export type KeyVersion<V = Uint8Array> = Omit<ByteVersion, 'value'> & {
 
 export type { DeleteRangeOptions, TxnPutOptions };
 
-/** What has rows in a database: a collection, or the database itself when it was opened with encodings. */
+/** A key space of a database: a collection, or the database itself if it was opened with encodings. */
 export interface Place<K, V> {
-  /** For types alone: it is not there. */
+  /** Exists only for type inference, and is never set at run time. */
   readonly rowTypes?: readonly [K, V];
 }

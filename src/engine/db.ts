@@ -1,12 +1,12 @@
 /**
- * The embedded database: the public API, and the one file that sees every part. One thread owns it:
- * reads are synchronous, writes return promises, flush and compaction run in workers. It is long because the whole
- * public API with its docstrings is one class; what the calls do stands in other files.
+ * The embedded database: the public API, and the place where the parts of the engine are connected. One thread owns a database.
+ * Reads are synchronous, writes return promises, and flushes and compactions run in worker threads. The methods here mostly
+ * validate their arguments and delegate:
  *
  *   write: write-queue.ts -> value log -> write-ahead log -> memtable
  *   read:  read-view.ts   -> memtables -> L0 runs -> levels -> value log
  *   background.ts         -> flush-runner.ts, compaction-runner.ts -> tree.ts (manifest)
- *   transactions: txn/oracle.ts, over all of these
+ *   transactions: txn/oracle.ts, on top of all of these
  */
 import { ClosedError, NokvError, ReadOnlyError } from '../base/errors.js';
 import { SEQ_MAX } from '../base/limits.js';
@@ -85,7 +85,7 @@ import { WriteQueue } from './write/write-queue.js';
 export class Db {
   readonly workdir: string;
   readonly options: Options;
-  /** What opening found and did. */
+  /** Describes what recovery found and did when the database was opened. */
   readonly recovery: RecoveryReport;
   readonly #env: Env;
   readonly #core: Core;
@@ -98,27 +98,27 @@ export class Db {
   readonly #reader: PointReader;
   readonly #readKey: KeyBuffer;
   readonly #writeKey: KeyBuffer;
-  /** Rows of all scans. */
+  /** Allocates the rows that scans return. All scans share it. */
   readonly #rowMemory: ValueMemory;
-  /** Of scans and iterators that are not closed. */
+  /** The resources held by open scans and iterators. */
   readonly #holds: Set<Hold>;
   readonly #oracle: Oracle;
-  /** For code of ours beside this file. @internal */
+  /** Gives other modules of this package access to the engine's internals. @internal */
   readonly parts: DbParts;
-  /** For layers of ours above; undefined when open read-only. */
+  /** Ingests external tables for the higher layers of this package. Undefined if the database is read-only. */
   readonly ingester: Ingester | undefined;
-  /** Sealed memtables, newest first: part of every read. */
+  /** The sealed (immutable) memtables, newest first. Every read consults them. */
   #sealed: LoggedMemtable[];
-  /** undefined once closed. */
+  /** The current memtables and tree version. Undefined once the database is closed. */
   #state: ReadState | undefined;
-  /** Made when its handle is asked for. */
+  /** Created on the first access to `handle`. */
   #sharedReads: SharedReads | undefined;
   #closing: Promise<void> | undefined;
   readonly #openedMs: number;
-  /** What a read-only database sees. */
+  /** The visible sequence number of a read-only database. `refresh` advances it. */
   #followedSeq: number;
 
-  /** Use `openDb`. */
+  /** Do not call this directly. Use `openDb`. */
   constructor(env: Env, workdir: string, options: Options, core: Core) {
     this.workdir = workdir;
     this.options = options;
@@ -179,8 +179,8 @@ export class Db {
   }
 
   /**
-   * The newest value of a key, bytes of the caller's own, or undefined.
-   * @throws CorruptionError, ClosedError, TypeError or RangeError for a bad key
+   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes.
+   * @throws CorruptionError, ClosedError; TypeError or RangeError for a bad key
    */
   get(key: Key, options?: ReadOptions): Uint8Array | undefined {
     const state = this.#state;
@@ -196,7 +196,7 @@ export class Db {
     return this.#reader.get(state, buffer, at.seq, at.versionMax, at.atMs, at.isNewest);
   }
 
-  /** The values of several keys as of one moment, in their order. */
+  /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
   getMany(keys: readonly Key[], options: ReadOptions = {}): (Uint8Array | undefined)[] {
     const checked = checkKeys(keys);
     if (checked.length === 0) return [];
@@ -207,7 +207,7 @@ export class Db {
     return this.#reader.getMany(state, family, checked, at);
   }
 
-  /** Is there a value? Reads no value-log file. */
+  /** Returns true if the key exists. Does not read the value log. */
   has(key: Key, options: ReadOptions = {}): boolean {
     const state = this.#state;
     if (state === undefined) throw new ClosedError('has');
@@ -216,21 +216,27 @@ export class Db {
     return this.#reader.has(state, this.#readKey, at.seq, at.versionMax, at.atMs, at.pinned?.state);
   }
 
-  /** For layers of ours above: point reads with what is stored beside a value. Valid until `close`. */
+  /** Returns a reader of values and their metadata, for the higher layers of this package. It is valid until `close`. */
   entryReader(): EntryReader {
     const open: CursorSource = (options, atMs) => this.#openCursor('walk', options, atMs);
     const host = { ...this.parts, key: new KeyBuffer() };
     return new EntryReader(host, () => this.#visibleSeq(), open);
   }
 
-  /** For other threads of the process, which read beside this one: `attach(db.handle)`. @throws ClosedError, ReadOnlyError */
+  /**
+   * A handle with which other threads of this process can read the database: `attach(db.handle)`.
+   * @throws ClosedError, ReadOnlyError
+   */
   get handle(): DbHandle {
     const queue = this.#mustWrite('share reads');
     this.#sharedReads ??= new SharedReads(this.#core, queue, () => this.#state);
     return this.#sharedReads.handle;
   }
 
-  /** As `batch`, of operations checked by who made them; they stay as they are until it resolves. For layers of ours. */
+  /**
+   * Like `batch`, for the higher layers of this package. The caller has already validated the operations, and must not modify
+   * them until the promise settles.
+   */
   commit(operations: readonly BatchOperation[], durability: Durability): Promise<void> {
     try {
       return this.#mustWrite('commit').writeBatch(operations, this.#writeKey, durability);
@@ -240,8 +246,10 @@ export class Db {
   }
 
   /**
-   * Sets a key. Key and value are copied before it returns. Resolves when the write is visible and as durable as asked;
-   * rejects with IoError, ReadOnlyError, BusyError, and ConflictError when ifAbsent or ifValue does not hold: nothing was written.
+   * Sets the value of a key. The key and value are copied before the call returns. The promise resolves once the write is visible
+   * and has the requested durability.
+   * @throws (rejects) IoError, ReadOnlyError, BusyError; ConflictError if `ifAbsent` or `ifValue` does not hold, in which case
+   * nothing was written
    */
   put(key: Key, value: Value, options?: PutOptions): Promise<void> {
     try {
@@ -264,7 +272,7 @@ export class Db {
     }
   }
 
-  /** Deletes a key; fine when it is not there. */
+  /** Deletes a key. Deleting a key that does not exist is not an error. */
   del(key: Key, options: DeleteOptions = {}): Promise<void> {
     try {
       const queue = this.#mustWrite('del');
@@ -286,7 +294,10 @@ export class Db {
     return this.batch(...asBatch({ type: 'deleteRange', start, end }, options));
   }
 
-  /** Writes all operations or none; later ones win on the same key. Their bytes must stay unchanged until it settles. */
+  /**
+   * Applies all operations atomically. If several write the same key, the last one wins. The caller must not modify their keys
+   * and values until the promise settles.
+   */
   batch(operations: readonly BatchInput[], options: WriteOptions = {}): Promise<void> {
     try {
       const queue = this.#mustWrite('batch');
@@ -301,7 +312,7 @@ export class Db {
     }
   }
 
-  /** Rows of a range as of one moment; see ScanOptions. Close it when it is not read to its end. */
+  /** Returns the rows of a range from a consistent snapshot; see ScanOptions. Close the scan if you do not read it to the end. */
   scan(options: ScanOptions = {}): Scan {
     checkNames(options, NAMES.scan);
     const plan = scanPlanOf(options);
@@ -312,14 +323,17 @@ export class Db {
     return new Scan(cursor, plan, valueLog, memory, this.#env.clock, hold);
   }
 
-  /** An iterator that can seek, over the same ranges as a scan (limit, reverse and keysOnly are the caller's). */
+  /** Returns a seekable, bidirectional iterator. It takes the options of `scan`, except `limit`, `reverse` and `keysOnly`. */
   iterator(options: Omit<ScanOptions, 'limit' | 'reverse' | 'keysOnly'> = {}): DbIterator {
     checkNames(options, NAMES.iterator);
     const { cursor, hold } = this.#openCursor('iterator', options);
     return new DbIterator(cursor, familyOf(options), this.parts.valueLog, this.#rowMemory, hold);
   }
 
-  /** Every stored entry of every family, all versions and deletes included, as of now; held until its end, or `return()`. */
+  /**
+   * Yields every stored entry of every column family, including old versions and tombstones, as of this call. The generator pins
+   * memtables and tables until it finishes or `return()` is called.
+   */
   storedEntries(): Generator<StoredEntry, void, void> {
     const state = this.#state;
     if (state === undefined) throw new ClosedError('storedEntries');
@@ -338,8 +352,9 @@ export class Db {
   }
 
   /**
-   * All stored versions of a key, newest first, deletes too. Sure to be there: managed ones, and what open snapshots see. They are
-   * held as of the call, until it is read to its end or returned from.
+   * Yields the stored versions of a key as of this call, newest first, including deletes. Compaction may have dropped old
+   * versions, but it keeps managed versions and those that an open snapshot sees. The generator pins its data until it finishes
+   * or `return()` is called.
    */
   versions(key: Key, options: VersionsOptions = {}): Generator<KeyVersion, void, void> {
     if (this.#state === undefined) throw new ClosedError('versions');
@@ -348,7 +363,7 @@ export class Db {
   }
 
   /**
-   * Begins a transaction; end it by commit or rollback. docs/guides/transactions.md
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. See docs/guides/transactions.md.
    * @throws ClosedError, ReadOnlyError, TypeError, RangeError, NokvError NOKV_INVALID
    */
   begin(options: BeginOptions = {}): Transaction {
@@ -357,9 +372,11 @@ export class Db {
   }
 
   /**
-   * Calls `fn` in a transaction and commits it. After a conflict `fn` is called again, in another one, up to `retries` times: it must have
-   * no effects of its own. What it throws rolls back and is thrown on. Resolves only when it is committed, or `fn` rolled it back.
-   * @throws TransactionDoneError (rejects) when it expired, or the database was closed, while `fn` ran; and as `commit`
+   * Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again in a new transaction, up to `retries` times, so
+   * it must have no side effects. If `fn` throws, the transaction is rolled back and the error is rethrown. The promise resolves
+   * only if the transaction committed or `fn` rolled it back.
+   * @throws (rejects) TransactionDoneError if the transaction expired or the database was closed while `fn` ran; any error of
+   * `commit`
    */
   transaction<T>(
     fn: (transaction: Transaction) => T | Promise<T>,
@@ -368,7 +385,7 @@ export class Db {
     return runTransaction(this.#oracle, this.#env, fn, options);
   }
 
-  /** As `transaction`, with one attempt. */
+  /** Like `transaction`, but does not retry after a conflict. */
   update<T>(
     fn: (transaction: Transaction) => T | Promise<T>,
     options: UpdateOptions = {},
@@ -376,7 +393,7 @@ export class Db {
     return this.transaction(fn, { ...options, retries: 0 });
   }
 
-  /** Calls `fn` in a read-only transaction, which ends with it, or with the promise that it returns. */
+  /** Runs `fn` in a read-only transaction. The transaction ends when `fn` returns, or when the promise that `fn` returns settles. */
   view<T>(
     fn: (transaction: Transaction) => T,
     options: Omit<BeginOptions, 'readOnly' | 'isolation'> = {},
@@ -385,7 +402,7 @@ export class Db {
     return runView(this.#oracle, fn, options);
   }
 
-  /** Pins the present: reads with it repeat until it is closed. */
+  /** Takes a snapshot of the current state. Reads that use it see the same data until it is closed. */
   snapshot(): Snapshot {
     if (this.#state === undefined) throw new ClosedError('snapshot');
     const pinned = this.#core.follower === undefined ? undefined : this.#state;
@@ -393,9 +410,10 @@ export class Db {
   }
 
   /**
-   * Takes in tables made outside (openTableWriter, exportTables) that do not overlap: all or none, durably, at one
-   * moment. Their rows are newer than every write before the call, older than any after it. docs/guides/external-tables.md
-   * @throws NokvError NOKV_INVALID, NOKV_NOT_FOUND; CorruptionError, FormatError naming the file; IoError, ReadOnlyError
+   * Ingests external SST files (from `openTableWriter` or `exportTables`) atomically and durably. The files must not overlap each
+   * other. Their rows are newer than every write before the call, and older than every write after it. See
+   * docs/guides/external-tables.md.
+   * @throws NokvError NOKV_INVALID or NOKV_NOT_FOUND; CorruptionError or FormatError naming the file; IoError, ReadOnlyError
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
     if (this.ingester === undefined) throw new ReadOnlyError('Cannot ingest: open read-only');
@@ -403,8 +421,8 @@ export class Db {
   }
 
   /**
-   * Writes the rows of a range, as of one moment, to tables in a directory, for `ingest`. The range is that of a scan.
-   * @throws NokvError NOKV_INVALID, CorruptionError, IoError; then no file is left
+   * Writes a consistent snapshot of a range to SST files in `directory`, for `ingest`. The range has the same bounds as a scan.
+   * @throws NokvError NOKV_INVALID, CorruptionError, IoError. A failed export leaves no files behind.
    */
   async exportTables(
     range: ExportRange,
@@ -417,10 +435,10 @@ export class Db {
   }
 
   /**
-   * Of a read-only database: moves on to what the process that writes has written since. False when there was
-   * nothing new. Scans and snapshots that are open stay where they are.
-   * @throws CorruptionError, ChangedError (if retryable, call it again), IoError: what was seen before, or a later moment,
-   * is still seen; NokvError NOKV_INVALID when the database is not read-only
+   * Makes a read-only database catch up with the process that writes to the same workdir. Returns false if there was nothing new.
+   * Open scans and snapshots are not affected. After an error, reads still see the previous state or a later consistent one.
+   * @throws CorruptionError, IoError; ChangedError (call again if it is retryable); NokvError NOKV_INVALID if the database is not
+   * read-only
    */
   refresh(): boolean {
     if (this.#state === undefined) throw new ClosedError('refresh');
@@ -449,7 +467,7 @@ export class Db {
     }
   }
 
-  /** Moves everything in memory into tables; not what is written meanwhile. */
+  /** Flushes all memtables to SST files. Writes that arrive after the call may stay in memory. */
   async flush(): Promise<void> {
     await this.#flushAll(this.#mustWrite('flush'));
   }
@@ -458,7 +476,7 @@ export class Db {
     queue.commitNow();
     const refusal = queue.refusal();
     if (refusal !== undefined) throw refusal;
-    // Behind other writers it may be sealed by them.
+    // While this call waits, another writer may seal the active memtable first.
     const { active } = queue;
     while (queue.active === active && !active.isEmpty()) {
       if (queue.rotate()) break;
@@ -467,7 +485,7 @@ export class Db {
     await this.#mustBackground().flushed();
   }
 
-  /** Flushes, then rewrites the tree until all that is dropped or shadowed by now is gone; not what is written meanwhile. */
+  /** Flushes, then compacts the whole tree until all data that was deleted or overwritten before the call is gone. */
   async compact(): Promise<void> {
     const seq = this.#visibleSeq();
     await this.flush();
@@ -475,7 +493,10 @@ export class Db {
     while (await this.#mustBackground().compactNow(() => compaction.pickFull(seq))) continue;
   }
 
-  /** Collects value-log segments with garbage of at least `ratio`; tells of every segment what was done or why not. `dryRun` only tells. */
+  /**
+   * Garbage-collects the value-log segments whose garbage ratio is at least `ratio`. Returns a report for every segment, which
+   * says what was done or why it was skipped. With `dryRun`, it only reports.
+   */
   async collectValueLog(options: CollectOptions = {}): Promise<SegmentReport[]> {
     checkNames(options, NAMES.collect);
     const { ratio = this.options.valueLogGcRatio, dryRun } = options;
@@ -490,8 +511,8 @@ export class Db {
   }
 
   /**
-   * Resolves when no write is on its way, no background work is due and obsolete files are gone. Writes that come
-   * meanwhile, and the work that they make, are not waited for to the end.
+   * Resolves when pending writes and background work have finished and obsolete files are deleted. It may resolve before writes
+   * that arrive after the call, and the work that they cause, have finished.
    */
   async settle(): Promise<void> {
     await this.#queue?.drain();
@@ -499,7 +520,10 @@ export class Db {
     await this.#core.tree.remover.drained();
   }
 
-  /** Resolves when writers are not held back. @throws what stops the background, as a write that waits for it does */
+  /**
+   * Resolves when writes are no longer slowed down or stalled.
+   * @throws the error that blocks background work, like a stalled write does
+   */
   async untilUnthrottled(): Promise<void> {
     await this.#background?.unthrottled(() => (this.#queue?.waiting ?? 0) > 0);
   }
@@ -522,7 +546,7 @@ export class Db {
     return this.#state === undefined;
   }
 
-  /** Finishes writes, stops the background, makes everything durable and releases the lock. Idempotent. */
+  /** Finishes pending writes, stops background work, syncs everything and releases the directory lock. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
@@ -645,7 +669,7 @@ export class Db {
   }
 }
 
-/** At close, memtables from this size on are flushed instead of left to the log. */
+/** On close, a memtable of at least this size is flushed. A smaller one is recovered from the WAL at the next open. */
 const FLUSH_AT_CLOSE_BYTES = 1024 * 1024;
 
 /**

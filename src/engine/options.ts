@@ -1,6 +1,6 @@
 /**
- * Every option of `open()`: default, unit, range. One table drives validation, the "did you mean" of
- * unknown names and docs/reference/options.md. The caller's object is never changed.
+ * The options of `open()`, with their defaults, units and ranges. One table, OPTION_RULES, drives validation, the "did you mean"
+ * suggestion for unknown names, and docs/reference/options.md. The caller's options object is never modified.
  */
 import { closestName } from '../base/closest-name.js';
 import { NokvError } from '../base/errors.js';
@@ -15,114 +15,118 @@ import {
 import { isBytes } from '../base/realms.js';
 import { isUtf8Text } from '../base/utf8.js';
 
-/** os: acknowledged = survives kill -9. disk: acknowledged = survives power loss. */
+/** What an acknowledged write survives. `os`: a crash of the process (kill -9). `disk`: also a power loss. */
 export type Durability = 'os' | 'disk';
 export type MemtableKind = 'art' | 'skiplist';
 export type CompactionPolicy = 'leveled' | 'tiered' | 'hybrid';
 export type Compression = 'none' | 'lz4';
 export type FamilyName = 'default' | 'lock' | 'write';
 
-/** One rule for where values go; the first rule that matches family and prefix decides. */
+/** A rule that decides whether values are stored in the LSM tree or in the value log. The first rule that matches applies. */
 export interface ValuePolicy {
-  /** Default: every family. */
+  /** The column family that the rule applies to. Default: all. */
   readonly columnFamily?: FamilyName;
-  /** User key prefix; default: every key. */
+  /** The key prefix that the rule applies to. Default: all keys. */
   readonly prefix?: string | Uint8Array;
-  /** inline: never separated. offload: always separated. threshold: by this rule's own threshold. */
+  /** `inline`: always in the tree. `offload`: always in the value log. `threshold`: in the value log from `threshold` bytes on. */
   readonly strategy: 'inline' | 'offload' | 'threshold';
-  /** Bytes; only with strategy `threshold`. */
+  /** The value size threshold in bytes. Allowed only with strategy `threshold`. */
   readonly threshold?: number;
 }
 
 /**
- * One rule for what filters of tables hold beside keys: for the keys with `prefix` their first `length` bytes, or all up
- * to the first `delimiter` behind the prefix. No prefix may begin with that of another rule for the same family.
+ * A prefix extractor for the Bloom filters of tables. For each key that starts with `prefix`, the filter also stores either the
+ * key's first `length` bytes, or its bytes up to the first `delimiter` after the prefix. Within a column family, no rule's
+ * `prefix` may start with another rule's.
  */
 export interface PrefixFilter {
-  /** Default: every family. */
+  /** The column family that the rule applies to. Default: all. */
   readonly columnFamily?: FamilyName;
-  /** User key prefix; default: every key. */
+  /** The key prefix that the rule applies to. Default: all keys. */
   readonly prefix?: string | Uint8Array;
-  /** Bytes of the user key, 1 to 255, at least those of the prefix. */
+  /** The number of leading key bytes to store: 1 to 255, and at least the length of `prefix`. */
   readonly length?: number;
   /** One printable ASCII character. */
   readonly delimiter?: string;
 }
 
 export interface OpenOptions {
-  /** Take no lock, write nothing, follow a live writer by `refresh()`. Default false. */
+  /** Opens without locking or writing the workdir. `refresh()` catches up with a process that is writing to it. Default false. */
   readonly readOnly?: boolean;
-  /** Create the workdir when it is not there. Default true. */
+  /** Creates the workdir if it does not exist. Default true. */
   readonly createIfMissing?: boolean;
-  /** Fail when a database is there already. Default false. */
+  /** Fails if the workdir already holds a database. Default false. */
   readonly errorIfExists?: boolean;
-  /** Raise an older workdir to the newest format now; older builds then refuse it. No effect with `readOnly`. Default false. */
+  /** Upgrades an older workdir to the newest format, which older builds refuse to open. Ignored with `readOnly`. Default false. */
   readonly upgradeFormat?: boolean;
-  /** When a write is acknowledged; every write may choose again. Default `os`. */
+  /** What a write must survive before it is acknowledged. Each write can override it. Default `os`. */
   readonly durability?: Durability;
-  /** Index of the memtables. Default `art`. */
+  /** The data structure of the memtables: an adaptive radix tree or a skiplist. Default `art`. */
   readonly memtable?: MemtableKind;
-  /** Size of one memtable and its log segment, bytes. Default 64 MiB. */
+  /** Size of one memtable and of its WAL segment, in bytes. Default 64 MiB. */
   readonly memtableBytes?: number;
-  /** Memtables in memory, the active one included; writes stop when all are full. Default 4. */
+  /** Maximum number of memtables, including the active one. Writes stall when all are full. Default 4. */
   readonly memtableCount?: number;
-  /** Block cache, bytes; 0 disables it. Default 64 MiB. */
+  /** Size of the block cache in bytes; 0 disables it. Default 64 MiB. */
   readonly cacheBytes?: number;
-  /** Decoded table indexes and filters, bytes. Default 64 MiB. */
+  /** Size of the cache of table indexes and filters, in bytes. Default 64 MiB. */
   readonly indexCacheBytes?: number;
-  /** Data block target, bytes before compression. Default 4 KiB. */
+  /** Target size of a data block before compression, in bytes. Default 4 KiB. */
   readonly blockBytes?: number;
   /** Bloom filter bits per key; 0 disables filters. Default 10. */
   readonly filterBitsPerKey?: number;
-  /** What filters hold beside keys, so that scans within one part of the keys pass tables by. Default none. */
+  /** Key prefixes to add to the Bloom filters, so that a scan within one prefix can skip tables. Default none. */
   readonly prefixFilters?: readonly PrefixFilter[];
   /** Block compression. Default `none`. */
   readonly compression?: Compression;
-  /** Table size of the levels below L0, bytes. Default 64 MiB. */
+  /** Target size of a table below L0, in bytes. Default 64 MiB. */
   readonly tableBytes?: number;
-  /** Up to this size of the last level there is no level between L0 and it. Default 2 GiB. */
+  /** L0 compacts directly into the last level until that level exceeds this many bytes. Default 2 GiB. */
   readonly baseLevelBytes?: number;
-  /** Default `leveled`. */
+  /** The compaction strategy. Default `leveled`. */
   readonly compactionPolicy?: CompactionPolicy;
-  /** Background compaction. Default true; `compact()` works either way. */
+  /** Enables background compaction. `compact()` works either way. Default true. */
   readonly autoCompaction?: boolean;
-  /** L0 tables that start a compaction. Default 8. */
+  /** Number of L0 tables that triggers a compaction. Default 8. */
   readonly l0CompactionTrigger?: number;
-  /** L0 tables at which writes are slowed down. Default 24. */
+  /** Number of L0 tables at which writes are slowed down. Default 24. */
   readonly l0SlowdownTrigger?: number;
-  /** L0 tables at which writes stop. Default 48. */
+  /** Number of L0 tables at which writes stall. Default 48. */
   readonly l0StopTrigger?: number;
   /** Values of at least this many bytes go to the value log. Default 2048. */
   readonly valueThreshold?: number;
-  /** Rules that override the threshold. Default none. */
+  /** Rules that override `valueThreshold` by column family and key prefix. Default none. */
   readonly valuePolicies?: readonly ValuePolicy[];
   /** Size of one value-log segment, bytes. Default 256 MiB. */
   readonly valueLogFileBytes?: number;
-  /** Generations of value-log segments: bucket 0 takes new values, bucket n survivors of n collections. Default 4. */
+  /** Number of value-log generations. Bucket 0 takes new values, and bucket n those that survived n collections. Default 4. */
   readonly valueLogBuckets?: number;
-  /** Share of garbage at which a segment is collected, in (0, 1). Default 0.5. */
+  /** Fraction of garbage at which a value-log segment is collected, between 0 and 1. Default 0.5. */
   readonly valueLogGcRatio?: number;
-  /** Collect value-log segments in the background. Default true. */
+  /** Enables background garbage collection of the value log. Default true. */
   readonly valueLogGc?: boolean;
   /** Manifest size at which it is rewritten, bytes. Default 4 MiB. */
   readonly manifestRewriteBytes?: number;
-  /** A transaction that is open for longer is rolled back, milliseconds; 0: never. Default 0. */
+  /** A transaction that stays open for longer than this many milliseconds is rolled back; 0 disables the timeout. Default 0. */
   readonly transactionTimeoutMs?: number;
-  /** Memory for the keys written while transactions are open, bytes. Default 64 MiB. */
+  /** Memory for conflict detection, in bytes. It holds the keys that are written while transactions are open. Default 64 MiB. */
   readonly transactionHistoryBytes?: number;
-  /** Hot keys: one read, and one write, in so many is counted; 0: none. Default 64. */
+  /** Hot-key tracking samples one in this many reads and writes; 0 disables sampling. Default 64. */
   readonly hotKeySampling?: number;
-  /** What hot keys are the hottest of: the last so many milliseconds. Default 10,000. */
+  /** Length of the sliding window over which hot keys are counted, in milliseconds. Default 10,000. */
   readonly hotKeyWindowMs?: number;
-  /** Hot keys in the stats, of reads and of writes each. Default 16. */
+  /** Number of hot keys that the stats list, for reads and for writes each. Default 16. */
   readonly hotKeyTop?: number;
-  /** Counters of keys, of reads and of writes each. Default 1024. */
+  /** Number of keys that hot-key tracking has counters for, for reads and for writes each. Default 1024. */
   readonly hotKeyNodes?: number;
-  /** Writes of one key in the window; more are refused with BusyError. 0: no limit. Default 0. */
+  /** Maximum number of writes to one key per window. Further writes fail with BusyError; 0 means no limit. Default 0. */
   readonly hotKeyWriteLimit?: number;
-  /** Milliseconds that changes are kept for watchers, from the first watch on. Stored in the workdir. Default: as stored, or an hour. */
+  /**
+   * How long changes are retained for watchers, in milliseconds. Retention starts with the first watch. The setting is stored in
+   * the workdir. Default: the stored value, or one hour.
+   */
   readonly changeHistoryMs?: number;
-  /** At most so many bytes of logs are kept for that. Stored in the workdir. Default: as stored, or 1 GiB. */
+  /** Maximum bytes of logs retained for watchers. The setting is stored in the workdir. Default: the stored value, or 1 GiB. */
   readonly changeHistoryBytes?: number;
 }
 
@@ -136,7 +140,7 @@ interface NumberRule {
   readonly min: number;
   readonly max: number;
   readonly isInteger: boolean;
-  /** A size: bytes, and in an options file also "64MiB". */
+  /** True if the option is a size in bytes, which an options file may also write as "64MiB". */
   readonly isBytes: boolean;
 }
 interface BooleanRule {
@@ -224,7 +228,7 @@ export const OPTION_RULES: { readonly [Name in keyof Required<OpenOptions>]: Rul
   changeHistoryBytes: bytes(GIB, 0, 1024 * GIB),
 };
 
-/** The fields of the rules of options that are lists of rules. */
+/** The allowed fields of a rule in `valuePolicies` and in `prefixFilters`. */
 export const RULE_FIELDS = {
   policies: ['columnFamily', 'prefix', 'strategy', 'threshold'],
   prefixes: ['columnFamily', 'prefix', 'length', 'delimiter'],
@@ -254,7 +258,7 @@ export function resolveOptions(given: OpenOptions): Options {
   return options;
 }
 
-/** `last` is the part of the name to look for among `names`. */
+/** `last` is the last component of the option's name. The suggestion is the entry of `names` that is closest to it. */
 function unknownOption(name: string, names: readonly string[], last = name): NokvError {
   const closest = closestName(last, names);
   const suggestion = closest === undefined ? '' : `; did you mean "${closest}"?`;
@@ -297,7 +301,7 @@ function badOption(name: string, value: unknown, expected: string): NokvError {
   });
 }
 
-/** A wrong value for the eye, short. */
+/** Formats an invalid value briefly for an error message. */
 function describeValue(value: unknown): string {
   if (typeof value === 'bigint') return String(value);
   if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
@@ -307,11 +311,11 @@ function describeValue(value: unknown): string {
   return text.length > 80 ? `${text.slice(0, 80)}...` : text;
 }
 
-/** A list of rules, each with known fields, a family and a prefix; the rest is by their kind. */
+/** Validates a list of rules: first the field names, column family and prefix of each, then the fields specific to `kind`. */
 function checkRules(option: string, kind: keyof typeof RULE_FIELDS, value: unknown): unknown {
   if (!Array.isArray(value)) throw badOption(option, value, 'an array of rules');
   const fields: readonly string[] = RULE_FIELDS[kind];
-  // With its holes, which forEach passes over.
+  // Array.from turns holes into undefined. forEach would skip them.
   const rules: readonly unknown[] = Array.from(value);
   rules.forEach((rule, i) => {
     const name = `${option}[${i}]`;
@@ -331,7 +335,7 @@ function checkRules(option: string, kind: keyof typeof RULE_FIELDS, value: unkno
   return value;
 }
 
-/** Can a key begin with it? */
+/** Throws unless `prefix` could be the start of a valid key. */
 function checkPrefix(name: string, prefix: unknown): void {
   if (typeof prefix === 'string') {
     if (!isUtf8Text(prefix)) {
@@ -361,7 +365,7 @@ function checkThreshold(name: string, policy: Readonly<Record<string, unknown>>)
   }
 }
 
-/** Exactly one of length and delimiter, and no other rule for the same keys. */
+/** Checks that a prefix filter has exactly one of `length` and `delimiter`, and that no earlier rule covers the same keys. */
 function checkPart(name: string, filter: PrefixFilter, others: readonly PrefixFilter[]): void {
   const { length, delimiter } = filter;
   const prefix = Buffer.from(filter.prefix ?? '');

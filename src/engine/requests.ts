@@ -1,6 +1,6 @@
 /**
- * What callers ask for, and the checks of it: options of reads and writes, batch operations, ranges.
- * Bad input is a TypeError or RangeError that names the argument; nothing was written then.
+ * The types and validation of what callers pass in: read and write options, batch operations and ranges. Invalid input causes a
+ * TypeError or RangeError that names the argument, before anything is written.
  */
 import { compareArrays } from '../base/bytes.js';
 import { closestName } from '../base/closest-name.js';
@@ -26,35 +26,35 @@ import type { Snapshot } from './read/snapshot.js';
 import type { BatchOperation } from './batch.js';
 
 export interface ReadOptions {
-  /** Read as of this snapshot; default: now. */
+  /** Reads from this snapshot. Default: the current state. */
   readonly snapshot?: Snapshot;
-  /** Read the newest entry of at most this version (managed writes); default: any. */
+  /** Reads the newest entry whose managed version is at most this. Default: no limit. */
   readonly version?: number;
   readonly columnFamily?: FamilyName;
 }
 
 export interface WriteOptions {
-  /** Default: the database's. */
+  /** Overrides the database's `durability` option for this write. */
   readonly durability?: Durability;
 }
 
 /**
- * What must hold when the write is taken; else nothing is written, and it rejects with ConflictError, reason `condition`. Of a batch all
- * conditions must hold, and all are judged by what there was before it.
+ * Preconditions of a write. If one fails, nothing is written and the write rejects with a ConflictError whose reason is
+ * `condition`. In a batch, all conditions must hold, and all are evaluated against the state before the batch.
  */
 export interface WriteConditions {
-  /** true: only if the key has no value. */
+  /** If true, writes only if the key does not exist. */
   readonly ifAbsent?: boolean;
-  /** Only if the key has this value. An explicit undefined, which `get` returns for an absent key, requires that the key is absent. */
+  /** Writes only if the key has this value. An explicit undefined, as `get` returns for a missing key, requires a missing key. */
   readonly ifValue?: Value | undefined;
 }
 
 export interface PutOptions extends WriteOptions, WriteConditions {
-  /** Milliseconds from now after which the key is gone; a positive integer. */
+  /** Time to live in milliseconds. Must be a positive integer. */
   readonly ttlMs?: number;
-  /** Wall time in milliseconds at which the key is gone. */
+  /** The time at which the key expires, in milliseconds since the Unix epoch. */
   readonly expiresAt?: number;
-  /** Managed version of the entry, 1 ... 2^53 - 1; default: its sequence number. */
+  /** A version chosen by the caller (a managed version), from 1 to 2^53 - 1. Default: the entry's sequence number. */
   readonly version?: number;
   readonly columnFamily?: FamilyName;
 }
@@ -96,13 +96,16 @@ export interface ScanOptions extends ReadOptions {
   readonly lte?: Key;
   readonly lt?: Key;
   readonly prefix?: Key;
-  /** Default false: ascending. */
+  /** Scans in descending key order. Default false. */
   readonly reverse?: boolean;
-  /** Rows at most; default: all. */
+  /** The maximum number of rows. Default: no limit. */
   readonly limit?: number;
-  /** Values stay unread and empty. */
+  /** Skips reading the values. Each row has an empty value. */
   readonly keysOnly?: boolean;
-  /** Faster: a row is valid until the next one is read, which may take its memory. Copy what you keep. Default false. */
+  /**
+   * Reuses memory between rows, which is faster. A row is then valid only until the next is read: copy what you keep. Default
+   * false.
+   */
   readonly reuse?: boolean;
 }
 
@@ -111,15 +114,15 @@ export type Key = Uint8Array | string;
 export type Value = Uint8Array | string;
 
 /**
- * Hidden bookkeeping of ours (positions of imports), beside the families of users. No string, so that only a file that
- * imports this constant can read or write there.
+ * A hidden column family for internal state, such as the progress of imports. Its name is a symbol, so only code that imports
+ * this constant can access it.
  */
 export const SYSTEM_FAMILY = Symbol('system') as unknown as FamilyName;
 
-/** The same on a cluster, where every replica has it. */
+/** The cluster's counterpart of SYSTEM_FAMILY: a hidden column family that is replicated like user data. */
 export const NOTES_FAMILY = Symbol('notes') as unknown as FamilyName;
 
-/** Of the locks of a cluster, by the family that is locked. */
+/** Maps each column family to the hidden family that stores its transaction locks in a cluster. */
 export const LOCKS_FAMILIES: ReadonlyMap<number, FamilyName> = new Map(
   ROW_FAMILIES.map((family) => [family, Symbol(`locks ${family}`) as unknown as FamilyName]),
 );
@@ -136,7 +139,7 @@ export const EMPTY = new Uint8Array(0);
 
 const namesOf = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 
-/** The names of the options of each call. `later`: of writes that become durable with others. */
+/** The option names that each call accepts. `laterPut` and `laterDelete` are for writes without a `durability` of their own. */
 export const NAMES = {
   read: namesOf('snapshot version columnFamily'),
   scan: namesOf('snapshot version columnFamily gte gt lte lt prefix reverse limit keysOnly reuse'),
@@ -156,8 +159,9 @@ const OPERATION_NAMES: Readonly<Record<BatchInput['type'], ReadonlySet<string>>>
 };
 
 /**
- * A mistyped or misplaced name must not be passed over: a "ttl" would never expire, a scan with "start" would read
- * everything. @throws TypeError naming it, and the nearest known name
+ * Rejects unknown option names. Ignoring them would be dangerous: a key with "ttl" would never expire, and a scan with "start"
+ * would read everything.
+ * @throws TypeError naming the option and the closest known name
  */
 export function checkNames(options: object, names: ReadonlySet<string>): void {
   if (typeof options !== 'object' || options === null) {
@@ -171,14 +175,14 @@ export function checkNames(options: object, names: ReadonlySet<string>): void {
   }
 }
 
-/** Has the caller said it? What a package has added to Object.prototype is in every object. */
+/** True if the caller set this property, false if it is inherited from a polluted Object.prototype. */
 function isGiven(options: object, name: string): boolean {
   let holder = options;
   while (!Object.hasOwn(holder, name)) holder = Object.getPrototypeOf(holder) as object;
   return holder === options || Object.getPrototypeOf(holder) !== null;
 }
 
-/** The family byte that options of a call, or an operation, ask for; with `names`, those are checked on the way. */
+/** Returns the family byte for `options.columnFamily`. If `names` is given, also validates the option names. */
 export function familyOf(
   options: { readonly columnFamily?: FamilyName },
   names?: ReadonlySet<string>,
@@ -190,14 +194,14 @@ export function familyOf(
   throw new RangeError(`Cannot use column family "${name as string}": there is no such family`);
 }
 
-/** What a write asks for, or else `initial`. @throws RangeError */
+/** Returns the durability that a write requests, or `initial` if it requests none. @throws RangeError */
 export function durabilityOf({ durability }: WriteOptions, initial: Durability): Durability {
   if (durability === undefined) return initial;
   if (durability === 'os' || durability === 'disk') return durability;
   throw new RangeError(`Cannot write: durability must be os or disk, not ${durability as string}`);
 }
 
-/** A single write as `batch` takes it. */
+/** Converts a single write to the arguments of `batch`. */
 export function asBatch(
   write: BatchInput,
   { durability, ...options }: PutOptions,
@@ -205,14 +209,15 @@ export function asBatch(
   return [[{ ...options, ...write }], durability === undefined ? {} : { durability }];
 }
 
-/** Is there a condition on the write? */
+/** True if the write has a precondition. */
 export function isConditional(write: WriteConditions | BatchInput): boolean {
   return 'ifAbsent' in write || 'ifValue' in write;
 }
 
 /**
- * What the key must have: a value, none (`value` undefined), or anything (undefined). An `ifValue` property that is present and
- * undefined means "absent", so code that forwards a write must neither add nor drop that property.
+ * Returns the precondition of a write: `{ value }` if the key must have that value, `{ value: undefined }` if it must not exist,
+ * and undefined if there is no condition. An `ifValue` property that is present but undefined means "must not exist", so code
+ * that forwards a write must neither add nor drop that property.
  * @throws TypeError, RangeError
  */
 export function conditionOf(
@@ -272,7 +277,7 @@ export function valueBytes(value: Value): Uint8Array {
   return bytes;
 }
 
-/** @throws TypeError, RangeError naming what is wrong with the first operation that is */
+/** Validates the operations of a batch and converts them. @throws TypeError, RangeError for the first invalid operation */
 export function checkOperations(
   operations: readonly BatchInput[],
   nowMs: number,
@@ -280,7 +285,7 @@ export function checkOperations(
   if (!Array.isArray(operations)) {
     throw new TypeError('Cannot write batch: the operations must be an array');
   }
-  // Of a copy, which has no holes: `map` would pass them over.
+  // Array.from turns holes into undefined. `map` would skip them.
   return Array.from(operations as BatchInput[]).map((one) => checkOperation(one, nowMs));
 }
 
@@ -319,7 +324,7 @@ function checkOperation(operation: BatchInput, nowMs: number): BatchOperation {
   }
 }
 
-/** What an operation of this type may say. @throws TypeError when there is no such type */
+/** Returns the fields that this type of operation accepts. @throws TypeError for an unknown type */
 function operationNames(operation: BatchInput): ReadonlySet<string> {
   if (typeof operation !== 'object' || (operation as unknown) === null) {
     throw new TypeError('Cannot write batch: an operation must be an object');
@@ -343,7 +348,7 @@ export function rangeToDelete(
   return { lower, upper };
 }
 
-/** The half-open range of encoded keys that the bounds of a scan mean. */
+/** Converts the bounds of a scan to a half-open range of encoded keys. */
 export function rangeOf(
   family: number,
   options: ScanOptions,
@@ -370,7 +375,7 @@ export function rangeOf(
   return { lower, upper };
 }
 
-/** A bound is a key, there or not. @throws TypeError, RangeError */
+/** Validates and encodes a range bound, which follows the same rules as a key. @throws TypeError, RangeError */
 export function boundOf(family: number, key: Key): Uint8Array {
   checkKind(key);
   return encodeKey(family, key);
@@ -381,18 +386,18 @@ function checkKind(key: Key): void {
   throw new TypeError('Cannot use bound: it is neither a string nor a Uint8Array');
 }
 
-/** Can so many rows, or versions, be asked for? Infinity stands for all. */
+/** True if `limit` is a valid limit on rows or versions. Infinity means no limit. */
 export function isLimit(limit: unknown): limit is number {
   return limit === Number.POSITIVE_INFINITY || (Number.isInteger(limit) && Number(limit) >= 0);
 }
 
-/** A copy without holes: `map` would pass them over. @throws TypeError unless it is an array */
+/** Returns a copy of `keys` without holes, which `map` would skip. @throws TypeError unless it is an array */
 export function checkKeys(keys: readonly Key[]): readonly Key[] {
   if (Array.isArray(keys)) return Array.from(keys as readonly Key[]);
   throw new TypeError('Cannot get: the keys must be an array');
 }
 
-/** A call that returns promises throws nothing: what is wrong with it comes as a rejection. */
+/** Turns an error into a rejected promise. Methods that return promises never throw synchronously. */
 export function rejectedWith(error: unknown): Promise<never> {
   return Promise.reject(isError(error) ? error : new Error(String(error)));
 }

@@ -1,6 +1,6 @@
 /**
- * The stats object: docs/reference/stats.md, which also says where the names come from. Figures that only a running process has are
- * null where a stopped directory is inspected.
+ * Builds the object that `Db.stats()` returns. docs/reference/stats.md describes its fields and the origin of their names. When a
+ * closed workdir is inspected, the metrics that only a running process has are null.
  */
 import { type Background, SLOWDOWN_BYTES_PER_MS } from './background/background.js';
 import type { CompactionRunner } from './background/compaction-runner.js';
@@ -26,7 +26,7 @@ export interface StatsInput {
   readonly compaction: CompactionRunner | undefined;
   readonly openScans: number;
   readonly oracle: Oracle;
-  /** Wall milliseconds. */
+  /** The wall-clock time at which the database was opened, in milliseconds. */
   readonly openedMs: number;
 }
 
@@ -46,17 +46,17 @@ export interface LevelStats {
   readonly read_amp: number;
   /** Table bytes written into the level since the start of the process. */
   readonly bytes_written: number | null;
-  /** The same per byte flushed; the sum over the levels is the write amplification of the tree. */
+  /** `bytes_written` per byte flushed. The sum over all levels is the write amplification of the tree. */
   readonly write_amp: number | null;
   /** Table bytes that came into the level and left it, moves included, since the start of the process. */
   readonly bytes_in: number | null;
   readonly bytes_out: number | null;
-  /** The same per second over the last minute. */
+  /** `bytes_in` and `bytes_out` per second, averaged over the last minute. */
   readonly in_per_second: number | null;
   readonly out_per_second: number | null;
-  /** Tables that an ingest took in and no compaction has rewritten. */
+  /** Number of ingested tables that no compaction has rewritten yet. */
   readonly external_tables: number;
-  /** Of stores whose tables wait in a buffer of a level before they are merged; always 0 here. */
+  /** The `ingest_*` fields describe a per-level ingest buffer, which this engine does not have. They are always 0. */
   readonly ingest_tables: number;
   readonly ingest_size_bytes: number;
   readonly ingest_value_bytes: number;
@@ -82,7 +82,7 @@ const NO_INGEST = {
   ingest_merge_tables: 0,
 };
 
-/** What the level figures need beside the tables; a stopped directory has no counters. */
+/** The inputs of the level metrics other than the tables. A closed workdir has no counters. */
 export interface LevelSource {
   readonly shape: TreeShape;
   /** Table bytes written per level, flushes included. */
@@ -90,7 +90,7 @@ export interface LevelSource {
   readonly flow?: (level: number) => LevelFlow;
 }
 
-/** Level figures from table metas alone. */
+/** Computes the metrics of each level from table metadata, without reading any table. */
 export function levelStats(
   levels: readonly (readonly TableMeta[])[],
   source: LevelSource | undefined,
@@ -129,25 +129,25 @@ export function levelStats(
 
 export type Stats = ReturnType<typeof collectStats>;
 
-/** The same object where any figure may be unknown: null, never left out. */
+/** The type `T` with every metric nullable. An unknown metric is null, never omitted. */
 export type OrNull<T> = T extends number | string | boolean | null
   ? T | null
   : T extends readonly (infer Item)[]
     ? readonly OrNull<Item>[]
     : { readonly [Name in keyof T]: OrNull<T[Name]> };
 
-/** The stats of a directory that no process answers for. */
+/** The stats of a workdir, computed from its files without a running database. */
 export type WorkdirStats = OrNull<Stats>;
 
-/** Bytes of log that recovery replays in a millisecond: half of what was measured with entries of 1 KiB. */
+/** Assumed WAL replay speed in bytes per millisecond: half of the speed measured with 1 KiB entries. */
 const REPLAY_BYTES_PER_MS = 256 * KIB;
 
-/** How long the next open will spend on logs of this length, milliseconds. */
+/** Estimates how many milliseconds the next open needs to replay this much WAL. */
 export function replayEstimateMs(walBytes: number): number {
   return Math.ceil(walBytes / REPLAY_BYTES_PER_MS);
 }
 
-/** Of a database that only reads. */
+/** The empty histogram that a read-only database reports. */
 const NONE = new DurationHistogram();
 
 /** Value density from which the alert is raised. */
@@ -201,7 +201,7 @@ export function collectStats(input: StatsInput) {
   };
 }
 
-/** The counters of transactions: four in the root, the others in `txn`. */
+/** Returns the transaction counters. Four are top-level fields of the stats, and the rest are under `txn`. */
 function transactionStats({ oracle, core }: StatsInput) {
   const { counters } = oracle;
   const { active, readOnly, oldestMs, history } = oracle.inspect(core.env.clock.nowMs());
@@ -398,13 +398,13 @@ function cacheStats({ core }: StatsInput) {
   };
 }
 
-/** Every block is found by its index: the share of blocks asked for whose index was in memory. */
+/** Returns the fraction of block reads that found the table's index in memory. Every block read needs the index. */
 function indexHitRate(cache: ReturnType<Core['blockCache']['stats']>, loads: number): number {
   const uses = cache.hitsL0 + cache.hitsOther + cache.missesL0 + cache.missesOther;
   return uses === 0 ? 0 : Math.max(0, 1 - loads / uses);
 }
 
-/** `pruning`: what cursors with bounds passed by. */
+/** `pruning` counts the tables that bounded cursors skipped. */
 export function lsmStats(levels: readonly LevelStats[], pruning?: PruningCounters) {
   const densest = levels.reduce((max, level) => Math.max(max, level.value_density), 0);
   return {
