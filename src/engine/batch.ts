@@ -1,20 +1,20 @@
-/** What an atomic batch is made of: its operations, and who decides on it when it gets its place in the log. */
+/** The parts of an atomic batch: its operations, and the guard that can veto it just before it gets its sequence numbers. */
 
 import { BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, KEY_BYTES_MAX } from '../base/limits.js';
 import { isBytes } from '../base/realms.js';
 import { entrySize } from './entry.js';
 import { VALUE_POINTER_SIZE } from './vlog/value-pointer.js';
 
-/** Family and terminator of an encoded key. */
+/** The overhead of an encoded key: the family byte and the terminator. */
 const KEY_ENDS_BYTES = 2;
 const UTF8_BYTES_MAX = 3;
 
-/** One operation of an atomic batch, already checked. */
+/** One validated operation of an atomic batch. */
 export interface BatchOperation {
   readonly kind: number;
   readonly family: number;
   readonly key: Uint8Array | string;
-  /** Value; for a range delete the encoded end key. */
+  /** The value or, for a range delete, the encoded end key. */
   readonly value: Uint8Array;
   /** Wall milliseconds or NO_EXPIRY. */
   readonly expiresAt: number;
@@ -22,13 +22,13 @@ export interface BatchOperation {
   readonly version: number;
 }
 
-/** Bytes that surely take the operations of a batch, whatever their keys are made of; Infinity when a key may be bad. */
+/** Returns an upper bound on the encoded size of a batch without encoding its keys, or Infinity if a key may be invalid. */
 export function batchBytesMost(operations: readonly BatchOperation[]): number {
   let bytes = 0;
   for (const { key, value } of operations) {
     const isText = typeof key === 'string';
     if (!isText && !isBytes(key)) return Infinity;
-    // Of a character at most three bytes; of a byte at most two.
+    // A UTF-16 code unit takes at most three bytes in UTF-8, and escaping at most doubles a byte.
     const most = isText ? UTF8_BYTES_MAX * key.length : key.length;
     if (most > KEY_BYTES_MAX) return Infinity;
     const valueBytes = Math.max(value.length, VALUE_POINTER_SIZE);
@@ -37,7 +37,7 @@ export function batchBytesMost(operations: readonly BatchOperation[]): number {
   return bytes;
 }
 
-/** `bytes` of all values, too, which one value-log segment has to take. @throws RangeError */
+/** Checks the limits of a batch. `bytes` includes separated values, which must fit into one value-log segment. @throws RangeError */
 export function checkBatchSize(entries: number, bytes: number): void {
   if (bytes <= BATCH_BYTES_MAX && entries <= BATCH_ENTRIES_MAX) return;
   throw new RangeError(
@@ -45,10 +45,10 @@ export function checkBatchSize(entries: number, bytes: number): void {
   );
 }
 
-/** Decides on a batch at the moment when its place is sure, before its first entry. */
+/** Validates a batch once there is room for it, immediately before its first entry is encoded. */
 export interface BatchGuard {
-  /** Nothing is encoded between this call and the batch. @throws what the batch is refused with */
+  /** No other write is encoded between this call and the batch. @throws the error with which the batch is rejected */
   validate(): void;
-  /** The batch has its place: its entries have numbers up to this one. */
+  /** Called once the batch is encoded. `lastSeq` is the sequence number of its last entry. */
   placed(lastSeq: number): void;
 }

@@ -1,6 +1,6 @@
 /**
- * What an open database is made of: lock, tree, memtables, log segments, value log. Knows how these are
- * created, synced and closed; knows nothing of requests.
+ * The resources of an open database: directory lock, tree, memtables, WAL segments and value log. `Core` creates, syncs and
+ * closes them. It does not handle reads or writes.
  */
 import type { DirectoryLock, Env } from '../base/env.js';
 import { hasCode, IoError } from '../base/errors.js';
@@ -41,24 +41,25 @@ export interface CoreParts {
   readonly report: RecoveryReport;
   /** Says where the retention settings in `options` come from. Undefined for a read-only database. */
   readonly retention?: LoadedRetention;
-  /** Of a read-only database: how it keeps up with the process that writes. */
+  /** Set for a read-only database, which uses it to catch up with the process that writes. */
   readonly follower?: Follower;
 }
 
 /** What a read-only database sees after a refresh. */
 export interface FollowedState {
-  /** Memtables, oldest first: those seen before and new ones. */
+  /** All memtables, oldest first, including those that an earlier refresh returned. */
   readonly sealed: readonly LoggedMemtable[];
   readonly lastSeq: number;
-  /** False: later logs have not been read yet, because memory was short; the next refresh does. */
+  /** False if the refresh stopped before the newest WAL segment to save memory. The next refresh continues from there. */
   readonly isWhole: boolean;
 }
 
 export interface Follower {
   /**
-   * Makes the state of now current in the tree; undefined when nothing has changed. With `mayStop` only as far as
-   * memtables fit, while those seen before have to be kept; at least one log further.
-   * @throws CorruptionError, ChangedError, IoError; the state before stays in use
+   * Reads the writer's current state and installs it in the tree. Returns undefined if nothing has changed. The memtables of the
+   * previous state stay in memory during the call, so with `mayStop` it stops when no further memtable fits, but always advances
+   * by at least one WAL segment.
+   * @throws CorruptionError, ChangedError, IoError. The previous state then stays in use.
    */
   refresh(mayStop: boolean): FollowedState | undefined;
 }
@@ -79,21 +80,21 @@ export class Core {
   readonly format: FormatGate;
   readonly hotKeys: HotKeys;
   readonly valueLog: ActiveValueLog;
-  /** Recovered memtables, oldest first: to be flushed. */
+  /** The recovered memtables, oldest first. They still have to be flushed. */
   readonly sealed: LoggedMemtable[];
   /** The memtable that the write queue starts with. */
   readonly active: LoggedMemtable;
-  /** Highest sequence number found. */
+  /** The highest sequence number that recovery found. */
   readonly lastSeq: number;
   readonly snapshots: SnapshotRegistry;
-  /** For watchers: the past that they may still want. */
+  /** The retained changes from which watchers can resume. */
   readonly history: ChangeHistory;
   readonly #lock: DirectoryLock | undefined;
   /** Segments that may hold records that are not durable, oldest first; the last one is active. */
   readonly #unsyncedLogs: WalWriter[];
   /** Segments whose directory entry is durable. */
   readonly #listedLogs: Set<number>;
-  /** Of durable segments, not yet in the manifest. */
+  /** Seal records of durable segments that have not been written to the manifest yet. */
   readonly #seals: SealEdit[];
   #segmentsDeleted: number;
 
@@ -142,9 +143,9 @@ export class Core {
   }
 
   /**
-   * A memtable with a log segment of its own that follows that of `previous`. The empty segment is durable
-   * when it returns: one that the manifest names and that is missing was not lost with the power, it was
-   * flushed under a manifest that has lost its end. @throws IoError
+   * Creates a memtable with a new WAL segment that follows the segment of `previous`. The empty segment is durable when this
+   * returns. Recovery relies on that: if a segment that the manifest names is missing, a power loss cannot explain it. The
+   * segment must have been flushed and deleted, and the manifest must have lost its tail. @throws IoError
    */
   createMemtable(
     bytes: number,
@@ -152,7 +153,8 @@ export class Core {
     previous: LoggedMemtable | undefined,
   ): LoggedMemtable {
     const { env, options, pool } = this;
-    // First, as there may be no such memory: once the manifest names the segment, nothing may go to that before.
+    // Allocate first, because allocation can fail. Once the manifest names the new segment, the previous one must take no more
+    // writes.
     const arena = pool.acquire(FIRST_RECORD_AT + bytes, indexBytesFor(options.memtable, entries));
     let wal: WalWriter;
     try {
@@ -175,7 +177,7 @@ export class Core {
 
   #createLog(previous: LoggedMemtable | undefined): WalWriter {
     const { env, tree } = this;
-    // Else each write that is refused would leave a file behind.
+    // Check this first, or each rejected write would leave a file behind.
     tree.mustTakeEdits();
     const fileNumber = tree.nextFileNumber();
     const path = env.fs.join(this.workdir, walName(fileNumber));
@@ -188,20 +190,23 @@ export class Core {
       wal.syncBlocking();
       this.#listLog(fileNumber);
       tree.note(addWalEdit(env, fileNumber, previous?.wal));
-      // Else a loss of what is not synced may take the name and leave the records.
+      // Without this sync, a power loss could keep the segment's records but lose the manifest edit that names it.
       tree.manifest.syncBlocking();
     } catch (error) {
       wal.close();
       const { failure } = tree.manifest;
       if (failure === undefined) env.fs.remove(path);
-      // The edit may be there for all anybody knows: then the segment is needed, and the one before ends here.
+      // The edit may or may not be durable. If it is, recovery needs the new segment and expects the previous one to end here.
       else previous?.wal?.latch(failure);
       throw error;
     }
     return wal;
   }
 
-  /** On a full disk one that takes no write: the first write asks for another, and is refused while there is no space. */
+  /**
+   * Creates the first active memtable. On a full disk it returns a placeholder without room, so that the database still opens.
+   * Each write then tries to create a real memtable, and fails while there is no space.
+   */
   #firstMemtable(): LoggedMemtable {
     try {
       return this.createMemtable(0, 0, undefined);
@@ -211,29 +216,30 @@ export class Core {
     }
   }
 
-  /** Where the segments end now that may hold records that are not durable. */
+  /** Returns the current end position of each WAL segment that may hold unsynced records. */
   logMarks(): LogPosition[] {
     return this.#unsyncedLogs.map((wal) => wal.position);
   }
 
   /**
-   * Makes the log records before `marks` durable, oldest segment first, and the names of the segments of both logs.
-   * The marks are of before the value log was synced: a record behind them may point to a value that was not, and must
-   * not be called synced. @throws IoError, ReadOnlyError
+   * Syncs the WAL up to `marks`, oldest segment first, along with the manifest edits that name WAL and value-log segments. The
+   * caller takes the marks before it syncs the value log. A record after a mark may point to an unsynced value, so it must not be
+   * reported as synced. @throws IoError, ReadOnlyError
    */
   async syncLogs(marks: readonly LogPosition[]): Promise<void> {
-    // First: from here on records may say that those before the marks are durable, whose values lie in what has a name.
+    // Sync the manifest first. After the WAL sync, new records may declare the records before the marks durable, and the
+    // value-log segments that those point to must be in the manifest by then.
     await this.tree.syncNames();
-    // When nothing that came since needs a value or a name that is not durable, it comes along: else a sync of its own.
+    // If no record after the marks depends on an unsynced value or manifest edit, include those records too and save them a sync.
     const all = this.valueLog.isSynced && this.tree.hasSyncedNames ? this.logMarks() : marks;
     for (const wal of [...this.#unsyncedLogs]) {
       const mark = all.find(({ fileNumber }) => fileNumber === wal.fileNumber);
-      // Flushed while an older one was synced: its entries are durable in a table, the file is closed.
+      // The segment was flushed while an older one was being synced. Its entries are durable in a table, and its file is closed.
       if (mark === undefined || !this.#unsyncedLogs.includes(wal)) continue;
       if (!this.#listedLogs.has(wal.fileNumber)) this.#listLog(wal.fileNumber);
       await wal.sync(mark);
       const isActive = this.#unsyncedLogs[this.#unsyncedLogs.length - 1] === wal;
-      // One that was active when its sync began may have taken records, and been sealed, meanwhile.
+      // A segment that was active when its sync began may have received more records, and been sealed, in the meantime.
       if (isActive || !wal.isSynced) continue;
       this.#forgetUnsynced(wal);
       if (this.tree.manifest.version.wals.has(wal.fileNumber)) {
@@ -241,13 +247,14 @@ export class Core {
       }
       wal.close();
     }
-    // The seals.
+    // Sync the seal records that the loop wrote.
     await this.tree.syncNames();
   }
 
   /**
-   * Says in the manifest where a durable segment ends. Recovery does without, so that a full disk stops
-   * nobody: what can not be written now is tried again with the next one. @throws ReadOnlyError when latched
+   * Records the final length of a durable segment in the manifest. Recovery can work without this record, so a full disk does not
+   * fail the write: a seal that cannot be written now is retried with the next one.
+   * @throws ReadOnlyError if the manifest has failed permanently
    */
   #noteSeal(seal: SealEdit): void {
     this.#seals.push(seal);
@@ -272,7 +279,7 @@ export class Core {
     }
   }
 
-  /** Removes the segments of a memtable that is in a durable table now. */
+  /** Deletes the WAL segment of a memtable that has been flushed to a durable table. */
   removeLog(memtable: LoggedMemtable): void {
     if (memtable.wal !== undefined) {
       this.#forgetUnsynced(memtable.wal);
@@ -282,10 +289,10 @@ export class Core {
     this.#segmentsDeleted++;
   }
 
-  /** Makes everything durable, marks the close as clean and lets go of all files and the lock. */
+  /** Syncs everything, records a clean shutdown, closes all files and releases the lock. */
   async close(lastSeq: number): Promise<void> {
     const isWriter = this.#lock !== undefined;
-    // Whatever fails: the threads end, and the lock goes last.
+    // Every step runs even if an earlier one fails, so the worker threads always end. The lock is released last.
     await runAll('Cannot close cleanly: see errors', [
       () => {
         this.history.close();
@@ -310,7 +317,7 @@ export class Core {
     this.pool.clear();
   }
 
-  /** The last segment stays, also without entries: its header tells a manifest that lost its end. */
+  /** Keeps the last WAL segment even if it is empty, because its header lets recovery detect a truncated manifest. */
   async #closeClean(lastSeq: number): Promise<void> {
     this.valueLog.flush();
     this.valueLog.seal();
@@ -327,7 +334,7 @@ export class Core {
         cleanClose: true,
       });
     } catch (error) {
-      // All is durable without it: the next open looks closer, that is all.
+      // All data is durable without this edit. The next open only has to run the checks of a crash recovery.
       if (!hasCode(error, 'NOKV_NO_SPACE') || this.tree.manifest.failure !== undefined) throw error;
       this.env.log.write('warn', 'close not noted: disk is full', { workdir: this.workdir });
     }
@@ -351,7 +358,7 @@ export class Core {
     return [memtable];
   }
 
-  /** Never written, without a log and without room. */
+  /** Returns a placeholder memtable that has no WAL segment and no room for writes. */
   #emptyMemtable(): LoggedMemtable {
     const { memtable: kind } = this.options;
     const pool = new ArenaPool(FIRST_RECORD_AT, indexBytesFor(kind, 0), 0);
@@ -376,7 +383,7 @@ export class Core {
     this.#listedLogs.delete(wal.fileNumber);
   }
 
-  /** As with a log, the empty segment and its name are durable before anything is in it. */
+  /** Creates a value-log segment. Like a WAL segment, the empty file and its manifest entry are durable before it takes any data. */
   #createSegment(): ValueLogWriter {
     const { env, tree } = this;
     tree.mustTakeEdits();
@@ -398,14 +405,14 @@ export class Core {
       tree.manifest.syncBlocking();
     } catch (error) {
       writer.close();
-      // Of a latched manifest nobody knows whether it names the segment.
+      // If the manifest has failed, it may or may not name the segment, so the file must stay.
       if (tree.manifest.failure === undefined) env.fs.remove(path);
       throw nothingWritten(error);
     }
     return writer;
   }
 
-  /** Makes the directory entries on the way to a segment durable. */
+  /** Syncs every directory on the path to a segment. */
   #listSegment(writer: ValueLogWriter): void {
     const { fs } = this.env;
     const root = fs.join(this.workdir, VALUE_LOG_DIRECTORY);
@@ -414,18 +421,19 @@ export class Core {
     fs.syncDirectory(this.workdir);
   }
 
-  /** A sealed segment is durable: its length is on record from now on, if it has that length. */
+  /** Called when a sealed value-log segment is durable. Records its length in the manifest if the file has the expected length. */
   #noteSealed(writer: ValueLogWriter): void {
     const { fileNumber } = writer.header;
     const bytes = writer.flushedBytes;
-    // Behind an undone group that could not be cut off there may be more; the next open takes it as it is.
+    // The file is longer if a failed write group could not be truncated away. The next open then accepts the length that it
+    // finds.
     const hasLength = writer.file.size() === bytes;
     writer.close();
     if (hasLength) this.#noteSeal({ sealWal: undefined, sealValueLog: { fileNumber, bytes } });
   }
 }
 
-/** One of the two. */
+/** Seals either a WAL segment or a value-log segment. */
 type SealEdit =
   | { readonly sealWal: LogPosition; readonly sealValueLog: undefined }
   | {

@@ -1,7 +1,7 @@
 /**
- * One entry as it lies in the write-ahead log and, byte for byte, in the memtable's data arena: the
- * value is copied once, from the caller into the arena, and the log is written from there.
- * Pages: docs/internals/formats/batch.md, docs/internals/formats/wal.md.
+ * The layout of one entry, which is the same in the write-ahead log and in the memtable's data arena. A value is therefore copied
+ * only once, from the caller into the arena, and the log is written from there. See docs/internals/formats/batch.md and
+ * docs/internals/formats/wal.md.
  *
  *   offset size field       (little-endian)
  *        0    4 next        zero on disk; in memory the arena offset of the next older entry of the key
@@ -19,7 +19,7 @@
 import { getU64, putU64 } from '../base/codec.js';
 import { ENCODED_KEY_BYTES_MIN } from '../base/limits.js';
 
-/** Kinds; on disk, frozen. */
+/** The entry kinds. These values are stored on disk and must not change. */
 export const KIND_PUT = 1;
 export const KIND_DELETE = 2;
 export const KIND_VALUE_POINTER = 3;
@@ -36,7 +36,7 @@ const FLAGS_KNOWN = FLAG_VERSION | FLAG_EXPIRY;
 
 export const ENTRY_HEADER_BYTES = 20; // on disk, frozen
 
-/** "No expiry" of the accessors below. */
+/** The `expiresAt` of an entry that never expires. */
 export const NO_EXPIRY = 0;
 
 export function entryNext(view: DataView, at: number): number {
@@ -131,7 +131,7 @@ export function putEntryHeader(
   return next;
 }
 
-/** Why the bytes at `at` are no whole entry within `end`, or undefined when they are: for recovery. */
+/** Validates the entry at `at` for recovery. Returns the reason why it is malformed or extends past `end`, or undefined. */
 export function entryFault(view: DataView, at: number, end: number): string | undefined {
   if (at + ENTRY_HEADER_BYTES > end) return 'entry header runs past the record';
   const kindByte = view.getUint8(at + 7);

@@ -1,7 +1,7 @@
 /**
- * Background jobs by name. A job is plain data; running it is a synchronous generator that yields
- * now and then, so that the inline executor of the tests can interleave it with foreground
- * writes, and a worker can look at its cancel flag. Runs inside a worker thread in production.
+ * Dispatches background jobs by kind. A job is plain data, and it runs as a synchronous generator that yields regularly. In
+ * production, a worker thread checks its cancel flag at each yield. In tests, the inline executor interleaves foreground writes
+ * there.
  */
 import { unreachable } from '../base/assert.js';
 import type { JobEnv } from '../base/env.js';
@@ -30,21 +30,21 @@ export function startJob(job: Job, env: JobEnv): Generator<void, unknown, void> 
   return startIn(new JobMemory(), job, env);
 }
 
-/** `startJob` for one job after another: each finds the buffers of those before it. */
+/** Returns a `startJob` that reuses buffers between jobs. The jobs must run one at a time. */
 export function jobStarter(): typeof startJob {
   const memory = new JobMemory();
   return (job, env) => startIn(memory, job, env);
 }
 
-/** What a job leaves to the next one: without it a worker's memory is mostly garbage of jobs that have ended. */
+/** Buffers that consecutive jobs share. Without reuse, most of a worker's memory would be garbage from finished jobs. */
 class JobMemory {
-  /** Inputs are read past the cache, whose memory belongs to the main thread; only its pool of buffers is used. */
+  /** A cache of size 0, used only for its buffer pool. Jobs bypass the real block cache, which belongs to the main thread. */
   readonly cache = new BlockCache(0);
   readonly builder = new BuilderMemory();
 }
 
 function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, unknown, void> {
-  // Its inputs may be more files than there are descriptors left.
+  // A job may have more input files than the process has free file descriptors.
   const env = { ...outer, fs: new FrugalFs(outer.fs, { lendsAll: true }) };
   switch (job.kind) {
     case 'flush': {
@@ -60,7 +60,7 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
       return runExport(spec, env, seekingAccess(env, memory));
     }
     case 'ingest':
-      // Files of others: each is what it was when it was opened.
+      // Bypass FrugalFs, which reopens files by path: an external file could be replaced between two opens.
       return runIngest(job as IngestJob, outer);
     case 'backup':
       return runBackupFile(job as BackupFileJob, outer.fs);
@@ -69,10 +69,10 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
   }
 }
 
-/** Read in whole runs of blocks: a job passes over its inputs once. */
+/** A job reads its inputs once and sequentially, so it reads many blocks at a time. */
 const READAHEAD_BYTES_MAX = 256 * KIB;
 const READAHEAD_BYTES_MIN = 64 * KIB;
-/** Of all inputs that are read side by side, as far as the minimum allows. */
+/** The readahead budget shared by all inputs that are merged at once. Each input still gets READAHEAD_BYTES_MIN. */
 const READAHEAD_BYTES_TOTAL = 3 * MIB;
 
 function readaheadBytes({ inputs }: CompactionJob): number {
@@ -81,7 +81,7 @@ function readaheadBytes({ inputs }: CompactionJob): number {
   return Math.min(READAHEAD_BYTES_MAX, Math.max(1, share) * READAHEAD_BYTES_MIN);
 }
 
-/** For a job that reads parts of tables, and writes none of the tree. */
+/** Table access for a job that reads ranges of tables and adds no tables to the tree. */
 function seekingAccess(env: JobEnv, memory: JobMemory): TableAccess {
   return {
     create: () => unreachable('jobs: an export writes external tables'),
@@ -99,7 +99,7 @@ function seekingAccess(env: JobEnv, memory: JobMemory): TableAccess {
   };
 }
 
-/** The table format for the jobs. */
+/** Table access for flushes and compactions, which read whole tables and write new ones. */
 function tableAccess(
   env: JobEnv,
   memory: JobMemory,

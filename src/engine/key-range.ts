@@ -1,10 +1,10 @@
-/** Ranges of user keys, as calls have them: start inclusive, end exclusive. Bounds of a scan mean what they do in the embedded database. */
+/** Ranges of user keys, with an inclusive start and an exclusive end. Scan bounds mean the same here as in the embedded database. */
 import { compareArrays, detach } from '../base/bytes.js';
 import { KEY_BYTES_MAX } from '../base/limits.js';
 import { boundOf, familyOf, type Key, NAMES, type ScanOptions } from './requests.js';
 import { encodeKey } from './key.js';
 
-/** A range of one column family. Bounds that are given all count; without any, it is the whole family. */
+/** A range in one column family. All given bounds apply together. Without bounds, the range covers the whole family. */
 export type RangeOptions = Pick<
   ScanOptions,
   'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'
@@ -15,7 +15,7 @@ export interface KeyRange {
   readonly end: Uint8Array | undefined;
 }
 
-/** The first possible key after this one; undefined: there is none. */
+/** Returns the smallest valid key greater than `key`, or undefined if there is none. */
 export function keyAfter(key: Uint8Array): Uint8Array | undefined {
   if (key.length === KEY_BYTES_MAX) return prefixEnd(key);
   const next = new Uint8Array(key.length + 1);
@@ -23,7 +23,7 @@ export function keyAfter(key: Uint8Array): Uint8Array | undefined {
   return next;
 }
 
-/** The first possible key after all that begin like this; undefined: there is none. */
+/** Returns the smallest key greater than all keys with this prefix, or undefined if there is none. */
 function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length--;
@@ -33,12 +33,12 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | undefined {
   return end;
 }
 
-/** @throws TypeError, RangeError for bounds that are none */
+/** Converts scan bounds to a range. @throws TypeError, RangeError for an invalid bound */
 export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): KeyRange {
   let start: Uint8Array | undefined;
   let end: Uint8Array | undefined;
   const raise = (bound: Uint8Array | undefined): void => {
-    // Behind all keys there is none.
+    // The lower bound is past the greatest possible key, so the range is empty.
     if (bound === undefined) end = new Uint8Array(0);
     else if (start === undefined || compareArrays(bound, start) > 0) start = bound;
   };
@@ -59,7 +59,7 @@ export function keyRangeOf(options: Omit<ScanOptions, 'snapshot' | 'version'>): 
   return { start, end };
 }
 
-/** Can no key lie in it? */
+/** True if the range cannot contain any key. */
 export function isEmptyRange({ start = new Uint8Array(0), end }: KeyRange): boolean {
   return end !== undefined && compareArrays(start, end) >= 0;
 }
@@ -70,11 +70,12 @@ function bytesOf(key: Key): Uint8Array {
 }
 
 /**
- * Whatever was not meant to be all keys must not become that: a bound that is there and undefined, a promise that was not awaited.
+ * Guards against clearing all keys by mistake. Rejects a bound that is present but undefined, and any range that is not a plain
+ * object, such as a promise that was not awaited.
  * @throws TypeError
  */
 export function mustBeMeant(range: object): void {
-  // What is no object is refused with its names.
+  // A non-object is rejected where the option names are checked.
   if (typeof range !== 'object' || (range as unknown) === null) return;
   if (!isPlain(range)) throw new TypeError('Cannot clear: the range must be a plain object');
   for (const name of NAMES.range) {
@@ -94,7 +95,7 @@ export function rangeToClear(range: RangeOptions): { lower: Uint8Array; upper: U
   throw new RangeError('Cannot clear: no key can lie in this range');
 }
 
-/** Of any realm. */
+/** True for a plain object, including one from another realm (such as a `vm` context). */
 function isPlain(value: object): boolean {
   const prototype = Object.getPrototypeOf(value) as object | null;
   return prototype === null || Object.getPrototypeOf(prototype) === null;

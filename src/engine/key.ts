@@ -19,20 +19,20 @@ import { requireUtf8 } from '../base/utf8.js';
 export const FAMILY_DEFAULT = 0x10;
 export const FAMILY_LOCK = 0x20;
 export const FAMILY_WRITE = 0x30;
-/** The same as below of a cluster: in the ranges of regions, and so on every replica. */
+/** The cluster's counterpart of FAMILY_SYSTEM. Its keys fall into the ranges of regions, so they are replicated. */
 export const FAMILY_NOTES = 0x40;
-/** Those in which a cluster writes rows for others. */
+/** The families that hold the rows that clients of a cluster write. */
 export const ROW_FAMILIES: readonly number[] = [
   FAMILY_DEFAULT,
   FAMILY_LOCK,
   FAMILY_WRITE,
   FAMILY_NOTES,
 ];
-/** Of a cluster, beside each of these: locks of transactions, by the locked key, */
+/** Returns the family in which a cluster stores the transaction locks of a row family, keyed by the locked key. */
 export const locksOf = (family: number): number => family + 1;
-/** and their outcomes, by their primary key. */
+/** Returns the family in which a cluster stores the commit records of transactions, keyed by their primary key. */
 export const outcomesOf = (family: number): number => family + 2;
-/** What a region holds of its range of user keys: it is copied, replaced and compared as a whole. Ascending. */
+/** All families of a region's data, in ascending order. Raft snapshots and replica comparisons cover them together. */
 export const REGION_FAMILIES: readonly number[] = ROW_FAMILIES.flatMap((family) => [
   family,
   locksOf(family),
@@ -49,7 +49,7 @@ const FAMILY_NAMES: Readonly<Record<number, string>> = {
   [FAMILY_SYSTEM]: 'system',
 };
 
-/** For people. */
+/** Returns the name of a family for display. */
 export function familyName(family: number): string {
   return FAMILY_NAMES[family] ?? `0x${family.toString(16)}`;
 }
@@ -59,7 +59,7 @@ const ESCAPE = 0x01; // on disk, frozen
 
 const utf8 = new TextEncoder();
 
-/** FNV-1a step and final mix of the key hash (bloom filters, buckets); frozen: filters are on disk. */
+/** Constants of the FNV-1a key hash (Bloom filters, buckets). Filters are stored on disk, so the hash must not change. */
 const HASH_SEED = 0x811c9dc5;
 const HASH_PRIME = 0x01000193;
 
@@ -79,8 +79,8 @@ export function hashEncodedKey(bytes: Uint8Array, start: number, length: number)
 }
 
 /**
- * A reusable place for one encoded key: encoding and hashing are one pass, nothing is allocated.
- * `bytes[0, length)` is the encoded key, borrowed until the next call of `encode`.
+ * A reusable buffer for one encoded key. It encodes and hashes in one pass without allocating. `bytes[0, length)` is the encoded
+ * key, and is valid until the next call of `encode`.
  */
 export class KeyBuffer {
   bytes: Uint8Array;
@@ -95,8 +95,8 @@ export class KeyBuffer {
   }
 
   /**
-   * Encodes a user key. A string is its UTF-8 bytes.
-   * @throws TypeError when the key is neither, or a string that has none, RangeError when it is over 65,535 bytes.
+   * Encodes a user key. A string is encoded as UTF-8.
+   * @throws TypeError if the key is neither bytes nor a well-formed string; RangeError if it is longer than 65,535 bytes
    */
   encode(family: number, key: Uint8Array | string): void {
     if (typeof key === 'string') {
@@ -112,7 +112,7 @@ export class KeyBuffer {
     this.encodePart(family, key, 0, key.length);
   }
 
-  /** As `encode`, of the user key source[start, start + length). @throws RangeError likewise */
+  /** Encodes the user key source[start, start + length). @throws RangeError if it is too long */
   encodePart(family: number, source: Uint8Array, start: number, length: number): void {
     checkKeyLength(length);
     if (this.bytes.length < 2 * length + 2) this.#grow(2 * length + 2);
@@ -181,7 +181,7 @@ export class KeyBuffer {
     return this.bytes.slice(0, this.length);
   }
 
-  /** A KeyBuffer of its own with the same key. */
+  /** Returns an independent KeyBuffer with the same key. */
   clone(): KeyBuffer {
     const other = new KeyBuffer();
     other.bytes = this.bytes.slice(0, Math.max(this.length, 64));
@@ -239,7 +239,7 @@ export function decodeUserKey(
   return at;
 }
 
-/** Copies the user key of an encoded key whose bytes stand for themselves; false when one of them does not. */
+/** Fast path of `decodeUserKey` for keys without escapes. Returns false if it finds an escape, and `target` is then incomplete. */
 export function copyUserKey(
   bytes: Uint8Array,
   start: number,
@@ -262,7 +262,7 @@ export function userKeyOf(encoded: Uint8Array): Uint8Array {
   return key;
 }
 
-/** True for a byte string that `encode` can have made: for decoders of foreign bytes. */
+/** True if the bytes are a well-formed encoded key. Decoders use this on untrusted input. */
 export function isEncodedKey(bytes: Uint8Array, start: number, length: number): boolean {
   if (length < ENCODED_KEY_BYTES_MIN || length > ENCODED_KEY_BYTES_MAX) return false;
   const last = start + length - 1;
@@ -294,7 +294,7 @@ export function prefixSuccessor(prefix: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Is it the bound behind all keys of a family, which a range without an end has? */
+/** True if `bound` is the end of a column family, which is the upper bound of an unbounded range. */
 export function isFamilyEnd(bound: Uint8Array): boolean {
   return bound.length === 1 && Object.hasOwn(FAMILY_NAMES, (bound[0] as number) - 1);
 }

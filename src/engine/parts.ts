@@ -1,6 +1,6 @@
 /**
- * What a database is made of, for code of ours that stands beside db.ts: backups, watching, sizes. Users do not see it.
- * Everything here belongs to the thread of the database.
+ * The internals of a database, for the modules that extend db.ts, such as backups, watches and size estimates. This is not public
+ * API. Everything here must be used from the thread that owns the database.
  */
 import type { Background } from './background/background.js';
 import type { Core } from './core.js';
@@ -15,7 +15,7 @@ export interface DbParts extends OracleHost {
   readonly core: Core;
   readonly tree: Tree;
   readonly snapshots: SnapshotRegistry;
-  /** Of scans and iterators that are not closed. A new `Hold` keeps its files and memory until it is released. */
+  /** The holds of open scans and iterators. A `Hold` pins its files and memory until it is released. */
   readonly holds: Set<Hold>;
   /** The newest sequence number that reads see. */
   visibleSeq(): number;
@@ -23,6 +23,6 @@ export interface DbParts extends OracleHost {
   mustWrite(call: string): WriteQueue;
   /** @throws ReadOnlyError */
   background(): Background;
-  /** Moves what is in memory into tables, also while the write queue is held. */
+  /** Flushes the memtables. This also works while the write queue is held. */
   flush(): Promise<void>;
 }

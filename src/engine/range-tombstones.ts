@@ -1,21 +1,20 @@
 /**
- * Range tombstones: "everything in [lower, upper) older than (version, seq) is deleted". Their bounds cut the key space
- * into *pieces*, of each of which some of them, or none, hold every key. Over the pieces stands a segment tree, and a
- * tombstone is noted at the few nodes that make up its range, so that n of them take O(n log n) places however
- * they overlap; the tombstones of a piece are those on the way from its leaf to the root.
+ * An index of range tombstones. A range tombstone says "everything in [lower, upper) older than (version, seq) is deleted". The
+ * bounds of all tombstones cut the key space into *pieces*, and each tombstone covers a piece either entirely or not at all. A
+ * segment tree is built over the pieces, and each tombstone is stored at the few nodes that make up its range. So n tombstones
+ * take O(n log n) space however they overlap. The tombstones of a piece are those on the path from its leaf to the root.
  *
  *     a---------m  @9              pieces    a    f    m    z
  *          f---------z  @5                   |----|----|----|
  *                                             [9] [9,5]  [5]
  *
- * Built at once from a list (a table, the inputs of a compaction), or grown by `add` (the active
- * memtable): new ones wait in a short unsorted tail that every lookup scans, and all is
- * built again when the tail is a quarter of the whole, or when lookups have spent as much on the tail as
- * that takes, which keeps both sides cheap.
+ * The index is either built at once from a list (a table, the inputs of a compaction) or grown with `add` (the active memtable).
+ * Added tombstones wait in a short unsorted tail that every lookup scans. The index is rebuilt when the tail reaches a quarter of
+ * its size, or when lookups have spent as much work on the tail as a rebuild costs. That keeps both adds and lookups cheap.
  *
- * Ownership: bounds given to a constructor or to `add` are kept, not copied; they must not change.
- * Lookups allocate nothing. Single-threaded: a lookup remembers its piece for the next one, so that a
- * cursor walking in either direction pays a comparison or two instead of a search.
+ * Bounds passed to the constructor or to `add` are not copied, so the caller must not modify them. Lookups do not allocate. The
+ * class is single-threaded: a lookup remembers its piece, so a cursor that moves in either direction needs one or two comparisons
+ * instead of a search.
  */
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes.js';
 import { SEQ_MAX } from '../base/limits.js';
@@ -37,7 +36,7 @@ export interface RangeFragment {
   readonly seqs: readonly number[];
 }
 
-/** What readers ask: the range tombstones of a memtable or of a sorted run. */
+/** The read interface to the range tombstones of a memtable or a sorted run. */
 export interface TombstoneSet {
   /**
    * True when a tombstone that a reader at (seqMax, versionMax) sees deletes the entry: its range holds
@@ -53,8 +52,8 @@ export interface TombstoneSet {
     versionMax: number,
   ): boolean;
   /**
-   * The fragments that meet [lower, upper), cut to it; in key order, made one by one: all lists of many that overlap would
-   * fill the memory. `undefined` is no bound. @throws CorruptionError
+   * Yields the fragments that overlap [lower, upper) in key order, clipped to that range. An undefined bound is unbounded.
+   * Fragments are built lazily, because the lists of many overlapping tombstones could exhaust memory. @throws CorruptionError
    */
   clip(
     lower: Uint8Array | undefined,
@@ -62,40 +61,41 @@ export interface TombstoneSet {
   ): Generator<RangeFragment, void, void>;
 }
 
-/** Tombstones that may wait unsorted before all is built again. */
+/** The tail may always hold this many tombstones before its size forces a rebuild. */
 const TAIL_MIN = 16;
-/** What that costs per tombstone, in looks at one of the tail. */
+/** The cost of a rebuild per tombstone, measured in checks of one tail entry. */
 const TAIL_WORK = 16;
 
 export class RangeTombstones implements TombstoneSet {
-  /** All but those of the tail, as they were added; below they are named by their index in here. */
+  /** The indexed tombstones (all except the tail), in insertion order. The arrays below refer to them by their index here. */
   readonly #all: RangeTombstone[] = [];
-  /** By lower and by upper bound, and newest first: sorting anew what is sorted but for its end is cheap. */
+  /** Indexes sorted by lower bound, by upper bound, and newest first. They are kept because a nearly sorted array sorts quickly. */
   readonly #byLower: number[] = [];
   readonly #byUpper: number[] = [];
   readonly #byAge: number[] = [];
-  /** Each of these has version = seq, as ordinary writes have: the order by age is one by seq, too. */
+  /** True if every tombstone has version = seq, as ordinary writes do. The order by age is then also the order by seq. */
   #isOrdinary = true;
-  /** Added since all was built. */
+  /** The tombstones added since the last rebuild. */
   #tail: RangeTombstone[] = [];
-  /** Tombstones of the tail that lookups have looked at. */
+  /** Number of tail entries that lookups have checked since the last rebuild. */
   #tailWork = 0;
 
   /** Distinct, ascending; piece i is [#bounds[i], #bounds[i + 1]). */
   #bounds: Uint8Array[] = [];
   #pieces = 0;
-  /** Per piece the number of its tombstones. */
+  /** For each piece, the number of tombstones that cover it. */
   #depths = new Uint32Array(0);
-  /** Per tombstone its first piece, and the one behind its last. */
+  /** Tombstone i covers the pieces [#firsts[i], #ends[i]). */
   #firsts = new Uint32Array(0);
   #ends = new Uint32Array(0);
   /**
-   * Of the tombstones, newest first. A *rank* is an index in here. Node n of the tree, the leaf of piece i being
-   * #pieces + i and the parent of n being n >> 1, has the ranks #ranks[#starts[n]] to #ranks[#starts[n + 1] - 1], ascending.
+   * The versions and sequence numbers of the tombstones, newest first. An index into these arrays is a *rank*. In the segment
+   * tree, the leaf of piece i is node #pieces + i, and the parent of node n is n >> 1. Node n holds the ranks #ranks[#starts[n]]
+   * to #ranks[#starts[n + 1] - 1], in ascending order.
    */
   #versions = new Float64Array(0);
   #seqs = new Float64Array(0);
-  /** Per tombstone its rank. */
+  /** The rank of each tombstone. */
   #rankOf = new Uint32Array(0);
   #starts = new Uint32Array(0);
   #ranks = new Uint32Array(0);
@@ -108,7 +108,7 @@ export class RangeTombstones implements TombstoneSet {
     this.#settle();
   }
 
-  /** Those of all sets. Cheaper than from a list: what is in order stays so. */
+  /** Returns the union of several sets. This is cheaper than building from a list, because each set is already sorted. */
   static ofAll(sets: readonly RangeTombstones[]): RangeTombstones {
     const all = new RangeTombstones();
     for (const set of sets) {
@@ -128,7 +128,7 @@ export class RangeTombstones implements TombstoneSet {
     return this.count === 0;
   }
 
-  /** 0: there are none. Requires that none was added to those of the constructor. */
+  /** The highest version of any tombstone, or 0 if there are none. Valid only if `add` has not been called. */
   get newestVersion(): number {
     return this.#versions[0] ?? 0;
   }
@@ -139,8 +139,8 @@ export class RangeTombstones implements TombstoneSet {
   }
 
   /**
-   * Tombstones of all pieces together, those of the tail not counted: the work of who goes through all fragments, up to the
-   * square of their number.
+   * The number of tombstones per piece, summed over all pieces and excluding the tail. This is the cost of iterating over all
+   * fragments, and it can be quadratic in the number of tombstones.
    */
   get listed(): number {
     return this.#listed;
@@ -154,7 +154,10 @@ export class RangeTombstones implements TombstoneSet {
     if (this.#tail.length > Math.max(TAIL_MIN, this.#all.length >> 2)) this.#settle();
   }
 
-  /** `areOrdinarySeen`: ordinary tombstones count whatever `versionMax` says, as they do for readers of an ordinary entry. */
+  /**
+   * See TombstoneSet. With `areOrdinarySeen`, `versionMax` does not hide ordinary tombstones (those with version = seq), just as
+   * it does not for a reader of an ordinary entry.
+   */
   covers(
     keyBytes: Uint8Array,
     keyStart: number,
@@ -227,7 +230,7 @@ export class RangeTombstones implements TombstoneSet {
     }
   }
 
-  /** A walk over the pieces. It ends with the next `add`. */
+  /** Returns a cursor over the pieces. The next `add` invalidates it. */
   walk(): PieceWalk {
     this.#settle();
     return new PieceWalk({
@@ -259,7 +262,7 @@ export class RangeTombstones implements TombstoneSet {
   }
 
   /**
-   * The piece that holds the key, or -1 before the first and behind the last. Tries the remembered piece and its
+   * Returns the piece that contains the key, or -1 if the key is outside all pieces. Tries the remembered piece and its
    * neighbours first. Requires at least one piece.
    */
   #find(keyBytes: Uint8Array, keyStart: number, keyLength: number): number {
@@ -318,7 +321,7 @@ export class RangeTombstones implements TombstoneSet {
     this.#plant();
   }
 
-  /** Sweeps over the bounds of the tombstones. */
+  /** Sweeps over the sorted bounds to cut the key space into pieces. */
   #cut(): void {
     const count = this.#all.length;
     const firsts = new Uint32Array(count);
@@ -345,7 +348,7 @@ export class RangeTombstones implements TombstoneSet {
     this.#pieces = Math.max(0, bounds.length - 1);
   }
 
-  /** Makes the tree. */
+  /** Builds the segment tree. */
   #plant(): void {
     const firsts = this.#firsts;
     const ends = this.#ends;
@@ -405,20 +408,20 @@ interface WalkedTombstones {
 }
 
 /**
- * A walk over the pieces, with the tombstones of the one where it stands, newest first; the same (version, seq) may come
- * more than once. From a piece to the next one only what begins or ends there is touched.
+ * A cursor over the pieces. It lists the tombstones of the current piece, newest first, and the same (version, seq) may appear
+ * more than once. A step to the next piece touches only the tombstones that begin or end there.
  */
 export class PieceWalk {
-  /** Of all of the tombstones: version = seq. */
+  /** True if every tombstone has version = seq. */
   readonly isOrdinary: boolean;
   readonly pieces: number;
-  /** Tombstones of the piece. */
+  /** Number of tombstones that cover the current piece. */
   count: number;
   readonly #of: WalkedTombstones;
   /** Their ranks, ascending. */
   readonly #ranks: Uint32Array;
   #piece: number;
-  /** Of byLower and byUpper, those that began or ended at or before the piece's start. */
+  /** How many entries of byLower have begun, and how many of byUpper have ended, at or before the start of the current piece. */
   #opened: number;
   #closed: number;
 
@@ -446,14 +449,14 @@ export class PieceWalk {
     return this.#of.seqs[this.#ranks[index] as number] as number;
   }
 
-  /** To any piece; a step back goes all the way from the start. */
+  /** Moves to any piece. Moving backwards restarts the sweep from the first piece. */
   moveTo(piece: number): void {
     if (piece < this.#piece) this.#opened = this.#closed = this.count = 0;
     const { byLower, byUpper, firsts, ends, rankOf } = this.#of;
     for (; this.#opened < byLower.length; this.#opened++) {
       const index = byLower[this.#opened] as number;
       if ((firsts[index] as number) > piece) break;
-      if ((ends[index] as number) <= piece) continue; // it ended on the way
+      if ((ends[index] as number) <= piece) continue; // It began and ended within the skipped pieces.
       this.#insert(rankOf[index] as number);
     }
     for (; this.#closed < byUpper.length; this.#closed++) {
@@ -471,7 +474,7 @@ export class PieceWalk {
     this.count++;
   }
 
-  /** If it is there. */
+  /** Removes the rank if it is present. */
   #remove(rank: number): void {
     const at = this.#placeOf(rank);
     if (at === this.count || this.#ranks[at] !== rank) return;

@@ -1,4 +1,4 @@
-/** Keys as errors show them. Pure. */
+/** Formats keys for error messages. */
 import { ConflictError } from '../base/errors.js';
 import { encodeKey, FAMILY_DEFAULT, userKeyOf } from './key.js';
 
@@ -12,7 +12,7 @@ export function shownKey(encoded: Uint8Array): string {
   return isText ? bytes.toString('latin1') : `0x${bytes.toString('hex')}`;
 }
 
-/** Why a write with conditions did nothing: the first key that has something else. */
+/** Returns the error for a conditional write. `key` is the first key whose condition failed. */
 export function unmetCondition(key: Uint8Array | string): ConflictError {
   const shown = shownKey(encodeKey(FAMILY_DEFAULT, key));
   return new ConflictError({ reason: 'condition', key: shown, startTs: 0, conflictTs: 0 });

@@ -1,6 +1,6 @@
 /**
- * What the manifest knows of a table: plain data, shared by the table builder, the version set and
- * the compaction picker. Written as JSON in manifest edits (docs/internals/formats/manifest.md).
+ * The metadata of a table as the manifest stores it. It is plain data, shared by the table builder, the version set and the
+ * compaction picker, and written as JSON in manifest edits (docs/internals/formats/manifest.md).
  */
 
 import type { GarbageForecast } from './background/garbage-forecast.js';
@@ -17,23 +17,23 @@ export interface TableMeta {
   readonly fileNumber: number;
   /** Exact length of the file. */
   readonly bytes: number;
-  /** 16 hexadecimal digits, also in the file's footer: tells a foreign or stale file of the same name. */
+  /** 16 hexadecimal digits that the file's footer repeats, to detect a foreign or stale file with the same name. */
   readonly identity: string;
   /** The table's half-open range of encoded keys, range tombstones included. */
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
-  /** Entries of all kinds but range tombstones. */
+  /** Number of entries, not counting range tombstones. */
   readonly entries: number;
   /** Entries of kind DELETE. */
   readonly tombstones: number;
   readonly rangeTombstones: number;
   readonly minSeq: number;
   readonly maxSeq: number;
-  /** Highest version of any entry or range tombstone: a read may stop when it holds a newer one. */
+  /** The highest version of any entry or range tombstone. A read that has found a newer version can skip the table. */
   readonly maxVersion: number;
   /** Key and value bytes before prefix compression, value-log records not counted. */
   readonly rawBytes: number;
-  /** Entries known to be shadowed, deleted or expired when the table was written, bytes. */
+  /** Bytes of entries that were known to be shadowed, deleted or expired when the table was written. */
   readonly staleBytes: number;
   /** Earliest expiry of an entry in wall milliseconds, 0 when none expires. */
   readonly earliestExpiry: number;
@@ -41,13 +41,13 @@ export interface TableMeta {
   /** Wall milliseconds. */
   readonly createdMs: number;
   /**
-   * Only of a table that was made outside and taken in by an ingest: what its stored sequence numbers count
-   * from. minSeq, maxSeq and maxVersion here include it. May be 0.
+   * Set only for an ingested table: the offset that is added to its stored sequence numbers. It may be 0. minSeq, maxSeq and
+   * maxVersion above already include it.
    */
   readonly seqBase?: number;
   /**
-   * Only of tables that were written for a cluster, of which something goes in due time. It stands in the table, not in the
-   * manifest, which builds before it would refuse: Tree.readForecasts.
+   * Predicts when data in the table becomes garbage. Only tables of a cluster store have it. It is stored in the table's
+   * properties, because older builds would reject it in the manifest. Tree.readForecasts loads it.
    */
   readonly forecast?: GarbageForecast;
 }
@@ -63,7 +63,10 @@ export function sumOfBytes(items: readonly { readonly bytes: number }[]): number
   return sum;
 }
 
-/** Of its blocks, roughly: a small file is mostly something else, a compressed one smaller than its entries. */
+/**
+ * Approximates the size of a table's data blocks. The file size overstates it for a small table, and `rawBytes` for a compressed
+ * one.
+ */
 export function dataBytes(meta: TableMeta): number {
   return Math.min(meta.rawBytes, meta.bytes);
 }

@@ -1,9 +1,9 @@
 /**
- * The range tombstones of tables by sorted runs: tables with disjoint ranges, a whole level of them. Each table's own
- * are put in order when a read first meets its range, and stay with it, so that a change of the tree costs nothing here,
- * however many are alive. Those of L0, which are few, are put together as one table's.
+ * Looks up range tombstones in a sorted run, that is, a level of tables with disjoint ranges. Each table indexes its own
+ * tombstones when a read first reaches its range, and keeps that index. So installing a new tree version costs nothing here,
+ * however many tombstones exist. The few tables of L0 are combined and treated as one table.
  *
- * Ownership: the tables stay open for as long as the run is used. Lookups allocate nothing. Single-threaded.
+ * The tables must stay open while the run is in use. Lookups do not allocate. The class is single-threaded.
  */
 import { compareArrays, compareBytes, indexAbove } from '../base/bytes.js';
 import { type RangeFragment, RangeTombstones, type TombstoneSet } from './range-tombstones.js';
@@ -18,10 +18,10 @@ interface Table {
 export class TombstoneRun implements TombstoneSet {
   readonly #tables: readonly Table[];
   readonly #uppers: readonly Uint8Array[];
-  /** Of all tables. */
+  /** The maximums over all tables. */
   readonly #maxVersion: number;
   readonly #maxSeq: number;
-  /** Of the last lookup: cursors ask in the order of keys. */
+  /** The table of the last lookup. It is tried first, because cursors look up keys in order. */
   #last = 0;
 
   /** `tables`: at least one, each with range tombstones, in order of their keys. */
@@ -88,7 +88,7 @@ export class TombstoneRun implements TombstoneSet {
   }
 }
 
-/** Tables that may overlap, as one: whoever asks each of several pays for each. At least one. */
+/** Presents one or more overlapping tables as a single table, so that a lookup searches one index instead of one per table. */
 export class OverlappingTables implements Table {
   readonly meta: Table['meta'];
   readonly tables: readonly Table[];

@@ -1,6 +1,6 @@
 /**
- * One version of the tree with open tables: what a read or a cursor holds on to. Counted: the tables a
- * version names stay open, and on disk, until the last version that names them is released.
+ * One immutable version of the LSM tree with its open tables. Reads and cursors hold a reference to it. A table stays open, and
+ * its file stays on disk, until the last version that contains it is released.
  */
 import { assert } from '../base/assert.js';
 import { compareArrays, indexAbove } from '../base/bytes.js';
@@ -26,7 +26,7 @@ export class OpenTable {
     this.#tombstones = undefined;
   }
 
-  /** Its range tombstones; read and put in order once. @throws CorruptionError */
+  /** Returns the table's range tombstones, which are read and indexed on first use. @throws CorruptionError */
   tombstones(): RangeTombstones {
     this.#tombstones ??= new RangeTombstones(this.reader.rangeTombstones());
     return this.#tombstones;
@@ -37,10 +37,10 @@ export class OpenTable {
 export class Level {
   readonly number: number;
   readonly tables: readonly OpenTable[];
-  /** Of the tables, in their order. */
+  /** The metadata of `tables`, in the same order. */
   readonly metas: readonly TableMeta[];
   readonly maxVersion: number;
-  /** Of all its tables. */
+  /** The sum of `dataBytes` over all tables of the level. */
   readonly dataBytes: number;
   readonly #uppers: readonly Uint8Array[];
 
@@ -67,26 +67,29 @@ export class Level {
 
 export class TreeVersion {
   readonly version: Version;
-  /** Newest first. */
+  /** The tables of L0, newest first. */
   readonly runs: readonly OpenTable[];
-  /** The same tables in order of their keys when no two of them overlap, as with keys that ascend with time. */
+  /** The tables of L0 in key order, if no two of them overlap. That is typical when keys grow with time. */
   readonly disjointRuns: Level | undefined;
   /** Levels below L0 that hold tables, upper ones first. */
   readonly levels: readonly Level[];
-  /** Highest version in any table: a read that holds a newer entry need not look here. */
+  /** The highest version in any table. A read that found a newer entry in a memtable can skip the tree. */
   readonly maxVersion: number;
-  /** Of all tables. */
+  /** Number of entries in all tables. */
   readonly entries: number;
-  /** Of the tree, for cursors with bounds. */
+  /** Decides which tables a bounded cursor can skip. All versions of the tree share it. */
   readonly pruning: ScanPruning;
-  /** The range tombstones of its tables, by sorted runs; those without any left out. */
+  /** The range tombstones of the tables, grouped by sorted run. Runs without tombstones are omitted. */
   readonly tombstones: readonly TombstoneRun[];
-  /** Those of L0 among them: putting them together is not done again for every version. */
+  /** The combined range tombstones of L0. The next version reuses them if the L0 tables with tombstones are the same. */
   readonly #overlapping: OverlappingTables | undefined;
   #references: number;
   readonly #onRelease: (version: TreeVersion) => void;
 
-  /** The creator holds one reference. `tables` finds the open table of every meta; `previous` is what this one follows. */
+  /**
+   * The creator holds one reference. `tables` maps file numbers to open tables, and `previous` is the version that this one
+   * replaces.
+   */
   constructor(
     version: Version,
     tables: ReadonlyMap<number, OpenTable>,
@@ -148,7 +151,7 @@ function tombstoneRuns(levels: readonly Level[]): TombstoneRun[] {
     .map((tables) => new TombstoneRun(tables));
 }
 
-/** The tables of L0 with range tombstones, if any; `known` when these are the same. */
+/** Combines the L0 tables that have range tombstones, if any. Returns `known` if it consists of the same tables. */
 function overlapping(
   runs: readonly OpenTable[],
   known: OverlappingTables | undefined,

@@ -1,7 +1,7 @@
 /**
- * The tree of tables: the manifest, the open tables and value-log segments, and the current version.
- * Every change is one version edit: written, synced, then installed; only then do files that no
- * version names any more go, and only when the last reader of an older version is done.
+ * The LSM tree: the manifest, the open tables and value-log segments, and the current version. Every change is one version edit,
+ * which is written, synced and then installed. An obsolete file is deleted only after that, and only once the last reader of an
+ * older version has finished.
  */
 import { assert } from '../base/assert.js';
 import type { Env, Fs } from '../base/env.js';
@@ -26,7 +26,7 @@ import { ValueLogFile, ValueLogReader } from './vlog/reader.js';
 
 export interface TreeParts {
   readonly env: Env;
-  /** Files that are read are lent by it. Default: they stay open. */
+  /** Limits how many file descriptors the readers of tables and segments hold. By default, every file stays open. */
   readonly frugal?: FrugalFs | undefined;
   readonly workdir: string;
   readonly manifest: Manifest;
@@ -34,7 +34,7 @@ export interface TreeParts {
   readonly tableCache: TableCache;
   /** Another process owns the files: none is ever removed. Default false. */
   readonly isReadOnly?: boolean;
-  /** What cursors with bounds pass by, and how often. Default: by range and by key only. */
+  /** Decides which tables a bounded cursor can skip, and counts them. The default has no prefix filters. */
   readonly pruning?: ScanPruning;
 }
 
@@ -45,26 +45,26 @@ export class Tree {
   readonly #parts: TreeParts;
   readonly #readFiles: Pick<Fs, 'open'>;
   readonly #tables: Map<number, OpenTable>;
-  /** Segments that some living tree version names: how many do, and what its file is. */
+  /** The value-log segments of all live tree versions, each with the number of versions that reference it. */
   readonly #segments: Map<number, { references: number; path: string; identity: string }>;
   readonly workdir: string;
   /** Called after every change of `current`. */
   onChange: () => void;
-  /** Lowest number not given out by this process. */
+  /** The lowest file number that this process has not allocated. */
   #nextFileNumber: number;
   /** Edits appended, and how many of them the current version includes. */
   #appended: number;
   #installed: number;
-  /** An edit that found no space: it comes before any other. */
+  /** An edit that could not be written because the disk was full. It is written before any later edit. */
   #owed: VersionEdit | undefined;
-  /** The manifest that holds the last edit naming a segment, and where that edit ends in it. */
+  /** The manifest file, and the end offset in it, of the last edit that added or sealed a segment. */
   #namedIn: number;
   #namedBytes: number;
   readonly remover: FileRemover;
-  /** Bytes into and out of the levels, of edits that were installed. */
+  /** The bytes that installed edits have moved into and out of each level. */
   readonly traffic: LevelTraffic;
 
-  /** Opens every table of the manifest's version. @throws CorruptionError naming a missing or damaged file */
+  /** Opens every table of the manifest's version. @throws CorruptionError naming a missing or corrupt file */
   constructor(parts: TreeParts) {
     this.#parts = parts;
     const { env, frugal } = parts;
@@ -116,8 +116,8 @@ export class Tree {
   }
 
   /**
-   * Makes an edit durable and current. On a failure nothing changed, or (a failed sync) the manifest is
-   * latched and no later edit is accepted. @throws IoError, CorruptionError
+   * Makes an edit durable and installs it. If it fails, either nothing has changed, or the sync failed and the manifest accepts
+   * no further edits. @throws IoError, CorruptionError
    */
   async apply(edit: VersionEdit): Promise<void> {
     let version: Version;
@@ -136,7 +136,7 @@ export class Tree {
     }
     this.#countTraffic(edit);
     this.#install(version, order);
-    // A new manifest would begin with what this edit says, but not with the word that the close was clean.
+    // A rewritten manifest would contain the state after this edit, but would lose its clean-shutdown mark.
     if (edit.cleanClose !== true) this.#maybeRewrite();
   }
 
@@ -157,12 +157,12 @@ export class Tree {
     this.#parts.env.log.write('info', 'workdir format upgraded', fields);
   }
 
-  /** Raises the workdir to the newest format. @throws as requireFormat */
+  /** Raises the workdir to the newest format. @throws the errors of `requireFormat` */
   upgradeFormat(): void {
     if (this.manifest.formatVersion < FORMAT_VERSION) this.#rewrite(FORMAT_VERSION);
   }
 
-  /** An edit that can wait, and with it what it replaces, until the disk has space for another one. */
+  /** Defers an edit until the next edit is written, because the disk is full. The files that it replaces stay until then. */
   owe(edit: VersionEdit): void {
     assert(this.#owed === undefined, 'tree: one edit is owed at most');
     this.#owed = edit;
@@ -176,7 +176,7 @@ export class Tree {
     this.#owed = undefined;
   }
 
-  /** For a cluster that opens: what its tables say of garbage to come. One that is damaged says nothing. */
+  /** Loads the garbage forecasts from the table properties when a cluster store opens. A corrupt table is skipped. */
   readForecasts(): void {
     for (const { meta, reader } of this.#current.tables()) {
       try {
@@ -188,7 +188,10 @@ export class Tree {
     }
   }
 
-  /** Keeps `count` fewer files open than it might, until the next call: other threads need descriptors. */
+  /**
+   * Leaves `count` file descriptors to other threads by keeping that many fewer files open. Each call replaces the previous
+   * count.
+   */
   setDescriptorsAside(count: number): void {
     this.#parts.frugal?.setAside(count);
   }
@@ -199,7 +202,7 @@ export class Tree {
     return frugal === undefined ? run() : frugal.runJob(run);
   }
 
-  /** For who has written files for an edit. @throws ReadOnlyError when no edit is accepted any more */
+  /** Checks that the manifest still accepts edits. Callers use it around writing the files for an edit. @throws ReadOnlyError */
   mustTakeEdits(): void {
     const cause = this.manifest.failure;
     if (cause === undefined) return;
@@ -207,14 +210,14 @@ export class Tree {
   }
 
   /**
-   * Removes files that were written for an edit which failed: a job that is tried again writes others. Of a latched
-   * manifest nobody knows whether the edit is durable: the next open removes them, or has them.
+   * Deletes the files that were written for a failed edit; a retried job writes new ones. If the manifest has failed permanently,
+   * the edit may or may not be durable, so the files stay and the next open decides whether they are orphans.
    */
   abandon(paths: readonly string[]): void {
     if (this.manifest.failure === undefined) for (const path of paths) this.remover.remove(path);
   }
 
-  /** Removes what is left under numbers that were reserved for a job which failed: its thread may have died at work. */
+  /** Deletes any tables under the file numbers reserved for a failed job. Its thread may have died before it could clean up. */
   abandonTables(first: number, count: number): void {
     for (let fileNumber = first; fileNumber < first + count; fileNumber++)
       this.abandonFile(this.tablePath(fileNumber));
@@ -224,7 +227,7 @@ export class Tree {
     if (this.#parts.env.fs.stat(path) !== undefined) this.remover.remove(path);
   }
 
-  /** Before the installation: it closes the tables that are removed. */
+  /** Must run before the edit is installed, because installing closes the removed tables. */
   #countTraffic({ addTables = [], removeTables = [] }: VersionEdit): void {
     const nowMs = this.#parts.env.clock.monotonicMs();
     for (const { level, meta } of addTables) this.traffic.added(level, meta.bytes, nowMs);
@@ -234,8 +237,8 @@ export class Tree {
   }
 
   /**
-   * Writes an edit that changes no table and need not be durable yet. It becomes current with the next
-   * `apply`: installed at once, it would bring along an earlier edit that still waits for its sync.
+   * Appends an edit that changes no table and need not be durable yet. It is installed with the next `apply`. Installing it at
+   * once would also install an earlier edit that is still waiting for its sync.
    * @throws IoError
    */
   note(edit: VersionEdit): void {
@@ -248,15 +251,15 @@ export class Tree {
   }
 
   /**
-   * Makes durable what names segments of the log, and where they end: without it, recovery takes a durable segment for an
-   * orphan, or damage at its end for what a power loss tore. Before the first acknowledgement that depends on one.
+   * Syncs the manifest edits that add or seal segments. Without them, recovery would mistake a durable segment for an orphan, or
+   * corruption at its end for a torn write. It must run before the first acknowledgement that depends on such an edit.
    * @throws IoError, ReadOnlyError
    */
   async syncNames(): Promise<void> {
     if (!this.hasSyncedNames) await this.manifest.sync();
   }
 
-  /** What `syncNames` would make durable is. */
+  /** True if all edits that `syncNames` covers are already durable. */
   get hasSyncedNames(): boolean {
     // A rewrite made durable everything that the old manifest said.
     if (this.#namedIn !== this.manifest.fileNumber) return true;
@@ -264,8 +267,8 @@ export class Tree {
   }
 
   /**
-   * Makes the version of the (read-only) manifest current, after another process moved it on.
-   * @throws CorruptionError naming a missing or damaged file; then nothing changed
+   * Installs the version of the read-only manifest after the writing process has advanced it.
+   * @throws CorruptionError naming a missing or corrupt file. The tree is unchanged then.
    */
   follow(): void {
     const { version } = this.manifest;
@@ -277,8 +280,8 @@ export class Tree {
   }
 
   /**
-   * The path of a file of `version` that would take the place of another one, which is open under the same number:
-   * then it is not a later version of the same tree. undefined when there is none.
+   * Looks for a file of `version` that has the number of an open file but a different identity, and returns its path. Such a file
+   * proves that `version` is not a later version of this tree.
    */
   conflictWith(version: Version): string | undefined {
     for (const { fileNumber, identity } of version.levels.flat()) {
@@ -293,8 +296,8 @@ export class Tree {
   }
 
   /**
-   * Makes a new value-log segment known, durably with the next `apply`. It belongs to the current version at
-   * once: whoever holds that version from now on may hold memtables that point into the segment.
+   * Registers a new value-log segment, which becomes durable with the next `apply`. The segment joins the current version at
+   * once, because a reader that holds this version may also hold memtables that point into the segment.
    * @throws IoError
    */
   addSegment(added: AddValueLog): void {
@@ -321,13 +324,13 @@ export class Tree {
   }
 
   #maybeRewrite(): void {
-    // What was applied is durable and current; that no edit follows is not its failure.
+    // The edit is already durable and installed, so `apply` must succeed even if the manifest has failed since.
     if (!this.manifest.isRewriteDue || this.manifest.failure !== undefined) return;
     const { env } = this.#parts;
     try {
       this.#rewrite(this.formatVersion);
     } catch (error) {
-      // The old manifest stays in use, or is latched and says so at the next edit.
+      // Either the old manifest stays in use, or it has failed permanently and the next edit reports that.
       if (!(error instanceof IoError)) throw error;
       env.log.write('error', 'manifest not rewritten', { message: error.message });
     }
@@ -386,7 +389,7 @@ export class Tree {
     }
   }
 
-  /** Opens those of a version that are not open yet: all of them or none. */
+  /** Opens the tables of `version` that are not open yet. If one fails, the others are closed again. */
   #openTables(version: Version): void {
     const opened: TableMeta[] = [];
     try {
@@ -414,7 +417,7 @@ export class Tree {
     }
   }
 
-  /** Also one that only an older version names, which a cursor still reads. */
+  /** Opens a segment of any live version, including an older version that a cursor still reads. */
   #openSegment(fileNumber: number): ValueLogFile {
     const segment = this.#segments.get(fileNumber);
     if (segment === undefined) throw missing(valueLogName(fileNumber));
@@ -430,8 +433,8 @@ export class Tree {
   }
 
   /**
-   * Closes a table that no version names. Its file goes if it `isReplaced`: when the whole tree is closing, the edit that
-   * removes it may be one that failed, and nobody knows whether that is durable.
+   * Closes a table that no version references, and deletes its file if `isReplaced`. That is false while the whole tree is
+   * closing, because the edit that removed the table may then be one that failed, and may or may not be durable.
    */
   #dropTable(table: OpenTable, isReplaced: boolean): void {
     const { fileNumber } = table.meta;
@@ -448,7 +451,7 @@ export class Tree {
     if (this.#parts.isReadOnly !== true) this.remover.remove(path);
   }
 
-  /** Tables of an edit that failed: closed, and left on disk for the next open to judge. */
+  /** Closes the tables of a failed edit. Their files stay, and the next open decides whether they are orphans. */
   #forgetUnused(edit: VersionEdit): void {
     this.#closeUnused((edit.addTables ?? []).map(({ meta }) => meta));
   }
@@ -464,7 +467,7 @@ export class Tree {
   }
 }
 
-/** What a new manifest is stamped with. */
+/** Returns the header fields of a new manifest. */
 export function manifestInit(env: Env, fileNumber: number): ManifestInit {
   return { fileNumber, identity: newIdentity(env.random), bootId: env.host.bootId };
 }

@@ -1,11 +1,9 @@
 /**
- * A positioned iterator over the rows of a range as of one moment: for callers that seek. A plain pass
- * over a range is a scan (scan.ts).
+ * A seekable iterator over a snapshot of a range. For a simple pass over a range, use a scan (scan.ts).
  *
- * Contract: a fresh iterator is not valid until first, last, seek or seekForPrev. A seek outside the bounds
- * clamps to them; past the far bound the iterator is invalid, and next or prev do not bring it back.
- * A move that fails (CorruptionError, IoError) leaves it invalid and usable: the next seek starts anew, and next or prev
- * do not pass over what can not be read.
+ * A new iterator is invalid until `first`, `last`, `seek` or `seekForPrev` is called. A seek before the near bound is clamped to
+ * it. Past the far bound the iterator is invalid, and `next` and `prev` do not make it valid again. A move that throws
+ * (CorruptionError, IoError) leaves the iterator invalid, so `next` and `prev` never skip unreadable data, but a new seek works.
  */
 import { ClosedError } from '../../base/errors.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
@@ -24,10 +22,10 @@ export class DbIterator {
   readonly #valueLog: ValueLogReader;
   readonly #memory: ValueMemory;
   readonly #hold: Hold;
-  /** False until the first seek, and from the begin of a move until it comes to its end. */
+  /** False before the first seek and during a move, so that a move that throws leaves the iterator invalid. */
   #isPositioned: boolean;
 
-  /** Made by `Db.iterator()` and `Transaction.iterator()`; the cursor shows one entry per key. `hold` keeps what the cursor reads. */
+  /** Created by `Db.iterator()` and `Transaction.iterator()`. `cursor` yields one entry per key, and `hold` pins its sources. */
   constructor(
     cursor: EntryCursor,
     family: number,
@@ -43,25 +41,25 @@ export class DbIterator {
     this.#isPositioned = false;
   }
 
-  /** Does it stand on a row? */
+  /** True if the iterator is positioned on a row. */
   get valid(): boolean {
     return this.#isPositioned && !this.#hold.isReleased && this.#cursor.valid;
   }
 
-  /** The key it stands on, owned by the caller. Requires valid. */
+  /** The current key, which the caller owns. Requires `valid`. */
   get key(): Uint8Array {
     this.#mustBeValid();
     const { keyBytes, keyStart, keyLength } = this.#cursor;
     return userKey(keyBytes, keyStart, keyLength, this.#memory);
   }
 
-  /** The value it stands on, owned by the caller; read from the value log only here. Requires valid. @throws CorruptionError */
+  /** The current value, which the caller owns. Only this getter reads the value log. Requires `valid`. @throws CorruptionError */
   get value(): Uint8Array {
     this.#mustBeValid();
     return valueOf(this.#cursor, this.#valueLog, this.#memory);
   }
 
-  /** Length of the value it stands on, which is not read for it. Requires valid. */
+  /** The length of the current value, found without reading the value. Requires `valid`. */
   get valueBytes(): number {
     this.#mustBeValid();
     const { kind, keyLength, valueBytes, valueStart, valueLength } = this.#cursor;
@@ -69,13 +67,13 @@ export class DbIterator {
     return pointerLength(valueBytes, valueStart) - VALUE_RECORD_HEADER_BYTES - keyLength;
   }
 
-  /** Wall milliseconds at which the row it stands on is gone, or NO_EXPIRY. Requires valid. */
+  /** The expiry time of the current row in wall-clock milliseconds, or 0 if it never expires. Requires `valid`. */
   get expiresAt(): number {
     this.#mustBeValid();
     return this.#cursor.expiresAt;
   }
 
-  /** To the first row; returns valid. */
+  /** Moves to the first row and returns `valid`. */
   first(): boolean {
     this.#mustBeOpen();
     this.#isPositioned = false;
@@ -83,7 +81,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** To the last row. */
+  /** Moves to the last row and returns `valid`. */
   last(): boolean {
     this.#mustBeOpen();
     this.#isPositioned = false;
@@ -91,7 +89,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** To the first row with a key >= `key`. */
+  /** Moves to the first row with a key >= `key`. */
   seek(key: Uint8Array | string): boolean {
     this.#mustBeOpen();
     const target = encodeKey(this.#family, key);
@@ -100,7 +98,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** To the last row with a key <= `key`. */
+  /** Moves to the last row with a key <= `key`. */
   seekForPrev(key: Uint8Array | string): boolean {
     this.#mustBeOpen();
     const target = keySuccessor(encodeKey(this.#family, key));
@@ -109,7 +107,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** To the next row; false at the end, or when it was not valid. */
+  /** Moves to the next row. Returns false at the end, or if the iterator was invalid. */
   next(): boolean {
     this.#mustBeOpen();
     if (!this.valid) return false;
@@ -118,7 +116,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** To the previous row. */
+  /** Moves to the previous row. Returns false at the start, or if the iterator was invalid. */
   prev(): boolean {
     this.#mustBeOpen();
     if (!this.valid) return false;
@@ -127,7 +125,7 @@ export class DbIterator {
     return this.#moved();
   }
 
-  /** Releases the sources. Idempotent. */
+  /** Releases the memtables and tables that the iterator pins. Idempotent. */
   close(): void {
     this.#isPositioned = false;
     this.#hold.release(iteratorClosed);

@@ -1,10 +1,9 @@
 /**
- * Reads for layers of ours over a database (the gateway): walks over keys, and point reads that tell what is stored
- * beside a value: when it expires, its sequence number. Point reads judge expiry at a moment of the caller's, so that all
- * of one command agree.
- * Always of the newest visible entry.
+ * Low-level reads for the layers on top of the engine, such as the Redis gateway: key walks, and point reads that also return an
+ * entry's expiry time and sequence number. Point reads take the current time from the caller, so that all reads of one command
+ * agree on what has expired. By default they read the newest visible entry.
  *
- * Owned by the thread of the database; shares its reader.
+ * An EntryReader shares the database's PointReader, and must be used from the thread that owns the database.
  */
 import { ClosedError } from '../../base/errors.js';
 import { SEQ_MAX } from '../../base/limits.js';
@@ -17,23 +16,23 @@ import type { ScanOptions } from '../requests.js';
 import type { LookupResult } from '../sst/lookup-result.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
-/** What the database lends. */
+/** The parts of the database that an EntryReader uses. */
 export interface EntryReaderHost {
   readonly reader: PointReader;
-  /** The reader's alone. */
+  /** A key buffer for this reader's exclusive use. */
   readonly key: KeyBuffer;
   readonly valueLog: ValueLogReader;
-  /** undefined once it is closed. */
+  /** Returns undefined once the database is closed. */
   state(): ReadState | undefined;
 }
 
-/** A cursor, and what keeps it. */
+/** A cursor, and the hold that pins its sources. */
 export interface OpenCursor {
   readonly cursor: VisibleCursor;
   readonly hold: Hold;
 }
 
-/** Opens one on a range. `atMs` judges expiry; default: the time of the snapshot, or now. */
+/** Opens a cursor on a range. Expiry is evaluated at `atMs`, by default at the time of the snapshot or else now. */
 export type CursorSource = (options: ScanOptions, atMs?: number) => OpenCursor;
 
 export class EntryReader {
@@ -53,8 +52,8 @@ export class EntryReader {
   }
 
   /**
-   * The value of a key as of `atMs`, owned by the caller, or undefined. `family` is the byte of key.ts. `versionMax`: the newest entry
-   * of at most this version.
+   * Returns the value of a key, which the caller owns, or undefined. `family` is a family byte (key.ts). Expiry is evaluated at
+   * `atMs`, and entries with a version above `versionMax` are ignored.
    * @throws CorruptionError, ClosedError, RangeError for a bad key
    */
   get(family: number, key: Uint8Array, atMs: number, versionMax = SEQ_MAX): Uint8Array | undefined {
@@ -64,14 +63,14 @@ export class EntryReader {
     return this.#reader.get(state, this.#key, this.#visibleSeq(), versionMax, atMs, isNewest);
   }
 
-  /** As `get`; the value stays where it is, *borrowed* until the next call of the database. */
+  /** Like `get`, but without copying. The result is valid only until the next call into the database. */
   borrow(family: number, key: Uint8Array, atMs: number): LookupResult | undefined {
     const state = this.#mustBeOpen('get');
     this.#key.encode(family, key);
     return this.#reader.borrow(state, this.#key, this.#visibleSeq(), SEQ_MAX, atMs, true);
   }
 
-  /** As `borrow`, of the key bytes[start, start + length). */
+  /** Like `borrow`, for the key bytes[start, start + length). */
   borrowPart(
     family: number,
     bytes: Uint8Array,
@@ -84,36 +83,36 @@ export class EntryReader {
     return this.#reader.borrow(state, this.#key, this.#visibleSeq(), SEQ_MAX, atMs, true);
   }
 
-  /** As `get`: is there a value? Reads no value-log file. */
+  /** Returns true if `get` would find a value. Does not read the value log. */
   has(family: number, key: Uint8Array, atMs: number): boolean {
     const state = this.#mustBeOpen('has');
     this.#key.encode(family, key);
     return this.#reader.has(state, this.#key, this.#visibleSeq(), SEQ_MAX, atMs);
   }
 
-  /** The version of the newest entry of a key, deletes included; 0: there is none. @throws CorruptionError, ClosedError */
+  /** Returns the version of a key's newest entry, including deletes, or 0 if it has none. @throws CorruptionError, ClosedError */
   newestVersion(family: number, key: Uint8Array): number {
     const state = this.#mustBeOpen('get');
     this.#key.encode(family, key);
     return this.#reader.newestVersion(state, this.#key, this.#visibleSeq());
   }
 
-  /** What there is now, for who reads it all. @throws ClosedError */
+  /** The current memtables and tree version, for callers that read them directly. @throws ClosedError */
   get state(): ReadState {
     return this.#mustBeOpen('export');
   }
 
-  /** Of what the call before found: wall milliseconds, or NO_EXPIRY. Requires that it found something. */
+  /** The expiry time (wall-clock milliseconds, or NO_EXPIRY) of the entry that the last read found. That read must have found one. */
   get expiresAt(): number {
     return this.#reader.foundExpiresAt;
   }
 
-  /** Of what the call before found: its sequence number. Requires that it found something. */
+  /** The sequence number of the entry that the last read found. That read must have found one. */
   get seq(): number {
     return this.#reader.foundSeq;
   }
 
-  /** Of what `has` found just now: the length of the value. */
+  /** The value length of the entry that `has` just found. */
   get valueBytes(): number {
     return this.#reader.foundValueBytes(this.#key);
   }
@@ -123,13 +122,13 @@ export class EntryReader {
     return this.#visibleSeq();
   }
 
-  /** The keys of a range, in steps that are short whatever was deleted. Close it. */
+  /** Returns a walk over the keys of a range. Each step is bounded, however many keys were deleted. The caller must close it. */
   walk(options: ScanOptions = {}): KeyWalk {
     const { cursor, hold } = this.#open(options);
     return new KeyWalk(cursor, hold);
   }
 
-  /** A digest of the rows of a range, with expiry judged at `atMs`. Close it. */
+  /** Returns a walk that digests the rows of a range, with expiry evaluated at `atMs`. The caller must close it. */
   digest(options: ScanOptions, atMs: number): DigestWalk {
     const { cursor, hold } = this.#open(options, atMs);
     return new DigestWalk(cursor, this.#host.valueLog, hold);

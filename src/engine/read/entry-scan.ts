@@ -1,7 +1,6 @@
 /**
- * All entries of every family as they lie in the tree: all versions, deletes included, newest first per
- * key. For forensics and for tools that need history; ordinary reads are scans (scan.ts). Range
- * tombstones are not entries: they come first, from `rangeTombstones`.
+ * Scans the raw entries of all column families, including old versions and deletes, newest first for each key. This is for
+ * debugging and for tools that need history; ordinary reads use scan.ts. Range tombstones are not entries, and are not included.
  */
 import { decodeUserKey, userKeyLength } from '../key.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
@@ -25,7 +24,10 @@ export interface StoredEntry {
   readonly isSeparated: boolean;
 }
 
-/** What the cursor shows; owns `hold`, and releases it at its end, or when it is returned from. Ends early when that is released. */
+/**
+ * Yields the cursor's entries. The generator releases `hold` when it ends or is returned from, and stops early if the database
+ * does.
+ */
 export function storedEntries(
   cursor: EntryCursor,
   valueLog: ValueLogReader,

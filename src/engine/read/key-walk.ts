@@ -1,17 +1,17 @@
 /**
- * A walk over the keys of a range as of one moment, in bounded steps: for layers of ours that serve others
- * between them. Where very many keys were deleted, an iterator looks at all of them before it comes to the next one that
- * is there; a walk stops on the way and tells where.
+ * Walks the keys of a range snapshot in bounded steps, for callers that serve other requests between the steps. An iterator may
+ * pass any number of deleted keys in one call before it reaches a live key. A walk instead stops after a given number of them and
+ * reports its position.
  *
- * Reads no values. Holds what it reads until `close`.
+ * A walk reads no values. It pins its sources until `close`.
  */
 import type { VisibleCursor } from '../iterators/visible.js';
 import { decodeUserKey, userKeyLength } from '../key.js';
 import type { Hold } from './read-view.js';
 
-/** What a step came to. */
+/** The result of a step that reached a live key. */
 export const AT_KEY = 0;
-/** `key` is gone, and so is everything between it and the key before. */
+/** The step stopped at a deleted or expired key. There is no live key between the previous position and `key`. */
 export const AT_GONE = 1;
 export const AT_END = 2;
 
@@ -27,7 +27,7 @@ export class KeyWalk {
     this.#hasBegun = false;
   }
 
-  /** To the next key, past up to `goneMax` that are gone. @throws CorruptionError, IoError, ClosedError */
+  /** Moves to the next live key, skipping at most `goneMax` dead keys. @throws CorruptionError, IoError, ClosedError */
   step(goneMax: number): typeof AT_KEY | typeof AT_GONE | typeof AT_END {
     if (this.#hold.isReleased) throw this.#hold.refusal('walk on');
     const cursor = this.#cursor;
@@ -41,7 +41,7 @@ export class KeyWalk {
     return cursor.isAtGone ? AT_GONE : AT_END;
   }
 
-  /** Where it stands, owned by the caller. Requires that it is not at the end. */
+  /** The current key, which the caller owns. The walk must not be at its end. */
   get key(): Uint8Array {
     const { keyBytes, keyStart, keyLength } = this.#cursor;
     const key = new Uint8Array(userKeyLength(keyBytes, keyStart, keyLength));
@@ -49,7 +49,7 @@ export class KeyWalk {
     return key;
   }
 
-  /** Of the key that it stands on: wall milliseconds, or NO_EXPIRY. */
+  /** The expiry time of the current key in wall-clock milliseconds, or NO_EXPIRY. */
   get expiresAt(): number {
     return this.#cursor.expiresAt;
   }

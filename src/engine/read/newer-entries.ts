@@ -1,9 +1,13 @@
-/** Has anybody written to a range since a version? Looks only into what may have newer entries: memtables, and young tables. */
+/** Checks whether a range was written after a given version. Only memtables and tables with a higher maximum version are read. */
 import { compareBytes } from '../../base/bytes.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { ReadState } from './read-view.js';
 
-/** [lower, upper): encoded keys. Deletes count, expiry does not. @throws CorruptionError, IoError */
+/**
+ * True if the encoded range [lower, upper) has an entry with a version above `since`. A delete counts as a write, but expiry does
+ * not.
+ * @throws CorruptionError, IoError
+ */
 export function hasNewerEntry(
   state: ReadState,
   lower: Uint8Array,

@@ -1,4 +1,4 @@
-/** The rows of a range that a reader sees, as a cursor. */
+/** Opens a cursor over the rows of a range that are visible to a reader. */
 import { SEQ_MAX } from '../../base/limits.js';
 import { MergingCursor } from '../iterators/merging.js';
 import { VisibleCursor } from '../iterators/visible.js';
@@ -8,8 +8,8 @@ import { ScanSpan } from './scan-span.js';
 import { openSources } from './sources.js';
 
 /**
- * Of the entries up to `seqMax`, with expiry judged at `nowMs`; the snapshot in the options is not looked at. Requires that the state is
- * retained while it is used. @throws CorruptionError, IoError, RangeError for bad bounds
+ * The cursor sees entries up to `seqMax`, and evaluates expiry at `nowMs`. `options.snapshot` is ignored. The caller must retain
+ * `state` while it uses the cursor. @throws CorruptionError, IoError, RangeError for bad bounds
  */
 export function openVisible(
   state: ReadState,
@@ -23,6 +23,6 @@ export function openVisible(
   const merge = new MergingCursor(openSources(state, span, options.limit));
   const tombstones = state.rangeTombstones();
   const { lower, upper } = range;
-  // Not { ...range }: V8 adds the other names to such an object one by one, at the price of a row or two.
+  // Avoid { ...range } here. V8 would add the other properties one by one, which costs as much as reading a row or two.
   return new VisibleCursor(merge, { lower, upper, seqMax, versionMax, nowMs, tombstones });
 }

@@ -1,4 +1,4 @@
-/** The option `prefixFilters` as rules for encoded keys. */
+/** Converts the `prefixFilters` option into rules for encoded keys. */
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, PrefixFilter } from '../options.js';
 import { type PlainPrefixRule, PrefixRules } from '../sst/prefix-rules.js';
@@ -14,7 +14,7 @@ export function prefixRulesFor(filters: readonly PrefixFilter[]): PrefixRules {
   return new PrefixRules(filters.flatMap(plainRules));
 }
 
-/** One rule for each family. */
+/** Returns one rule for each column family that the filter applies to. */
 function plainRules(filter: PrefixFilter): PlainPrefixRule[] {
   const { columnFamily, prefix = '', length = 0, delimiter } = filter;
   const families =

@@ -1,10 +1,11 @@
 /**
- * About how many rows a range has, and how many bytes their keys and values are, from what is in memory: metadata and indexes of tables,
- * memtables. No block of rows is read.
+ * Estimates the number of rows in a range and the size of their keys and values. It uses table metadata, table indexes and the
+ * memtables, and reads no data blocks.
  *
- * A table that lies in the range counts whole, one at its ends by the blocks that lie in it. A memtable is looked through for a short
- * range, else its samples tell. What a range delete has covered as a whole counts no more. Deletes are taken to be of rows that are there;
- * a row that was written several times counts once for every table and memtable that has it.
+ * A table that lies inside the range counts in full, and a table that overlaps an end of it counts in proportion to its blocks in
+ * the range. A memtable is scanned if the range is short, and sampled otherwise. Data that a newer range tombstone covers is
+ * excluded. Each delete is assumed to remove one existing row. An overwritten row counts once for each table and memtable that
+ * contains it.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import {
@@ -30,24 +31,24 @@ import { pointerLength, VALUE_POINTER_SIZE } from '../vlog/value-pointer.js';
 
 export interface RangeEstimate {
   readonly rows: number;
-  /** Of keys and values, those in the value log, too. */
+  /** The total size of keys and values, including the values in the value log. */
   readonly bytes: number;
 }
 
-/** Keys of a memtable that are looked at one by one: a tenth of a millisecond. */
+/** A memtable is scanned for at most this many keys, which takes about 0.1 ms. */
 const WALK_KEYS = 1000;
-/** Range deletes that are looked at, of each source for each table. */
+/** The maximum number of range tombstone fragments that are considered per tombstone set and table. */
 const FRAGMENTS_MAX = 100;
-/** Family and terminator of an encoded key. */
+/** The overhead of an encoded key: the family byte and the terminator. */
 const KEY_ENDS_BYTES = 2;
 
-/** What a source has of the range. */
+/** Accumulates the entries that the sources have in the range. */
 class Sum {
   puts = 0;
   deletes = 0;
   bytes = 0;
 
-  /** `weight`: entries that this one stands for. */
+  /** `weight` is the number of entries that this one represents. */
   add(weight: number, isDelete: boolean, bytes: number): void {
     if (isDelete) this.deletes += weight;
     else {
@@ -63,7 +64,7 @@ class Sum {
   }
 }
 
-/** Of encoded keys [lower, upper). @throws CorruptionError, IoError when an index has to be read */
+/** Estimates the encoded range [lower, upper). @throws CorruptionError, IoError if an index has to be read */
 export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
   const sum = new Sum();
   if (compareArrays(span.lower, span.upper) >= 0) return sum.estimate;
@@ -75,7 +76,7 @@ export function estimateRange(state: ReadState, span: KeySpan): RangeEstimate {
   return sum.estimate;
 }
 
-/** Bytes that one table has in a range, without those that `tombstones` cover. @throws as estimateRange */
+/** Estimates the bytes of one table in a range, excluding what `tombstones` cover. @throws the errors of `estimateRange` */
 export function estimateTableBytes(
   table: OpenTable,
   span: KeySpan,
@@ -86,7 +87,7 @@ export function estimateTableBytes(
   return sum.bytes;
 }
 
-/** Adds what a memtable has of a short range; false when it is long, and nothing was added. */
+/** Adds a memtable's entries in the range one by one. If there are too many, adds nothing and returns false. */
 function walk(
   memtable: Memtable,
   { lower, upper }: KeySpan,
@@ -184,14 +185,14 @@ function addTable(
   sum.bytes += share * bytesOf(meta);
 }
 
-/** The part of a table's data that lies within a part of its range. */
+/** Returns the fraction of a table's data that lies in a subrange of the table. */
 function shareOf({ meta, reader }: OpenTable, { lower, upper }: KeySpan): number {
   const before = compareArrays(lower, meta.lower) <= 0 ? 0 : reader.shareBefore(lower);
   const until = compareArrays(upper, meta.upper) >= 0 ? 1 : reader.shareBefore(upper);
   return Math.max(0, until - before);
 }
 
-/** Where a range delete is newer than all that the table has. */
+/** Returns the spans that are covered by a range tombstone newer than every entry of the table. */
 function coveredIn(
   meta: TableMeta,
   { lower, upper }: KeySpan,
@@ -212,10 +213,10 @@ function coveredIn(
   return mergeSpans(spans);
 }
 
-/** Keys and values of all entries. */
+/** Returns the total size of a table's keys and values. */
 function bytesOf({ entries, rawBytes, valueLog }: TableMeta): number {
   let bytes = rawBytes - KEY_ENDS_BYTES * entries;
-  // In the value log a key stands once more: nothing beside a value that is there.
+  // A value-log record repeats the key. That is negligible next to a separated value, so it is not subtracted.
   for (const log of valueLog)
     bytes += log.bytes - log.count * (VALUE_RECORD_HEADER_BYTES + VALUE_POINTER_SIZE);
   return Math.max(0, bytes);

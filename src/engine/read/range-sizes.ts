@@ -1,6 +1,6 @@
 /**
- * About how many bytes lie between two user keys, and where their middle is: from samples of tables and memtables, each of which stands
- * for a part of one.
+ * Estimates the bytes between two user keys, and the key that splits them in half. It works from key samples of the tables and
+ * memtables, each of which represents a known number of bytes.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -11,23 +11,23 @@ import type { ReadState } from './read-view.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { dataBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
 
-/** Of each table: a table of 64 MiB is known to 2 MiB. */
+/** Samples per table. This gives a resolution of 2 MiB for a 64 MiB table. */
 const SAMPLES = 32;
-/** Of each memtable: for so many bytes one sample. */
+/** A memtable contributes one sample per this many bytes. */
 const SAMPLE_BYTES = 256 * KIB;
 
 interface Sample {
-  /** A user key, or the beginning of one. */
+  /** A user key, or a prefix of one. */
   readonly key: Uint8Array;
   readonly bytes: number;
 }
 
-/** Keeps what it has read of a table for as long as that is there. */
+/** Caches the samples of each table for as long as the table exists. */
 export class RangeSizes {
   readonly #known: WeakMap<TableReader, readonly Sample[]>;
-  /** In the order of keys. */
+  /** All samples, sorted by key. */
   #samples: readonly Sample[];
-  /** Bytes of all samples before one, by its place; behind the last, of all. */
+  /** Prefix sums: element i is the total bytes of the samples before index i, and the last element is the grand total. */
   #sums: Float64Array;
 
   constructor() {
@@ -36,7 +36,7 @@ export class RangeSizes {
     this.#sums = new Float64Array(1);
   }
 
-  /** Looks at the tables that there are now. @throws IoError */
+  /** Collects the samples of the current tables and memtables. @throws IoError */
   refresh({ tree, active, sealed }: ReadState): void {
     const tables = [...tree.runs, ...tree.levels.flatMap((level) => level.tables)];
     const samples = tables.flatMap(({ meta, reader }) => {
@@ -52,13 +52,13 @@ export class RangeSizes {
     });
   }
 
-  /** undefined: no bound. */
+  /** Estimates the bytes in [start, end). An undefined bound is unbounded. */
   bytesIn(start: Uint8Array | undefined, end: Uint8Array | undefined): number {
     const [from, to] = this.#placesOf(start, end);
     return (this.#sums[to] as number) - (this.#sums[from] as number);
   }
 
-  /** A key with about as much below it as behind it; undefined: there is none within. */
+  /** Returns a key that splits [start, end) roughly in half by size, or undefined if no sample inside the range does. */
   middleOf(start: Uint8Array | undefined, end: Uint8Array | undefined): Uint8Array | undefined {
     const within = this.#samples.slice(...this.#placesOf(start, end));
     const half = this.bytesIn(start, end) / 2;
@@ -71,7 +71,7 @@ export class RangeSizes {
     return undefined;
   }
 
-  /** Of the first sample within, and of the first one behind. */
+  /** Returns the half-open index range of the samples in [start, end). */
   #placesOf(
     start: Uint8Array | undefined,
     end: Uint8Array | undefined,
@@ -80,7 +80,7 @@ export class RangeSizes {
     return [from, end === undefined ? this.#samples.length : Math.max(from, this.#find(end))];
   }
 
-  /** The place of the first sample that does not lie before the key. */
+  /** Returns the index of the first sample at or after `key`. */
   #find(key: Uint8Array): number {
     let [low, high] = [0, this.#samples.length];
     while (low < high) {
@@ -115,7 +115,7 @@ function samplesIn({ samples, data, view }: Memtable): readonly Sample[] {
   });
 }
 
-/** Of an encoded key, or of the beginning of one: zero and one stand for themselves behind a one (key.ts). */
+/** Decodes an encoded key (key.ts), which may be truncated, to a user key or its prefix. */
 function userKeyIn(encoded: Uint8Array): Uint8Array {
   const key: number[] = [];
   for (let i = 1; i < encoded.length; i++) {

@@ -1,9 +1,8 @@
 /**
- * The read path: what a point read sees at one moment. The newest entry wins by (version, sequence),
- * never by where it was found: a source is skipped only when nothing in it can be newer than the
- * entry already held.
+ * The point read path. The newest entry of a key is determined by (version, sequence number), never by the source that holds it.
+ * A source is therefore skipped only if nothing in it can be newer than the best entry found so far.
  *
- * Nothing is allocated on the way to the value; the value itself is copied once, into private memory.
+ * The lookup does not allocate. The value is copied once, into memory that the caller owns.
  */
 import { detach } from '../../base/bytes.js';
 import { ClosedError } from '../../base/errors.js';
@@ -34,7 +33,7 @@ import type { RecordPlace } from '../vlog/joined-reads.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 
-/** The sources of reads, newest first. Replaced, never changed, when one of them changes. */
+/** The sources of reads, newest first, like RocksDB's SuperVersion. It is immutable, and is replaced whenever the set changes. */
 export class ReadState {
   readonly active: LoggedMemtable;
   /** Sealed memtables, newest first. */
@@ -48,8 +47,8 @@ export class ReadState {
   }
 
   /**
-   * The range tombstones that a cursor must ask, by source; those without any left out. Not put together: the active
-   * memtable may get more after every read.
+   * Returns the range tombstones of each source that has any. The sets are not merged, because the active memtable can gain more
+   * between any two reads.
    */
   rangeTombstones(): TombstoneSet[] {
     const lists: TombstoneSet[] = [];
@@ -69,7 +68,7 @@ export class ReadState {
     );
   }
 
-  /** Keeps all sources alive for a cursor; undone by `release`. When one of them is gone already, none is kept. */
+  /** Pins all sources until `release` is called. If one of them has already been freed, it throws and pins none. */
   retain(): void {
     const sources = [this.active, ...this.sealed, this.tree];
     let count = 0;
@@ -88,7 +87,7 @@ export class ReadState {
   }
 }
 
-/** Of a snapshot. */
+/** The fields of a snapshot that a point read needs. */
 export interface Pinned {
   readonly seq: number;
   readonly createdMs: number;
@@ -105,13 +104,13 @@ export interface ReadLimits {
   readonly pinned: Pinned | undefined;
 }
 
-/** What an open cursor holds on to; let go by its owner, or before by the database or transaction it reads from. */
+/** Pins the sources of an open cursor. The cursor's owner releases it, unless the database or transaction ends first and does so. */
 export class Hold {
   readonly #state: ReadState;
   readonly #cursor: EntryCursor;
   readonly #holds: Set<Hold>;
   #isReleased: boolean;
-  /** What later calls are refused with, by the name of the call. */
+  /** Creates the error for a call that is made after the release. */
   #refusal: (call: string) => Error;
 
   /** Retains `state`. */
@@ -125,22 +124,25 @@ export class Hold {
     this.#refusal = databaseClosed;
   }
 
-  /** Nothing can be read any more. */
+  /** True once the cursor can no longer be used. */
   get isReleased(): boolean {
     return this.#isReleased;
   }
 
-  /** What a call is refused with after the release. */
+  /** Returns the error to throw for a call that is made after the release. */
   refusal(call: string): Error {
     return this.#refusal(call);
   }
 
-  /** What to throw for a failure of the cursor. */
+  /** Returns the error to throw when the cursor fails. A subclass can translate it. */
   reasonOf(_call: string, error: unknown): unknown {
     return error;
   }
 
-  /** Closes the cursor and releases its sources. Idempotent. `refusal`: why, when it is not the database that closes. */
+  /**
+   * Closes the cursor and releases its sources. Idempotent. `refusal` creates the error of later calls; the default says that the
+   * database is closed.
+   */
   release(refusal: (call: string) => Error = databaseClosed): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
@@ -154,8 +156,9 @@ export class Hold {
 const databaseClosed = (call: string): Error => new ClosedError(call);
 
 /**
- * A generator up to its first `yield`, which has no value yet: from there on its `finally` runs when it is returned from, also
- * before anything was asked of it. For those that release a hold there.
+ * Runs a generator to its first `yield`, which must yield a dummy value. A generator that has not started skips its `finally`
+ * block on `return()`. Generators that release a hold there use this, so that the hold is released even if the caller reads
+ * nothing.
  */
 export function begun<T>(
   generator: Generator<T | undefined, void, void>,
@@ -168,25 +171,25 @@ export function begun<T>(
 interface PendingValue extends RecordPlace, RowStamp {
   /** Its position in the result. */
   readonly index: number;
-  /** undefined: the value does not enter the cache. */
+  /** The key under which the value enters the row cache, or undefined if it must not be cached. */
   readonly key: RowKey | undefined;
 }
 
 export class PointReader {
   readonly #valueLog: ValueLogReader;
   readonly #rows: RowCache;
-  /** undefined: nobody wants to know what is read. */
+  /** Samples reads for hot-key tracking. Undefined if that is disabled. */
   readonly #hot: HotRing | undefined;
   readonly #nowMs: () => number;
   readonly #memory: ValueMemory;
-  /** For `getMany`; made at its first call. */
+  /** The key buffer of `getMany`, created on first use. */
   #key: KeyBuffer | undefined;
   /** The newest entry found so far. */
   #best: LookupResult;
   #candidate: LookupResult;
   /** #best lies in a cached block, which the next read of a table may evict. */
   #isBorrowed: boolean;
-  /** The value that #best tells of is all of its bytes, and nobody else's. */
+  /** True if `#best.bytes` is exactly the value and is not shared, so it can be returned without another copy. */
   #isOwned: boolean;
 
   constructor(
@@ -208,8 +211,8 @@ export class PointReader {
   }
 
   /**
-   * The value visible at (seqMax, versionMax), owned by the caller, or undefined. `atMs` judges expiry: 0 means
-   * now. `isNewest`: nothing visible is above the two limits, so that what is found may be kept as the key's row.
+   * Returns the value that is visible at (seqMax, versionMax), which the caller owns, or undefined. Expiry is evaluated at
+   * `atMs`, where 0 means now. `isNewest` promises that the limits hide no visible entry, so the result may enter the row cache.
    * @throws CorruptionError
    */
   get(
@@ -225,8 +228,8 @@ export class PointReader {
   }
 
   /**
-   * As `get` for each key, with expiry judged at one moment. All keys are looked up first, so that values near each other
-   * in the value log take one read. @throws CorruptionError, TypeError or RangeError for a bad key
+   * Like `get` for each key, with expiry evaluated at the same time for all. It looks up all keys first, so that neighbouring
+   * values in the value log can be fetched with one read. @throws CorruptionError, TypeError or RangeError for a bad key
    */
   getMany(
     state: ReadState,
@@ -255,8 +258,8 @@ export class PointReader {
   }
 
   /**
-   * As `get`, of a value that may stay where it is: *borrowed* until the next call of the database.
-   * With `keepsPointer`, a value pointer is returned instead of being followed.
+   * Like `get`, but avoids copying the value. The result is valid only until the next call into the database. With
+   * `keepsPointer`, a value pointer is returned instead of being followed.
    */
   borrow(
     state: ReadState,
@@ -272,7 +275,7 @@ export class PointReader {
     this.#isOwned = false;
     if (rows.get(key, this.#best)) {
       const row = this.#best;
-      // The newest entry of all, when it is visible, is what any reader sees.
+      // The row cache holds the newest entry of a key. If that entry is within this read's limits, it is the result.
       if (row.seq <= seqMax && row.version <= versionMax) {
         return this.#isExpired(row, atMs) ? undefined : row;
       }
@@ -280,15 +283,15 @@ export class PointReader {
     const entry = this.#search(state, key, seqMax, versionMax, atMs);
     if (entry === undefined) return undefined;
     if (keepsPointer && entry.kind === KIND_VALUE_POINTER) return entry;
-    // A row takes memory from blocks: what lies in one is copied before.
+    // Adding a row to the cache may evict blocks, so a value that lies in a cached block must be copied first.
     if (entry.kind === KIND_VALUE_POINTER || this.#isBorrowed) this.#own(entry);
     if (isNewest) rows.put(key, entry, entry.bytes, entry.start, entry.length);
     return entry;
   }
 
   /**
-   * As `get`, in the state of a snapshot that a follower may have left: the rows in the cache are those of another one, in
-   * which the same numbers may stand for other writes when the workdir was begun anew. Requires a snapshot with a state.
+   * Like `get`, for a snapshot of a read-only database, which has its own state. This bypasses the row cache. The cache belongs
+   * to the current state, where the same sequence numbers may mean other writes if the workdir has been recreated.
    */
   getPinned(
     { state, seq, createdMs }: Pinned,
@@ -310,7 +313,7 @@ export class PointReader {
       : this.#memory.copyOf(entry.bytes, entry.start, entry.length);
   }
 
-  /** The entry that decides, past the rows; undefined when it is a delete, expired or covered. */
+  /** Finds the newest visible entry without the row cache. Returns undefined if it is a delete, expired or range-deleted. */
   #search(
     state: ReadState,
     key: KeyBuffer,
@@ -324,7 +327,7 @@ export class PointReader {
     return isCovered(state, key, entry, seqMax, versionMax) ? undefined : entry;
   }
 
-  /** Puts the value of a found entry into memory of its own. */
+  /** Copies the value of a found entry into private memory, from the value log if necessary. */
   #own(entry: LookupResult): void {
     const value =
       entry.kind === KIND_VALUE_POINTER
@@ -339,8 +342,8 @@ export class PointReader {
   }
 
   /**
-   * As `get`, without the value: is there one? Reads no value log, and `isNewest` does not matter: nothing is kept.
-   * `pinned`: that of the snapshot, if it has one, as of `getPinned`. @throws CorruptionError
+   * Returns true if `get` would find a value. It neither reads the value log nor fills the row cache. `pinned` is the snapshot's
+   * own state, if it has one (see `getPinned`). @throws CorruptionError
    */
   has(
     state: ReadState,
@@ -357,22 +360,22 @@ export class PointReader {
     return this.#search(pinned ?? state, key, seqMax, versionMax, atMs) !== undefined;
   }
 
-  /** The version of the newest entry of a key, deletes included; 0: there is none. */
+  /** Returns the version of a key's newest entry, including deletes, or 0 if it has none. */
   newestVersion(state: ReadState, key: KeyBuffer, seqMax: number): number {
     return this.#find(state, key, seqMax, SEQ_MAX) ? this.#best.version : 0;
   }
 
-  /** Of what the last `get` or `has` found: wall milliseconds or NO_EXPIRY. Requires that it found something. */
+  /** The expiry time (wall-clock milliseconds, or NO_EXPIRY) of the entry that the last `get` or `has` found, if it found one. */
   get foundExpiresAt(): number {
     return this.#best.expiresAt;
   }
 
-  /** As foundExpiresAt: the sequence number. */
+  /** The sequence number of the entry that the last `get` or `has` found, if it found one. */
   get foundSeq(): number {
     return this.#best.seq;
   }
 
-  /** As foundExpiresAt, after `has`: the length of the value. */
+  /** Returns the value length of the entry that `has` just found. */
   foundValueBytes(key: KeyBuffer): number {
     const { kind, bytes, start, length } = this.#best;
     if (kind !== KIND_VALUE_POINTER) return length;
@@ -416,7 +419,8 @@ export class PointReader {
     found: boolean,
   ): boolean {
     if (found && this.#isBorrowed) {
-      // Rare: only managed versions make an older table worth a look after a hit in a newer one.
+      // The next table read may evict the block that holds the best entry, so copy it. This is rare: only managed versions make
+      // it necessary to search an older table after a hit in a newer one.
       const best = this.#best;
       best.bytes = detach(best.bytes, best.start, best.length);
       best.view = undefined;
@@ -489,7 +493,7 @@ function pendingValue(
   };
 }
 
-/** Does a range tombstone that the read sees delete this entry? */
+/** True if a range tombstone that is visible to the read deletes this entry. */
 function isCovered(
   state: ReadState,
   key: KeyBuffer,

@@ -1,9 +1,9 @@
 /**
- * Which tables a cursor over a range need not look into: those whose own range is beside it, and those whose filter
- * knows neither the one key that it is nor the part that its keys share. Range tombstones are not entries: readers have
- * them from elsewhere, of all tables.
+ * Decides which tables a bounded cursor can skip. A table is skipped if its key range does not overlap the cursor's, or if its
+ * Bloom filter rules out the range's only key or the prefix that all keys of the range share. Skipping a table does not hide its
+ * range tombstones, because readers get those separately from all tables.
  *
- * One for a tree, shared by its versions; it counts.
+ * All versions of a tree share one instance, which also counts the skipped tables.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NO_HASH, type ScanSpan } from './scan-span.js';
@@ -11,7 +11,7 @@ import { NO_PREFIX_RULES, type PrefixRules } from '../sst/prefix-rules.js';
 import type { TableReader } from '../sst/table-reader.js';
 import type { TableMeta } from '../table-meta.js';
 
-/** Of a level, more tables are not asked: a range that reaches over so many is hardly empty. */
+/** At most this many filters are checked per level. A range that spans more tables is unlikely to be empty. */
 const LEVEL_TABLES_ASKED = 4;
 
 interface Table {
@@ -27,18 +27,18 @@ interface Level {
 }
 
 export interface PruningCounters {
-  /** Tables that cursors with bounds stood before, and those of them that they passed by. */
+  /** The tables that bounded cursors considered, and how many of them they skipped. */
   candidates: number;
   pruned: number;
-  /** Tables whose filter was asked, and those of them it kept closed. */
+  /** The tables whose filter was checked, and how many of them the filter ruled out. */
   filterCandidates: number;
   filterPruned: number;
-  /** Tables that were written without the part by which they might have been asked. */
+  /** The tables whose filter could not be used, because they were written without prefix rules. */
   fallbacks: number;
 }
 
 export class ScanPruning {
-  /** Of the options; tables may have been written by others. */
+  /** The prefix rules of the current options. Existing tables may have been written with different rules. */
   readonly rules: PrefixRules;
   readonly counters: PruningCounters;
 
@@ -53,7 +53,7 @@ export class ScanPruning {
     };
   }
 
-  /** False when the table surely has no entry in the range. @throws CorruptionError, IoError when its filter has to be read */
+  /** Returns false if the table certainly has no entry in the range. @throws CorruptionError, IoError if its filter has to be read */
   mayHold(table: Table, span: ScanSpan): boolean {
     const { counters } = this;
     const { lower, upper } = table.meta;
@@ -65,7 +65,7 @@ export class ScanPruning {
     return this.#filterMayHold(table, span);
   }
 
-  /** The same for a level, of which only the tables in reach of the range are asked. */
+  /** Like `mayHold`, for a level. Only the tables that overlap the range are checked. */
   levelMayHold(level: Level, span: ScanSpan): boolean {
     const { tables } = level;
     const first = level.indexFor(span.lower, 0, span.lower.length);
@@ -81,7 +81,7 @@ export class ScanPruning {
     return false;
   }
 
-  /** Of a table in reach of the range. */
+  /** Checks the filter of a table that overlaps the range. */
   #filterMayHold(table: Table, span: ScanSpan): boolean {
     const { counters } = this;
     const hash = span.keyHash === NO_HASH ? this.#partHash(table, span) : span.keyHash;
@@ -93,7 +93,7 @@ export class ScanPruning {
     return false;
   }
 
-  /** What to ask the table for: the part of the range by the rules that the table was written with. */
+  /** Returns the hash of the range's common prefix under the rules that the table was written with, or NO_HASH. */
   #partHash({ reader }: Table, span: ScanSpan): number {
     if (this.rules.isEmpty || span.partHash(this.rules) === NO_HASH) return NO_HASH;
     const rules = reader.prefixRules(this.rules);

@@ -1,6 +1,6 @@
 /**
- * The range of encoded keys that a cursor stays in, half-open, and what can be looked up of it in the filter of a table:
- * the one key that it is, or the one part of keys (sst/prefix-rules.ts) that all of its keys begin with.
+ * The half-open range of encoded keys of a cursor, with the hashes that a table's Bloom filter can be probed for: the range's
+ * only key, or the prefix (a "part" in sst/prefix-rules.ts) that all its keys share.
  */
 import { compareArrays, equalBytes } from '../../base/bytes.js';
 import { hashEncodedKey, KEY_TERMINATOR, prefixSuccessor } from '../key.js';
@@ -12,9 +12,9 @@ export const NO_HASH = -1;
 export class ScanSpan {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
-  /** Of the only key of the range, or NO_HASH. */
+  /** The hash of the key if the range contains exactly one key, else NO_HASH. */
   readonly keyHash: number;
-  /** What #partHash is by; undefined: it was not asked for. */
+  /** The rules for which #partHash was computed. Undefined until the first call of `partHash`. */
   #rules: PrefixRules | undefined;
   #partHash: number;
 
@@ -36,8 +36,8 @@ export class ScanSpan {
   }
 
   /**
-   * The keys from `lower` to below the end of what begins with its part all begin with it. They are all by the same
-   * rule, the only one whose prefix the part begins with, and so have this part.
+   * Takes the part of `lower`, and checks that `upper` does not extend past the keys that start with it. All keys of the range
+   * then start with that part. Only one rule can match such keys, so they all have the same part.
    */
   #hashBy(rules: PrefixRules): number {
     const { lower, upper } = this;
@@ -48,7 +48,7 @@ export class ScanSpan {
   }
 }
 
-/** Is it [key, successor of the key)? */
+/** True if the range is [key, successor of key), which contains exactly one key. */
 function isOneKey(lower: Uint8Array, upper: Uint8Array): boolean {
   const { length } = lower;
   return (

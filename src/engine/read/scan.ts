@@ -1,9 +1,9 @@
 /**
- * Scans: the rows of a key range as of one moment, in either direction. Synchronous to iterate; as an
- * async iterable it yields to the event loop between chunks, for servers.
+ * A scan returns the rows of a range snapshot, in either direction. It can be iterated synchronously, or asynchronously, in which
+ * case it yields to the event loop between chunks.
  *
- * A scan keeps its tables, memtables and value-log files alive until it is exhausted or closed, or has failed: what
- * could not be read is told behind the rows before it, and never passed over.
+ * A scan pins its tables, memtables and value-log files until it is exhausted, is closed or fails. Unreadable data is never
+ * skipped: the scan returns the rows before it and then throws.
  */
 import type { Clock } from '../../base/env.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
@@ -17,18 +17,18 @@ import type { ValueLogReader } from '../vlog/reader.js';
 
 /** Rows between two turns of the event loop of an async scan. */
 const CHUNK_ROWS = 256;
-/** Rows that are read ahead of the caller: as many as the limit when it is at most this, else few at first. */
+/** The scan reads rows ahead in batches of at most this size. With a higher limit or none, it starts with a small batch. */
 const BATCH_ROWS_MAX = 128;
 const BATCH_ROWS_FIRST = 8;
-/** Of an iterator at its end; shared. */
+/** The shared result of an exhausted iterator. */
 const DONE: IteratorResult<Row, void> = Object.freeze({ done: true, value: undefined });
 
 export interface ScanPlan {
   readonly isReverse: boolean;
   readonly isKeysOnly: boolean;
-  /** Rows at most. */
+  /** The maximum number of rows. */
   readonly limit: number;
-  /** The byte of key.ts. */
+  /** The family byte (key.ts). */
   readonly family: number;
 }
 
@@ -56,23 +56,23 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   readonly #plan: ScanPlan;
   readonly #clock: Clock;
   readonly #hold: Hold;
-  /** Rows [#at, length) are read and not handed out. */
+  /** The rows that were read ahead. Those from index #at on have not been returned yet. */
   readonly #batch: RowBatch;
   readonly #memory: ValueMemory;
   #at: number;
   #batchRows: number;
-  /** Thrown behind the last row of the batch, and by every call after that; wrapped, because anything can be thrown. */
+  /** An error to throw after the last row of the batch, and on every later call. It is wrapped because any value can be thrown. */
   #failure: { readonly error: unknown } | undefined;
   /** Rows that may still be handed out. */
   #left: number;
   #isStarted: boolean;
-  /** Where the cursor starts (again), encoded; undefined: at the first row of the range. */
+  /** The encoded key of the last seek, or undefined to start at the first row of the range. */
   #target: Uint8Array | undefined;
   /** The cursor has come to its end. */
   #isOver: boolean;
   #isClosed: boolean;
 
-  /** Made by `Db.scan()` and `Transaction.scan()`; the cursor shows one entry per key. `hold` keeps what it reads. */
+  /** Created by `Db.scan()` and `Transaction.scan()`. `cursor` yields one entry per key, and `hold` pins its sources. */
   constructor(
     cursor: EntryCursor,
     plan: ScanPlan,
@@ -106,7 +106,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     return row;
   }
 
-  /** The next row, or undefined at the end, and where it fails. */
+  /** Returns the next row, or undefined at the end or after a failure. */
   #advance(): Row | undefined {
     if (this.#isClosed) {
       this.#memory.finish();
@@ -120,15 +120,15 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
       return undefined;
     }
     this.#at++;
-    // Rows are copies: at the limit nothing is needed any more, whether the caller asks again or not.
+    // Rows are copies, so the sources can be released as soon as the limit is reached, without waiting for another call.
     this.#left--;
     if (this.#left === 0) this.#end();
     return row;
   }
 
   /**
-   * Up to `count` rows at once, fewer at the end only: a failure on the way is thrown, and the rows before it are with whoever
-   * iterates. @throws CorruptionError, IoError
+   * Returns the next `count` rows, or fewer if the scan ends. If a read fails, this throws and does not return the rows before
+   * the failure; iterate row by row to get those. @throws CorruptionError, IoError
    */
   take(count: number): Row[] {
     const rows: Row[] = [];
@@ -144,8 +144,9 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   }
 
   /**
-   * Goes on at the first row at or behind a key, in the direction of the scan and within its range: forwards or back. The limit counts on.
-   * A scan that is over stays so: all rows were asked for, or as many as the limit, or it was closed. @throws TypeError, RangeError
+   * Continues at the first row at or after `key` in scan direction, within the scan's range. The target may lie before the
+   * current position, and rows already returned still count towards the limit. A scan that is exhausted, has reached its limit or
+   * is closed stays finished. @throws TypeError, RangeError
    */
   seek(key: Key): void {
     const target = boundOf(this.#plan.family, key);
@@ -153,11 +154,11 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     this.#target = this.#plan.isReverse ? keySuccessor(target) : target;
     this.#isStarted = false;
     this.#isOver = false;
-    // Of rows that were read ahead.
+    // Discard the rows that were read ahead, and any failure among them.
     this.#failure = undefined;
     this.#at = 0;
     this.#batch.reset(0);
-    // Who seeks wants few rows from there, and seeks again.
+    // A caller that seeks usually reads only a few rows before it seeks again.
     this.#batchRows = 1;
   }
 
@@ -167,7 +168,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
 
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
     try {
-      // None is read ahead of the caller here: it may seek.
+      // Do not buffer rows here, because the caller may seek between two of them.
       for (let rows = 1; ; rows++) {
         const row = this.next();
         if (row === undefined) return;
@@ -182,7 +183,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   /** Releases the scan's sources. Idempotent. */
   close(): void {
     if (this.#isClosed) return;
-    // Nobody has come to it.
+    // The caller never reached the failed row, so the failure is not reported.
     this.#failure = undefined;
     this.#end();
   }
@@ -200,7 +201,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
     if (this.#failure !== undefined) throw this.#hold.reasonOf('scan on', this.#failure.error);
   }
 
-  /** Fills the batch anew; it stays empty at the end, and behind the last row before a failure. */
+  /** Refills the batch. The batch stays empty at the end of the range, or when the next row cannot be read. */
   #fill(): void {
     const batch = this.#batch;
     this.#at = 0;
@@ -237,7 +238,7 @@ export class Scan implements Iterable<Row>, AsyncIterable<Row> {
   }
 }
 
-/** A pass over the rows that are left; it closes the scan when it is left early, or a row can not be read. */
+/** Iterates over the remaining rows. It closes the scan if the loop exits early or a row cannot be read. */
 class RowIterator implements IterableIterator<Row, void, void> {
   readonly #scan: Scan;
 

@@ -5,15 +5,16 @@
 import { ClosedError } from '../../base/errors.js';
 import type { ReadState } from './read-view.js';
 
-/** A pinned moment. Close it: an open snapshot keeps old versions on disk. */
+/** A consistent view of the database at one point in time. Close it, because an open snapshot keeps old versions on disk. */
 export class Snapshot {
   /** Writes up to this sequence number are seen. */
   readonly seq: number;
-  /** Expiry is judged at this time; wall milliseconds. */
+  /** The wall-clock time, in milliseconds, at which reads with this snapshot evaluate expiry. */
   readonly createdMs: number;
   /**
-   * Of a read-only database: what it read from then. Nobody keeps old versions for it in another process, so
-   * that it keeps the files themselves. undefined otherwise: all of the database's state serves.
+   * In a read-only database, the memtables and tables at the time of the snapshot. The writing process does not keep old versions
+   * for this snapshot, so the snapshot pins the files itself. Undefined in a writable database, where reads use the current
+   * state.
    */
   readonly state: ReadState | undefined;
   #registry: SnapshotRegistry | undefined;
@@ -36,7 +37,10 @@ export class Snapshot {
     return this.#registry !== undefined;
   }
 
-  /** Its numbers mean nothing to another database. @throws ClosedError; RangeError when it is none of `registry` */
+  /**
+   * Checks that the snapshot is open and belongs to `registry`. Its sequence number is meaningless in another database.
+   * @throws ClosedError; RangeError if it belongs to another database
+   */
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;
     if (this.#registry === undefined) throw new ClosedError('read from this snapshot', 'snapshot');
@@ -57,10 +61,10 @@ export class Snapshot {
   }
 }
 
-/** What a cluster keeps readable: rows at versions from this one on, as of this time or later. */
+/** The MVCC safe point of a cluster store. Reads at this version or later, and at this time or later, must stay possible. */
 export interface History {
   readonly version: number;
-  /** Wall milliseconds: what has expired by then is gone. */
+  /** Rows that had expired by this wall-clock time, in milliseconds, may be dropped. */
   readonly wallMs: number;
 }
 
@@ -68,9 +72,9 @@ export interface History {
 export class SnapshotRegistry {
   readonly #open: Set<Snapshot>;
   #history: History | undefined;
-  /** Called when the history moves on. */
+  /** Called when the safe point changes. */
   onHistory: () => void;
-  /** Moments that readers in other threads have pinned. */
+  /** Returns the snapshots that readers in other threads hold. */
   pinnedElsewhere: (() => readonly Pick<Snapshot, 'seq' | 'createdMs'>[]) | undefined;
 
   constructor() {
@@ -80,7 +84,7 @@ export class SnapshotRegistry {
     this.pinnedElsewhere = undefined;
   }
 
-  /** undefined: managed versions are kept for ever, and expiry follows the clock of this machine. */
+  /** The safe point. If it is undefined, managed versions are kept forever, and expiry follows the local clock. */
   get history(): History | undefined {
     return this.#history;
   }
@@ -101,7 +105,10 @@ export class SnapshotRegistry {
     this.#open.delete(snapshot);
   }
 
-  /** undefined stands for no snapshot. @throws TypeError, ClosedError; RangeError when it is one of another database */
+  /**
+   * Validates the snapshot of a read, if there is one. @throws TypeError, ClosedError; RangeError if it belongs to another
+   * database
+   */
   check(snapshot: Snapshot | undefined): void {
     if (snapshot === undefined) return;
     if (!(snapshot instanceof Snapshot)) {

@@ -1,4 +1,4 @@
-/** The cursors that a scan merges: every memtable, run and level of a read state that may have something, newest first. */
+/** Opens the cursors that a scan merges: one for each memtable, L0 run and level that may have matching entries, newest first. */
 import { KIB } from '../../base/limits.js';
 import type { EntryCursor } from '../iterators/entry-cursor.js';
 import { RunCursor } from '../iterators/run-cursor.js';
@@ -8,13 +8,12 @@ import type { TableCursorOptions } from '../sst/table-cursor.js';
 import { dataBytes } from '../table-meta.js';
 import type { Level, OpenTable } from '../tree-version.js';
 
-/** As much as stays in the processor's cache until its values are copied. */
+/** Small enough that the data stays in the CPU cache until its values are copied. */
 const READAHEAD_BYTES = 64 * KIB;
 
 /**
- * Requires that the state is retained while the cursors are used, and that they are used for the entries of `span` only,
- * when there is one. At most `rows` of them are wanted. Where it fails
- * nothing stays open.
+ * The caller must retain `state` while it uses the cursors, and must use them only within `span`, if given. `rows` is the most
+ * that the caller will read. If this function throws, it leaves no cursor open.
  * @throws CorruptionError, IoError
  */
 export function openSources(
@@ -23,7 +22,7 @@ export function openSources(
   rows = Number.POSITIVE_INFINITY,
 ): EntryCursor[] {
   const { runs, disjointRuns, levels, pruning, entries } = state.tree;
-  // As if the rows were spread over the tables by their size.
+  // Assume that the rows are spread over the tables in proportion to their size.
   const optionsFor = (bytes: number): TableCursorOptions => ({
     readaheadBytes: READAHEAD_BYTES,
     expectedBytes: rows < Number.POSITIVE_INFINITY ? (rows * bytes) / entries : undefined,
@@ -31,7 +30,7 @@ export function openSources(
   const sources: EntryCursor[] = [state.active.memtable.openCursor()];
   try {
     for (const memtable of state.sealed) sources.push(memtable.memtable.openCursor());
-    // As one run they are opened one after the other, and only as far as the cursor comes.
+    // If the L0 tables are disjoint, treat them as one sorted run, so that each is opened only when the cursor reaches it.
     const sorted = disjointRuns === undefined ? levels : [disjointRuns, ...levels];
     for (const run of disjointRuns === undefined ? runs : []) {
       if (span === undefined || pruning.mayHold(run, span))
@@ -43,7 +42,7 @@ export function openSources(
     }
     return sources;
   } catch (error) {
-    // Each holds the index of its table until it is closed, and nobody else knows of it.
+    // Each cursor pins its table's index until it is closed, and the caller will never see these cursors.
     for (const source of sources) source.close();
     throw error;
   }

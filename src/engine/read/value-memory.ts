@@ -1,39 +1,39 @@
 /**
- * Memory of values and keys handed to callers: each has an ArrayBuffer of its own, exactly as long as it is. So it can be
- * looked at as floats, transferred, posted and kept like any other bytes of the caller's, and shows and holds nothing else.
+ * Allocates the keys and values that are returned to callers. Each gets its own ArrayBuffer of exactly its length. So the caller
+ * can view it as floats, transfer it, post it or keep it, and it neither exposes nor retains any other data.
  *
- * Ballast. V8 collects the young generation when 16 MiB of its own heap are used, or 32 MiB of ArrayBuffers hang on
- * it; but 32 MiB of ArrayBuffers also start a full collection, which walks the application's whole heap (60 ms for a
- * million strings) and finds nothing. Reads make more bytes outside the heap than on it, so that full ones came every
- * 32 MiB and took a third of the time. With every 64 KiB of values therefore come as many bytes on the heap, dropped at
- * once: the young generation is collected sooner, in 0.3 ms, which frees the values while they are still in the processor's
- * cache. Writing it costs time, too: where the receiver of values has other things on the heap for them, less is enough.
+ * The allocator also creates heap garbage on purpose, called ballast. V8 collects the young generation when it holds 16 MiB of
+ * heap objects or 32 MiB of ArrayBuffers. But 32 MiB of ArrayBuffers also trigger a full collection, which walks the
+ * application's whole heap (60 ms for a million strings) for nothing. Reads allocate more outside the heap than on it, so without
+ * ballast a full collection runs every 32 MiB and takes a third of the time. With a short-lived heap array for every 64 KiB of
+ * values, the young generation is collected first, in 0.3 ms, which frees the values while they are still in the CPU cache.
+ * Ballast costs time too, so callers that allocate heap objects anyway use less of it.
  */
 import { KIB } from '../../base/limits.js';
 import type { BufferPool } from '../cache/buffer-pool.js';
 
 /** V8 keeps the bytes of a typed array of at most this length on its own heap, which is cheapest. */
 const HEAP_VALUE_MAX = 64;
-/** Of values for each ballast. */
+/** One ballast array is allocated per this many bytes of values. */
 const PACE_BYTES = 64 * KIB;
-/** 8 bytes each. */
+/** The length of a ballast array. Each element takes 8 bytes. */
 const BALLAST_WORDS = PACE_BYTES / 16;
-/** With values from VALUE_LARGE on: few as they are, they bring little on the heap by themselves. */
+/** The ballast for values of at least VALUE_LARGE bytes, which are too few to allocate much on the heap themselves. */
 const LARGE_BALLAST_WORDS = 1.5 * BALLAST_WORDS;
-/** From here on a copy made of a view is faster than `slice`, too, which first fills the new memory with zeros. */
+/** From this size on, copying from a subarray is also faster than `slice`, which zeroes the new memory first. */
 const VALUE_LARGE = 2 * KIB;
-/** Of rows, whose keys, views and objects are on the heap themselves: 350 bytes for each row. */
+/** The ballast for scan rows, whose keys, views and objects already take 350 bytes of heap per row. */
 export const ROW_BALLAST_WORDS = BALLAST_WORDS / 2;
 
 export class ValueMemory {
-  /** Held for a moment, never read. */
+  /** The latest ballast array. It is never read. */
   ballast: undefined[];
   /** Bytes handed out since the last ballast. */
   #bytes: number;
   readonly #ballastWords: number;
   readonly #largeBallastWords: number;
 
-  /** `ballastWords`: what comes with 64 KiB of values; default: by their length. */
+  /** `ballastWords` is the length of the ballast per 64 KiB of values. By default it depends on the size of the values. */
   constructor(ballastWords?: number) {
     this.#ballastWords = ballastWords ?? BALLAST_WORDS;
     this.#largeBallastWords = ballastWords ?? LARGE_BALLAST_WORDS;
@@ -55,23 +55,23 @@ export class ValueMemory {
     return copy;
   }
 
-  /** Of values that are valid for a while only: it is over for those handed out by now. */
+  /** Signals that the values returned so far are no longer in use. Only ReusedMemory acts on it. */
   restart(): void {
-    // Each of them has memory of its own.
+    // Nothing to do: each value has its own memory.
   }
 
-  /** Of the same: there are no more. */
+  /** Signals that no more values will be requested. Only ReusedMemory acts on it. */
   finish(): void {
-    // The receivers have it.
+    // Nothing to do: the callers own the memory.
   }
 
-  /** Zeros, owned by the receiver. */
+  /** Returns zeroed memory that the caller owns. */
   fresh(length: number): Uint8Array {
     if (length > HEAP_VALUE_MAX) this.#pace(length);
     return new Uint8Array(length);
   }
 
-  /** Memory with arbitrary content. The caller must overwrite all of it before anybody else sees it. */
+  /** Returns memory with arbitrary content. The caller must overwrite all of it before it is exposed. */
   uninitialized(length: number): Uint8Array {
     this.#pace(length);
     return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
@@ -87,12 +87,12 @@ export class ValueMemory {
 }
 
 const NO_BYTES = new Uint8Array(0);
-/** Bytes of the values of a batch of rows, and of the last one, which may be more. */
+/** Large enough for the values of one batch of rows, including its last value, which may exceed the batch's byte limit. */
 const REUSED_BYTES = 64 * KIB;
 
 /**
- * For who asks for it: memory that is used again for later values. A new ArrayBuffer for each costs several times as much as copying
- * 1000 bytes. What does not fit has one of its own.
+ * The allocator of scans with `reuse: true`. It copies values into one reused buffer, because a new ArrayBuffer costs several
+ * times as much as copying 1000 bytes. A value that does not fit gets its own memory.
  */
 export class ReusedMemory extends ValueMemory {
   readonly #pool: BufferPool;
@@ -107,7 +107,7 @@ export class ReusedMemory extends ValueMemory {
     this.#at = 0;
   }
 
-  /** Nobody reads what was copied by now any more. */
+  /** Starts overwriting the buffer from its beginning. */
   override restart(): void {
     this.#at = 0;
   }
@@ -124,7 +124,7 @@ export class ReusedMemory extends ValueMemory {
     const buffer = this.#buffer;
     if (at + length > buffer.length) return super.copyOf(source, start, length);
     buffer.set(source.subarray(start, start + length), at);
-    // So that values can be looked at as numbers.
+    // Align to 8 bytes, so that a value can be viewed as an array of numbers.
     this.#at = (at + length + 7) & ~7;
     return new Uint8Array(buffer.buffer, buffer.byteOffset + at, length);
   }

@@ -1,9 +1,9 @@
 /**
- * The last part of the disk, which a database leaves free: to write what is in memory to tables, to be opened again, to delete and to
- * compact. Without it a database that has filled its own disk could never be made smaller. Whoever else fills the disk is not
- * held back: then writes fail as the system says.
+ * Keeps a reserve of free disk space, so that the database can always flush, reopen, delete and compact. Without it, a database
+ * that has filled its disk could never shrink again. Other programs can still use up the reserve, and writes then fail with the
+ * error of the operating system.
  *
- * The system is asked now and then only: a write takes from what was found to be spare.
+ * Free space is queried only occasionally. In between, writes draw on a budget that is derived from the last query.
  */
 import { hasCode, IoError } from '../../base/errors.js';
 import { KIB, MIB } from '../../base/limits.js';
@@ -13,13 +13,13 @@ import { freeBytes } from './free-bytes.js';
 import type { Version } from '../manifest/version.js';
 import type { ReadState } from '../read/read-view.js';
 
-/** Left free beside what is in memory: this share of what is stored, within these bounds. */
+/** The reserve is this fraction of the stored bytes, within the bounds below. Space to flush the memtables is kept on top of it. */
 const RESERVE_SHARE = 1 / 8;
 const RESERVE_MIN = 256 * KIB;
 const RESERVE_MAX = 128 * MIB;
-/** Left free by deletes: some blocks for the manifest, a log and a table of deletes. */
+/** Deletes may use the reserve down to this size, which is enough for the manifest, a WAL segment and a table of tombstones. */
 const RESERVE_OF_DELETES = 64 * KIB;
-/** Written at most before the system is asked again. */
+/** The maximum number of bytes written between two queries of the free space. */
 const AHEAD_MAX = 16 * MIB;
 
 export class DiskRoom {
@@ -27,10 +27,10 @@ export class DiskRoom {
   readonly #background: Pick<Background, 'mustAwaitFlush'>;
   readonly #state: () => ReadState;
   readonly #beginFlush: () => boolean;
-  /** May be written before the system is asked again. */
+  /** The bytes that may still be written before the next query of the free space. */
   #ahead: number;
 
-  /** `beginFlush` seals the active memtable, so that it is flushed; false when that can not be now. */
+  /** `beginFlush` seals the active memtable so that it is flushed, and returns false if that is not possible now. */
   constructor(
     core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>,
     background: Pick<Background, 'mustAwaitFlush'>,
@@ -45,8 +45,9 @@ export class DiskRoom {
   }
 
   /**
-   * May a write take so many bytes, those of its table included? False: it has to wait, for the flush of others.
-   * @throws IoError ENOSPC, and what keeps memtables from being flushed
+   * Returns true if the disk has room for a write of `bytes`, which includes its later copy in a table. Returns false if the
+   * write must wait for a flush to free space.
+   * @throws IoError with ENOSPC, or the error that blocks flushes
    */
   admits(bytes: number, isDelete: boolean): boolean {
     if (bytes <= this.#ahead) {
@@ -59,13 +60,13 @@ export class DiskRoom {
     const reserve = this.#reserve();
     valueLog.limitTo(Math.max(reserve, free - reserve));
     if (free >= (isDelete ? RESERVE_OF_DELETES : reserve)) {
-      // Others write, too.
+      // Budget only a quarter of the spare space, because others write to the disk too.
       this.#ahead = Math.max(0, Math.min(AHEAD_MAX, (free - reserve) / 4));
       return true;
     }
     this.#ahead = 0;
     if (this.#background.mustAwaitFlush()) return false;
-    // What is in memory takes its place twice as long as it is in the log.
+    // Unflushed data counts twice, for the WAL and for its future table, so a flush frees space.
     const isWorthIt = memory >= reserve / 2;
     if (isWorthIt && this.#beginFlush() && this.#background.mustAwaitFlush()) return false;
     throw new IoError({ op: 'write', path: workdir, errno: 'ENOSPC' });
@@ -80,12 +81,12 @@ function reserveOf({ tree, valueLog }: Pick<Core, 'tree' | 'valueLog'>): number 
   return reserveFor(storedBytes(tree.current.version) + valueLog.openBytes);
 }
 
-/** Bytes of the disk that a database of `stored` bytes leaves free. */
+/** Returns how many bytes a database of `stored` bytes keeps free on its disk. */
 export function reserveFor(stored: number): number {
   return Math.min(RESERVE_MAX, Math.max(RESERVE_MIN, stored * RESERVE_SHARE));
 }
 
-/** Of the disk of a database, bytes: what it has left, null where the system does not say, and what writes leave free. */
+/** Returns the disk metrics: the free bytes (null if the operating system does not report them) and the reserve. */
 export function diskFigures(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>): {
   readonly free_bytes: number | null;
   readonly reserve_bytes: number;
@@ -94,22 +95,22 @@ export function diskFigures(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'value
   return { free_bytes: free === Infinity ? null : free, reserve_bytes: reserveOf(core) };
 }
 
-/** May files be written that the database can do without? Well before its own writes are refused. */
+/** True if there is room for optional files. It turns false well before ordinary writes are rejected. */
 export function hasRoomToSpare(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>): boolean {
   return freeBytes(core.env, core.workdir) > 2 * reserveOf(core);
 }
 
-/** For a step that only saves work: what it would have written is safe in the logs. @throws any other error */
+/** Swallows a disk-full error and rethrows any other. For optional steps whose data is already safe in the WAL. */
 export function passFullDisk(error: unknown): void {
   if (!hasCode(error, 'NOKV_NO_SPACE')) throw error;
 }
 
-/** Of records that are still to be written to tables. */
+/** Returns the bytes in the memtables, which still have to be flushed. */
 function memoryBytes({ active, sealed }: ReadState): number {
   return sealed.reduce((sum, memtable) => sum + memtable.usedBytes, active.usedBytes);
 }
 
-/** Of tables and values. */
+/** Returns the total size of the tables and the sealed value-log segments. */
 export function storedBytes({ levels, valueLog }: Version): number {
   let sum = 0;
   for (const tables of levels) for (const { bytes } of tables) sum += bytes;

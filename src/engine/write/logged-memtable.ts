@@ -1,9 +1,8 @@
 /**
- * A memtable with the log segment that makes it durable, from its first entry to the installation of
- * the table it is flushed to. The active one is written by the write queue; a sealed one is only read.
+ * A memtable together with the WAL segment that makes it durable. It lives from its first entry until the table that it is
+ * flushed to is installed. The write queue writes to the active memtable; a sealed one is read-only.
  *
- * Lifetime: the arena goes back to the pool when the memtable is flushed (`retire`) and the last
- * cursor over it is closed (`release`).
+ * The memtable is reference-counted. Its arena returns to the pool once it is flushed and the last cursor over it is closed.
  */
 import { assert } from '../../base/assert.js';
 import { detach } from '../../base/bytes.js';
@@ -24,26 +23,27 @@ import type { WalWriter } from '../wal/writer.js';
 /** Arena offset of the first record, as in the file; 0 stands for "no entry". */
 export const FIRST_RECORD_AT = LOG_HEADER_BYTES;
 
-/** So many range deletes are no burden, however they overlap. */
+/** Fewer range tombstones than this are cheap to flush, however they overlap. */
 const TOMBSTONES_FEW = 256;
 /**
- * Overlapping range deletes may make so much work for a flush (RangeTombstones.listed): with versions, or under snapshots, it
- * goes through all of them for each piece that their bounds cut. A flush leaves one of them, and those that are needed.
+ * The limit on the work that overlapping range tombstones may cause a flush (RangeTombstones.listed). With managed versions or
+ * open snapshots, a flush visits every tombstone of every piece. It keeps only one tombstone per piece, plus those that are still
+ * needed.
  */
 const LISTED_MAX = 256 * 1024;
 
 export class LoggedMemtable {
   readonly memtable: Memtable;
   readonly logNumber: number;
-  /** undefined for one that was recovered: nothing is appended to its segment any more. */
+  /** Undefined for a recovered memtable, whose segment takes no more records. */
   readonly wal: WalWriter | undefined;
   readonly data: Uint8Array;
   readonly view: DataView;
   /** Arena offset of the next free byte. */
   cursor: number;
   /**
-   * Bytes of value-log records that entries in here point to. They count for the room: until the memtable is
-   * flushed nothing in the value log behind its first record can be found to be garbage.
+   * Bytes of value-log records that the entries point to. They count towards the memtable's size limit, because no value written
+   * since its first record can be garbage-collected until the memtable is flushed.
    */
   separatedBytes: number;
   /** Entries written to the log and not yet visible. */
@@ -55,11 +55,11 @@ export class LoggedMemtable {
   /** Called once when the sealed memtable has no pending entries. */
   onQuiet: () => void;
   readonly #pool: Pick<ArenaPool, 'release'>;
-  /** 0: no room for anything. */
+  /** The limit on `separatedBytes`. Setting it to 0 makes the memtable full. */
   #separatedBytesMax: number;
   #references: number;
   readonly #tombstones: RangeTombstones;
-  /** Of the memtable's, those that are in #tombstones. */
+  /** How many of the memtable's range tombstones have been added to #tombstones. */
   #tombstoneCount: number;
 
   constructor(
@@ -98,7 +98,7 @@ export class LoggedMemtable {
     return this.cursor === FIRST_RECORD_AT;
   }
 
-  /** Room for a record of `bytes` with this many more entries, beside those not indexed yet? */
+  /** True if a record of `bytes` with `entries` entries fits, in addition to the pending entries that are not indexed yet. */
   hasRoomFor(bytes: number, entries: number): boolean {
     return (
       this.cursor + bytes <= this.data.length &&
@@ -107,19 +107,19 @@ export class LoggedMemtable {
     );
   }
 
-  /** The entries of a group are in the index: readers may see them. */
+  /** Called when the entries of a write group have been inserted into the index and are visible to readers. */
   shown(entries: number): void {
     this.pendingEntries -= entries;
     if (this.isSealed && this.pendingEntries === 0) this.onQuiet();
     if (this.memtable.rangeTombstones.length >= TOMBSTONES_FEW) this.#weighTombstones();
   }
 
-  /** A memtable whose flush would take long is flushed early. */
+  /** Marks the memtable as full if its range tombstones would make the flush slow. */
   #weighTombstones(): void {
     if (this.rangeTombstones().listed > LISTED_MAX) this.#separatedBytesMax = 0;
   }
 
-  /** The range tombstones in here: one object, which is added to when there are more. */
+  /** Returns the index of this memtable's range tombstones. It is always the same object, brought up to date by each call. */
   rangeTombstones(): RangeTombstones {
     const offsets = this.memtable.rangeTombstones;
     const { data, view } = this;

@@ -1,6 +1,7 @@
 /**
- * Has an application given versions to its rows? When they are lower than the number of writes, no metadata tells. So entries are read:
- * all of a small database, and some of every table of a large one. A second or so at most.
+ * Detects whether an application has written managed versions. Metadata cannot reveal versions that are lower than the sequence
+ * numbers, so this reads entries: all of a small database, or a sample from every table of a large one. It takes about a second
+ * at most.
  */
 import { MergingCursor } from '../iterators/merging.js';
 import type { ReadState } from '../read/read-view.js';
@@ -8,7 +9,7 @@ import { openSources } from '../read/sources.js';
 
 const ENTRIES_MAX = 1_000_000;
 
-/** Versions from `foreign` on are somebody else's. @throws CorruptionError, IoError */
+/** Versions at or above `foreign` are not the application's, and are ignored. @throws CorruptionError, IoError */
 export function hasOwnVersions(
   state: ReadState,
   foreign: number,

@@ -1,4 +1,7 @@
-/** Where a value goes: inline in the tree, or to the value log (ValuePolicy, in order, then the threshold). */
+/**
+ * Decides whether a value is stored inline in the tree or in the value log: by the first matching ValuePolicy, else by the
+ * threshold.
+ */
 import { compareBytes } from '../../base/bytes.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE, KeyBuffer } from '../key.js';
 import type { FamilyName, Options, ValuePolicy } from '../options.js';
@@ -6,7 +9,7 @@ import type { FamilyName, Options, ValuePolicy } from '../options.js';
 interface Rule {
   /** 0: every family. */
   readonly family: number;
-  /** Encoded prefix behind the family byte; empty: every key. */
+  /** The encoded prefix without the family byte. An empty prefix matches every key. */
   readonly prefix: Uint8Array;
   /** Values of at least this many bytes are separated. */
   readonly threshold: number;
@@ -22,7 +25,7 @@ const FAMILY_BYTES: Readonly<Record<FamilyName, number>> = {
 export class ValuePlacement {
   readonly #threshold: number;
   readonly #rules: readonly Rule[];
-  /** Decisions by rule, the last one by the threshold alone. */
+  /** How often each rule decided. The last element counts the writes that no rule matched. */
   readonly #decisions: Float64Array;
 
   constructor(options: Options) {
@@ -31,7 +34,7 @@ export class ValuePlacement {
     this.#decisions = new Float64Array(this.#rules.length + 1);
   }
 
-  /** Hot: once per write. */
+  /** True if the value goes to the value log. This is a hot path, called for every write. */
   isSeparated(family: number, key: KeyBuffer, valueLength: number): boolean {
     const rules = this.#rules;
     if (rules.length === 0) return valueLength >= this.#threshold;

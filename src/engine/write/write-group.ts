@@ -1,6 +1,7 @@
 /**
- * The group of a group commit (write-queue.ts): entries in one memtable's arena, behind room for the header of their
- * log record, and the promise of their writers. Made when its first write comes; written, synced and shown as one.
+ * One group of a group commit (write-queue.ts). Its entries lie contiguously in one memtable's arena, after space reserved for
+ * the WAL record header, and all its writers share one promise. The first write creates the group, which is then written, synced
+ * and made visible as a unit.
  */
 import { entryBytes, entryKeyLength, entryKeyStart } from '../entry.js';
 import { hashEncodedKey } from '../key.js';
@@ -10,11 +11,11 @@ import { RECORD_HEADER_BYTES } from '../../log/record-log.js';
 /** u32 entry count before the entries of a batch record. */
 export const BATCH_HEADER_BYTES = 4;
 
-/** Learns of every write, in the order of the sequence numbers, when it gets its own: visible or not. */
+/** Is notified of every write when it gets its sequence number, in that order, even before the write is visible. */
 export interface WriteTracker {
-  /** The entry at `at` of a memtable's arena; it may still fail to be written. */
+  /** Reports the entry at offset `at` of a memtable's arena. Writing it to the WAL may still fail. */
   note(view: DataView, data: Uint8Array, at: number, keyHash: number): void;
-  /** All keys of [lower, upper) at once: the range of a table that was ingested. Bounds stay as they are. */
+  /** Reports an ingested table as a write of all keys in [lower, upper). The caller does not modify the bounds afterwards. */
   noteRange(lower: Uint8Array, upper: Uint8Array, seq: number): void;
 }
 
@@ -23,7 +24,7 @@ export class WriteGroup {
   readonly memtable: LoggedMemtable;
   readonly recordStart: number;
   readonly valueLogMark: number;
-  /** The memtable's `separatedBytes` before it. */
+  /** The memtable's `separatedBytes` before this group, which is restored if the group is undone. */
   readonly separatedBefore: number;
   entries: number;
   lastSeq: number;
@@ -51,7 +52,7 @@ export class WriteGroup {
     return this.recordStart + RECORD_HEADER_BYTES + BATCH_HEADER_BYTES;
   }
 
-  /** Tells of every entry, in the order of their numbers. */
+  /** Reports every entry to `tracker`, in sequence order. */
   noteAll(tracker: WriteTracker): void {
     const { data, view } = this.memtable;
     let at = this.firstEntryAt;

@@ -1,4 +1,4 @@
-/** The write queue (write-queue.ts) seen from outside: what it needs of the database, who waits in it, what it counts. */
+/** The types around the write queue (write-queue.ts): what it needs from the database, its stalled writes and its counters. */
 import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { FormatGate } from './format-gate.js';
 import type { KeyBuffer } from '../key.js';
@@ -7,9 +7,9 @@ import type { LogPosition } from '../../log/record-log.js';
 
 /** The log segments that are not durable yet, the active one included. */
 export interface SyncedLogs {
-  /** Where they end now. */
+  /** Returns the current end position of each segment. */
   logMarks(): LogPosition[];
-  /** Makes the records before `marks` durable, oldest segment first; taken before the value log was synced. */
+  /** Syncs the records before `marks`, oldest segment first. The marks must be taken before the value log is synced. */
   syncLogs(marks: readonly LogPosition[]): Promise<void>;
 }
 
@@ -22,13 +22,13 @@ export interface WriteQueueHost {
    */
   nextMemtable(bytes: number, entries: number): LoggedMemtable | undefined;
   /**
-   * Does the disk have room for a write of so many bytes, in the log and in the value log? False: it waits for a flush, and
-   * `resume()` or `rejectWaiting()` is called. @throws IoError when it is full
+   * Returns true if the disk has room for this many bytes in the WAL and in the value log. If it returns false, the write waits
+   * for a flush, after which the host calls `resume()` or `rejectWaiting()`. @throws IoError if the disk is full
    */
   hasDiskFor(logBytes: number, valueBytes: number, isDelete: boolean): boolean;
-  /** Should this value be separated? */
+  /** True if this value belongs in the value log. */
   isSeparated(family: number, key: KeyBuffer, valueLength: number): boolean;
-  /** Latches the database: nobody knows what the disk holds. */
+  /** Called when the database turns read-only because a failure has left the state of the disk unknown. */
   onFailure(error: unknown): void;
   /** A range delete has become visible. */
   onRangeDelete(): void;
@@ -41,7 +41,7 @@ export interface WriteQueueHost {
 /** A write that waits for room; it owns copies of its keys and values. */
 export interface Waiter {
   readonly bytes: number;
-  /** Places the write; undefined when there is still no room. */
+  /** Tries to add the write to a group. Returns undefined if there is still no room. */
   readonly place: () => Promise<void> | undefined;
   readonly resolve: (done: Promise<void>) => void;
   readonly reject: (error: unknown) => void;
@@ -55,7 +55,7 @@ export interface WriteCounters {
   groupsSynced: number;
   syncMs: number;
   readonly syncTimes: DurationHistogram;
-  /** Times and milliseconds that writes waited for room. */
+  /** The number of write stalls, and their total duration in milliseconds. */
   stalls: number;
   stallMs: number;
   delayedMs: number;

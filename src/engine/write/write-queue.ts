@@ -1,15 +1,18 @@
 /**
- * Group commit. Callers in flight at the same time share one group: their entries are encoded straight
- * into the active memtable's data arena, behind room for a log record header, so that a value is
- * copied once. A group is committed at the end of the current microtask run: value log first, then one
- * log record written from the arena, then (durability `disk`) the syncs, then the entries enter
- * the index and the group's one promise resolves.
+ * Group commit. Concurrent writers share one group. Their entries are encoded straight into the active memtable's data arena,
+ * after space reserved for a WAL record header, so each value is copied only once. A group is committed at the end of the current
+ * microtask run, in these steps:
  *
- * Order: groups become visible in the order in which they were written; a group that needs no sync
- * waits for earlier ones that do. A failed or short write undoes its group alone and later writes may
- * succeed; a failed sync, and a write that could not be undone, are latched: nothing later is acknowledged.
+ *   1. The value log is written.
+ *   2. One WAL record is written from the arena.
+ *   3. With durability `disk`, both logs are synced.
+ *   4. The entries are inserted into the memtable's index, and the group's promise resolves.
  *
- * Single thread: everything but the sync itself is synchronous.
+ * Groups become visible in the order in which they were written, so a group that needs no sync waits for earlier groups that do.
+ * A failed or short write undoes only its own group, and later writes may succeed. A failed sync, or a write that cannot be
+ * undone, is latched: the queue fails permanently and acknowledges nothing more.
+ *
+ * The queue runs on one thread, and everything except the sync itself is synchronous.
  */
 import { copyBytes, detach } from '../../base/bytes.js';
 import type { Clock } from '../../base/env.js';
@@ -42,9 +45,9 @@ const GROUP_BYTES_MAX = 4 * MIB;
 const GROUPS_PER_TURN = 32;
 
 interface BatchSize {
-  /** In the log, and in the arena. */
+  /** The size of the batch in the WAL, which is also its size in the arena. */
   readonly logBytes: number;
-  /** Of values in the value log. */
+  /** The size of the values that go to the value log. */
   readonly valueBytes: number;
 }
 
@@ -54,26 +57,26 @@ export class WriteQueue {
   /** Highest sequence number that reads see. */
   visibleSeq: number;
   active: LoggedMemtable;
-  /** While other threads read: what makes writes visible to them, too. */
+  /** Publishes writes to readers in other threads. Undefined if reads are not shared. */
   shared: WriteControl | undefined;
-  /** Told of each group that has become visible; undefined: nobody watches. */
+  /** Called with each group that has become visible. Undefined if there are no watchers. */
   onVisible: ((group: WriteGroup) => void) | undefined;
   readonly counters: WriteCounters;
   readonly #clock: Clock;
   readonly #host: WriteQueueHost;
   readonly #valueLog: ActiveValueLog;
-  /** Loses a key's row at the moment when another entry of the key becomes visible. */
+  /** The row cache. A key's row is evicted at the instant that a new entry of the key becomes visible. */
   readonly #rows: RowCache;
   /** undefined: writes are neither counted by key nor limited. */
   readonly #hot: HotWrites | undefined;
   #group: WriteGroup | undefined;
-  /** Written, waiting for a sync or for an earlier group's. */
+  /** The groups that are in the WAL and wait for their own sync or that of an earlier group. */
   readonly #written: WriteGroup[];
   #isSyncing: boolean;
   readonly #waiters: WriteWaiters;
   #groupsThisTurn: number;
   #failure: unknown;
-  /** undefined: nobody wants to know. */
+  /** Is notified of every write, for conflict detection. Undefined while writes are not tracked. */
   #tracker: WriteTracker | undefined;
   readonly #commitSoon: () => void;
 
@@ -140,8 +143,8 @@ export class WriteQueue {
   }
 
   /**
-   * Writes all operations as one atomic record. The caller leaves them unchanged until it resolves. What a guard
-   * throws comes back as it is: thrown, or rejected with when the batch had to wait for room.
+   * Writes all operations as one atomic record. The caller must not modify them until the promise settles. An error from the
+   * guard is passed on unchanged: it is thrown, or it rejects the promise if the batch had to wait for room.
    */
   writeBatch(
     operations: readonly BatchOperation[],
@@ -150,7 +153,7 @@ export class WriteQueue {
     guard?: BatchGuard,
   ): Promise<void> {
     this.#checkFailure();
-    // Durability is a promise about all that was written before, too.
+    // Durability `disk` also covers all earlier writes, so even an empty batch must sync.
     if (operations.length === 0) return durability === 'disk' ? this.sync() : Promise.resolve();
     const size = this.#batchSize(operations, key);
     this.#host.format.admitBatch(operations);
@@ -170,13 +173,13 @@ export class WriteQueue {
     return group.promise;
   }
 
-  /** Resolves when every write that has a number by now is visible. Rejects as they do. */
+  /** Resolves when every write that already has a sequence number is visible. Rejects if the last of them fails. */
   untilVisible(): Promise<void> {
     this.#commitOpenGroup();
     return this.#written.at(-1)?.promise ?? Promise.resolve();
   }
 
-  /** Notes every write that is not visible yet, and from now on each that comes. Requires that none is tracking. */
+  /** Reports all writes that are not visible yet, and all future writes, to `tracker`. There can be only one tracker at a time. */
   track(tracker: WriteTracker): void {
     for (const group of this.#written) group.noteAll(tracker);
     this.#group?.noteAll(tracker);
@@ -188,20 +191,23 @@ export class WriteQueue {
   }
 
   /**
-   * Resolves when every write that was asked for before has its number. From then on no number is given out, and writes
-   * wait in their order, until the function that it resolves with is called. Rejects as a write that waits for room.
+   * Pauses the queue. The promise resolves once every earlier write has its sequence number. Later writes then wait, in order,
+   * until the caller invokes the function that the promise resolves to. It can reject like any stalled write.
    */
   hold(): Promise<() => void> {
     this.#checkFailure();
     return this.#waiters.hold();
   }
 
-  /** What was ingested under the numbers up to `seq` is seen from now on. Requires a hold, and nothing unseen. */
+  /**
+   * Makes ingested data with sequence numbers up to `seq` visible. The queue must be held, and all earlier writes must be
+   * visible.
+   */
   jumpTo(seq: number, ranges: readonly KeyRange[]): void {
     for (const { lower, upper } of ranges) this.#tracker?.noteRange(lower, upper, seq);
     this.lastSeq = seq;
     this.visibleSeq = seq;
-    // By range is out of reach: rows are found by the hash of their key.
+    // The row cache is indexed by key hash, so it cannot be invalidated by range.
     this.#rows.clear();
     this.shared?.clearRows();
     this.shared?.show(seq);
@@ -211,7 +217,7 @@ export class WriteQueue {
     return this.#failure !== undefined;
   }
 
-  /** What every further write is refused with; undefined while all is well. */
+  /** Returns the error that rejects all writes after a permanent failure, or undefined if the queue has not failed. */
   refusal(): ReadOnlyError | undefined {
     if (this.#failure === undefined) return undefined;
     return new ReadOnlyError('Cannot write: the database is read-only after a failure', {
@@ -233,19 +239,19 @@ export class WriteQueue {
     return true;
   }
 
-  /** The next value begins another value-log segment. @throws IoError */
+  /** Seals the active value-log segment, so that the next value starts a new one. @throws IoError */
   sealValueLogSegment(): void {
     this.#commitForMore();
     this.#valueLog.seal();
   }
 
-  /** The same; resolves when the last one is durable, and its end known. @throws IoError */
+  /** Like `sealValueLogSegment`, and resolves when the sealed segment is durable and its length is known. @throws IoError */
   async leaveValueLogSegment(): Promise<void> {
     this.sealValueLogSegment();
     await this.#valueLog.sync();
   }
 
-  /** Resolves when no write that was asked for before is open, waiting or on its way to the disk. Failures are their writers'. */
+  /** Resolves when all earlier writes have finished. It does not report their failures, which go to their own callers. */
   async drain(): Promise<void> {
     await this.#waiters.passed();
     this.#commitOpenGroup();
@@ -258,7 +264,7 @@ export class WriteQueue {
     this.#waiters.resume();
   }
 
-  /** Fails the writes that wait for room: what they wait for has failed. Nothing of them was written. */
+  /** Rejects the stalled writes, because the flush or compaction that they wait for has failed. None of them was written. */
   rejectWaiting(error: unknown): void {
     this.#waiters.reject(nothingWritten(error));
   }
@@ -274,7 +280,7 @@ export class WriteQueue {
       outcome: 'unknown',
     });
     for (const group of this.#written.splice(0)) group.reject(unknown);
-    // There is no record of the others, nor will there be one.
+    // The remaining writes have no WAL record and never will, so their outcome is known.
     const refusal = this.refusal();
     if (open !== undefined && open.entries > 0) open.reject(refusal);
     this.#waiters.rejectAll(refusal);
@@ -350,8 +356,9 @@ export class WriteQueue {
   }
 
   /**
-   * Of a batch, or more than it takes, with all values in the log, when there is room for that anyway: counting exactly is
-   * encoding every key. That also refuses a bad one before anything is written, and too large a batch. @throws RangeError
+   * Returns the size of a batch. An exact count has to encode every key, so if a cheap upper bound (with all values inline) fits
+   * into the memtable, that bound is returned instead. The exact count also rejects an invalid key or an oversized batch before
+   * anything is written. @throws RangeError
    */
   #batchSize(operations: readonly BatchOperation[], key: KeyBuffer): BatchSize {
     const most = batchBytesMost(operations);
@@ -384,12 +391,12 @@ export class WriteQueue {
     version: number,
   ): void {
     let seq = this.lastSeq + 1;
-    // "version = seq" is how an ordinary entry is told from a managed one: a managed one skips that number.
+    // An ordinary entry is recognized by version = seq, so a managed entry skips the sequence number that equals its version.
     if (version === seq) seq++;
     const entryVersion = version === 0 ? seq : version;
     const memtable = group.memtable;
     if (isSeparated) {
-      // May have to write to the file and fail: before anything else changes.
+      // The append may write to the file and fail, so it comes before any other state changes.
       const writer = this.#valueLog.writer;
       writer.append(key.bytes, 0, key.length, seq, entryVersion, value, 0, value.length);
       memtable.separatedBytes += writer.lastLength;
@@ -439,7 +446,10 @@ export class WriteQueue {
     return true;
   }
 
-  /** Values of many writes may come as one group. It ends where the segment is full: one is left between groups only. */
+  /**
+   * Commits the open group if the value-log segment is full. Segments rotate only between groups, and one group can hold many
+   * values.
+   */
   #leaveFullSegment(): void {
     if (this.#group !== undefined && this.#valueLog.isFull) this.#commitForMore();
   }
@@ -466,8 +476,8 @@ export class WriteQueue {
   }
 
   /**
-   * Writes the open group for who goes on behind it. @throws ReadOnlyError when that has failed for good: no record, and no
-   * segment, follows one that ends in doubt
+   * Commits the open group for a caller that is about to write more.
+   * @throws ReadOnlyError if the queue has failed permanently. No record or segment may follow a record whose outcome is unknown.
    */
   #commitForMore(): void {
     this.#commitOpenGroup();
@@ -481,7 +491,7 @@ export class WriteQueue {
     const memtable = group.memtable;
     const start = group.recordStart;
     if (group.entries === 0) {
-      // Its only writes were refused while they were encoded, and nobody holds its promise.
+      // All writes of this group were rejected during encoding, so no caller holds its promise.
       this.#undo(group);
       return;
     }
@@ -492,7 +502,7 @@ export class WriteQueue {
       (memtable.wal as WalWriter).append(memtable.data, memtable.view, start, payload, WAL_BATCH);
     } catch (error) {
       const isLatched = (memtable.wal as WalWriter).failure !== undefined;
-      // The record may be there for all anybody knows: its values have to stay, and nothing may come behind it.
+      // If the WAL has latched its failure, the record may be on disk. Its values must then stay, and no record may follow it.
       if (!isLatched) this.#undo(group);
       group.reject(error);
       if (isLatched) this.fail(error);
@@ -504,14 +514,14 @@ export class WriteQueue {
     this.#finishWritten(group);
   }
 
-  /** Nothing of the group is left: not in the arena, not in the value log. */
+  /** Removes the group from the arena and from the value log. */
   #undo(group: WriteGroup): void {
     group.memtable.cursor = group.recordStart;
     group.memtable.separatedBytes = group.separatedBefore;
     this.#valueLog.rewind(group.valueLogMark);
   }
 
-  /** A written group becomes visible at once, or takes its place in the queue for the sync. */
+  /** Makes a written group visible at once, or queues it for the next sync. */
   #finishWritten(group: WriteGroup): void {
     group.memtable.pendingEntries += group.entries;
     if (!group.needsSync && this.#written.length === 0 && !this.#isSyncing) {
@@ -522,7 +532,7 @@ export class WriteQueue {
     if (!this.#isSyncing) void this.#syncWritten();
   }
 
-  /** Syncs for all groups written so far, again and again until none needs it. Never rejects. */
+  /** Syncs all groups written so far, and repeats until no group is waiting. Never rejects. */
   async #syncWritten(): Promise<void> {
     this.#isSyncing = true;
     while (this.#written.length > 0 && this.#failure === undefined) {

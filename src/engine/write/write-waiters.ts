@@ -1,13 +1,13 @@
 /**
- * Writes that wait for room, in their order: of the write queue (write-queue.ts), which takes no other write while there
- * are any. Each is tried again when room may have come; the first that still finds none holds back those behind it.
+ * The FIFO queue of stalled writes. While it is not empty, the write queue (write-queue.ts) appends every new write to it. The
+ * writes are retried in order whenever room may have become available, and the first that still does not fit blocks the rest.
  */
 import type { Clock } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
 import { GIB } from '../../base/limits.js';
 import type { Waiter, WriteCounters } from './write-queue-host.js';
 
-/** Copies of writes that wait for room. */
+/** The maximum total size of the stalled writes. */
 const BYTES_MAX = GIB;
 
 export class WriteWaiters {
@@ -15,7 +15,7 @@ export class WriteWaiters {
   readonly #counters: WriteCounters;
   readonly #waiting: Waiter[];
   #bytes: number;
-  /** Waiters that are gone by now, since the queue was made. */
+  /** The number of waiters that have left the queue since it was created. */
   #gone: number;
   #stallStartMs: number;
   /** The first waiter holds the queue: see `hold`. */
@@ -39,7 +39,7 @@ export class WriteWaiters {
     return this.#bytes;
   }
 
-  /** Waits with a write of so many bytes; `place` returns undefined while there is no room. @throws BusyError */
+  /** Queues a write of `bytes`. `place` retries it, and returns undefined while there is no room. @throws BusyError */
   add(bytes: number, place: () => Promise<void> | undefined): Promise<void> {
     if (this.#bytes + bytes > BYTES_MAX && this.#waiting.length > 0) {
       throw new BusyError('Cannot write: too many writes wait for room', {
@@ -76,12 +76,12 @@ export class WriteWaiters {
     });
   }
 
-  /** Room may have come. */
+  /** Retries the waiting writes, because room may have become available. */
   resume(): void {
     let placed = 0;
     while (placed < this.#waiting.length && this.#placeWaiter(this.#waiting[placed] as Waiter))
       placed++;
-    // In one cut: a shift for each would cost the square of a long queue.
+    // Remove them with one splice. A shift for each would take quadratic time on a long queue.
     for (const waiter of this.#waiting.splice(0, placed)) this.#bytes -= waiter.bytes;
     this.#gone += placed;
     if (this.#waiting.length === 0 && this.#stallStartMs > 0) {
@@ -90,7 +90,7 @@ export class WriteWaiters {
     }
   }
 
-  /** False when there is still no room for it. */
+  /** Retries one waiter. Returns false if there is still no room for it. */
   #placeWaiter(waiter: Waiter): boolean {
     try {
       const done = waiter.place();
@@ -102,13 +102,16 @@ export class WriteWaiters {
     return true;
   }
 
-  /** What they wait for has failed. A hold ends by itself: what was begun under it counts on that nothing else is written. */
+  /**
+   * Rejects the waiting writes. An active hold stays until its owner ends it, because the owner relies on nothing else being
+   * written.
+   */
   reject(error: unknown): void {
     this.#rejectFrom(this.#isHeld ? 1 : 0, error);
     this.resume();
   }
 
-  /** No write is taken any more. */
+  /** Rejects all waiters, including a hold, after the write queue has failed permanently. */
   rejectAll(error: unknown): void {
     this.#rejectFrom(0, error);
   }
@@ -120,7 +123,7 @@ export class WriteWaiters {
     for (const waiter of rejected) waiter.reject(error);
   }
 
-  /** Resolves when those that wait by now do so no more, however many come meanwhile. */
+  /** Resolves when all current waiters have left the queue, however many arrive in the meantime. */
   async passed(): Promise<void> {
     const last = this.#gone + this.#waiting.length;
     while (this.#gone < last) await this.#clock.nextTurn();
