@@ -1,11 +1,11 @@
 /**
- * Background work: which memtable is flushed next, which tables are compacted next, when writers are
- * held back. Decisions are made here on the main thread; the jobs run in the executor's lanes, one
- * flush and one compaction at a time, so that a long compaction never delays a flush.
+ * Schedules background work: which memtable is flushed next, which tables are compacted next, and when writes are slowed down or
+ * stalled. The decisions are made here, on the main thread. The jobs run in separate lanes of the executor, one flush and one
+ * compaction at a time, so a long compaction never delays a flush.
  *
- * Errors: a job that failed for want of space or by an I/O error is tried again after a pause, with all
- * inputs untouched; damage found by a compaction stops compaction (reads keep naming the file),
- * because rewriting damaged data would hide it.
+ * A job that fails with an I/O error or a full disk leaves its inputs untouched, and is retried after a pause. A compaction that
+ * finds corruption stops all compaction, because rewriting corrupt data would hide the problem. Reads keep reporting the corrupt
+ * file.
  */
 import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { Env, Timer } from '../../base/env.js';
@@ -19,43 +19,43 @@ import type { FlushRunner } from './flush-runner.js';
 import type { Tree } from '../tree.js';
 
 const RETRY_MS = 500;
-/** Without a write for so long, work that only saves space is done. */
+/** After this long without a write, the database counts as idle and runs compactions that only reclaim space. */
 const IDLE_MS = 1000;
-/** Between two looks at what range deletes hide. */
+/** The interval between checks of how much data range tombstones hide. */
 const HIDDEN_MS = 2000;
 
 /** Write rate in slowdown: 32 MiB/s. */
 export const SLOWDOWN_BYTES_PER_MS = 32 * KIB;
 
-/** Why writers wait or are slowed down, in words for stats; '' when they are not. */
+/** Whether writes proceed freely, are slowed down or are stalled. */
 export type PressureMode = 'none' | 'slowdown' | 'stop';
 
 export interface Pressure {
   readonly mode: PressureMode;
   readonly reason: string;
-  /** From slowdown (0) to stop (1000). */
+  /** How close writes are to a stall: 0 where the slowdown begins, 1000 at the stall. */
   readonly permille: number;
 }
 
 const NO_PRESSURE: Pressure = { mode: 'none', reason: '', permille: 0 };
 
 export interface BackgroundHost {
-  /** A sealed memtable is in the tree now: reads need it no more. */
+  /** A sealed memtable has been flushed to the tree, so reads no longer need it. */
   onFlushed(memtable: LoggedMemtable): void;
   /** Pressure may have fallen: waiting writers may try again. */
   onPressureChanged(): void;
-  /** What waiting writers wait for has failed: they should not wait for ever. */
+  /** The job that stalled writers are waiting for has failed. They should fail too instead of waiting forever. */
   onStuck(error: NokvError): void;
   /** undefined while the database opens. */
   writer(): Writer | undefined;
 }
 
-/** What the background has to know of the write queue. */
+/** The part of the write queue that the scheduler uses. */
 interface Writer {
   readonly active: LoggedMemtable;
   /** `groups` grows with every write. */
   readonly counters: { readonly groups: number };
-  /** Set when writes were given up: a memtable that waits for them is never flushed. */
+  /** Returns an error if the queue has failed permanently. A memtable with pending writes is then never flushed. */
   refusal(): NokvError | undefined;
   /** Seals the active memtable; false when that has to wait. @throws IoError */
   rotate(): boolean;
@@ -70,7 +70,7 @@ export interface BackgroundCounters {
   readonly flushTimes: DurationHistogram;
   lastFlushMs: number;
   maxFlushMs: number;
-  /** Of the flush, what comes behind the table: the edit, its sync, the removal of the log. */
+  /** The time that flushes took after building their table: writing and syncing the edit, and removing the WAL segment. */
   releaseMs: number;
   lastReleaseMs: number;
   maxReleaseMs: number;
@@ -104,21 +104,21 @@ export class Background {
   #compacting: Promise<void> | undefined;
   /** The running compaction also empties value-log segments. */
   #isCollecting: boolean;
-  /** A kind of job that failed is not started while its timer runs; the other kind is. */
+  /** After a flush or compaction fails, no job of that kind starts until its timer fires. The other kind is not affected. */
   #flushRetry: Timer | undefined;
   #compactionRetry: Timer | undefined;
-  /** Runs while something was written since the last idle compaction. */
+  /** Detects that writes have paused, to start an idle compaction. */
   #idleTimer: Timer | undefined;
   #hiddenTimer: Timer | undefined;
   #isIdle: boolean;
   #isClosing: boolean;
-  /** Callers that want to compact by hand: several may wait for one another. */
+  /** The number of callers that have paused automatic compaction. Several may be waiting for their turn. */
   #pauses: number;
-  /** What the last flush and the last compaction failed with; tried again, unless compaction stopped. */
+  /** The errors of the last flush and the last compaction, if they failed. Both are retried unless compaction has stopped. */
   #flushFailure: NokvError | undefined;
   #compactionFailure: NokvError | undefined;
   #isCompactionStopped: boolean;
-  /** Writers wait for the space that a flush gives back. */
+  /** True if writers are waiting for a flush to free disk space. */
   #isFlushAwaited: boolean;
   #slowdownDebtBytes: number;
 
@@ -202,7 +202,7 @@ export class Background {
     return this.#sealed.length;
   }
 
-  /** May one more memtable be sealed? */
+  /** True if another memtable may be sealed. */
   get hasMemtableSlot(): boolean {
     return this.#sealed.length < this.#options.memtableCount - 1;
   }
@@ -215,7 +215,7 @@ export class Background {
       const reason = `memtables ${this.#sealed.length + 1}/${memtableCount}`;
       return { mode: 'stop', reason, permille: 1000 };
     }
-    // Nobody would make room in L0: whoever turned compaction off decides how large it grows.
+    // Nothing would drain L0, so a stall would never end. A user who turns compaction off controls the size of L0.
     if (!autoCompaction) return NO_PRESSURE;
     if (runs >= l0StopTrigger)
       return { mode: 'stop', reason: `L0 tables ${runs}/${l0StopTrigger}`, permille: 1000 };
@@ -227,7 +227,10 @@ export class Background {
     return NO_PRESSURE;
   }
 
-  /** Slowdown: the bytes written since the last pause, at the allowed rate, in whole milliseconds. */
+  /**
+   * Returns how many whole milliseconds to delay a write of `bytes` during a slowdown. The remainder carries over to the next
+   * write.
+   */
   delayMs(bytes: number): number {
     if (this.pressure().mode !== 'slowdown') {
       this.#slowdownDebtBytes = 0;
@@ -240,9 +243,9 @@ export class Background {
   }
 
   /**
-   * Must a writer wait for a memtable? A full L0 holds writers back, but not a flush that was asked for. Waiting helps
-   * only if the background makes progress; it keeps trying, and so may the caller.
-   * @throws what stops the background, ClosedError
+   * Returns true if a writer must wait before it gets a new memtable. A full L0 stalls writes, but not an explicit flush. If the
+   * job that would end the stall has failed, this throws instead. The job is retried, so the caller may retry too.
+   * @throws the error that blocks background work; ClosedError
    */
   mustWait(isFlush: boolean): boolean {
     if (this.#isClosing) throw new ClosedError('write');
@@ -254,8 +257,9 @@ export class Background {
   }
 
   /**
-   * Does a flush come that gives a log back to a full disk? Who waits for it hears of its end, or of its failure.
-   * @throws what the last flush failed with, ClosedError
+   * Returns true if a pending flush will free disk space by deleting a WAL segment. The host is then notified when the flush
+   * finishes or fails.
+   * @throws the error of the last flush; ClosedError
    */
   mustAwaitFlush(): boolean {
     if (this.#isClosing) throw new ClosedError('write');
@@ -266,7 +270,7 @@ export class Background {
     return true;
   }
 
-  /** Why waiting for the pressure to fall is in vain at the moment, or undefined. */
+  /** Returns the error of the job that a stall is waiting for, or undefined if that job has not failed. */
   stuckBy(): NokvError | undefined {
     const isMemory = this.#sealed.length >= this.#options.memtableCount - 1;
     return isMemory ? this.#flushFailure : this.#compactionFailure;
@@ -279,7 +283,7 @@ export class Background {
     this.kick();
   }
 
-  /** Starts whatever there is to do. */
+  /** Starts any flush or compaction that is due. */
   kick(): void {
     if (this.#isClosing) return;
     const mayFlush = this.#flushing === undefined && this.#flushRetry === undefined;
@@ -288,19 +292,19 @@ export class Background {
     if (this.#options.autoCompaction && this.#pauses === 0) this.#maybeCompact();
   }
 
-  /** Looks soon whether range deletes hide enough for a flush or a compaction, also while others write. */
+  /** Schedules a check of whether range tombstones hide enough data to justify a flush or compaction, even while writes continue. */
   watchRangeDeletes(): void {
     if (this.#hiddenTimer !== undefined || this.#isClosing || !this.#options.autoCompaction) return;
     const writer = this.#host.writer();
     if (writer === undefined || !mayHideMuch(this.#tree.current, writer.active)) return;
     this.#hiddenTimer = this.#env.clock.setTimer(HIDDEN_MS, () => {
       this.#hiddenTimer = undefined;
-      // Whatever is in the way ends with a kick, which leads here again.
+      // If a job or pause prevents the check, it calls `kick` when it ends, which schedules the check again.
       if (this.#mayCompact() && this.#sealed.length === 0) this.#freeHidden(writer);
     });
   }
 
-  /** Resolves when every memtable that is sealed by now is in a table. @throws the failure of the last attempt, ClosedError */
+  /** Resolves when all memtables sealed so far have been flushed. @throws the error of the last attempt; ClosedError */
   async flushed(): Promise<void> {
     const last = this.#sealed.at(-1);
     if (last === undefined) return;
@@ -318,7 +322,10 @@ export class Background {
     }
   }
 
-  /** Runs one compaction now, behind the one that runs; automatic ones wait meanwhile. @throws NokvError, ClosedError */
+  /**
+   * Runs one manual compaction after the current one, and pauses automatic compactions meanwhile. Returns false if `pick` finds
+   * nothing to do. @throws NokvError, ClosedError
+   */
   async compactNow(pick: () => CompactionPlan | undefined): Promise<boolean> {
     this.#pauses++;
     let isRunning = false;
@@ -356,8 +363,8 @@ export class Background {
   }
 
   /**
-   * Resolves when nothing runs and nothing is due, work that only saves space included. Behind writers that go on that
-   * may never be: a compaction is the last to be waited for when a memtable that was sealed later is in a table.
+   * Resolves when no job is running or due, including idle compactions. Under continuous writes that may never happen. So once a
+   * memtable that was sealed after the call has been flushed, this waits only for the running compaction.
    */
   async idle(): Promise<void> {
     const flushesDue = this.counters.flushes + this.#sealed.length;
@@ -373,8 +380,8 @@ export class Background {
   }
 
   /**
-   * Resolves when writers are not held back: there is no pressure, and none waits for another reason.
-   * @throws what stops the background, ClosedError
+   * Resolves when there is no write pressure and no write is waiting for another reason.
+   * @throws the error that blocks background work; ClosedError
    */
   async unthrottled(hasWaiting: () => boolean): Promise<void> {
     for (;;) {
@@ -384,7 +391,7 @@ export class Background {
       this.kick();
       const failure = isPressed ? this.stuckBy() : undefined;
       if (failure !== undefined) throw failure;
-      // Who waits without pressure waits for an ingest, or is about to be placed.
+      // Without pressure, a waiting write is blocked by an ingest or is about to proceed, so poll instead of awaiting a job.
       const running = isPressed ? (this.#flushing ?? this.#compacting) : undefined;
       await (running ?? this.#env.clock.nextTurn());
     }
@@ -410,7 +417,7 @@ export class Background {
     return oldest !== undefined && oldest.memtable.pendingEntries === 0 ? oldest : undefined;
   }
 
-  /** Flushes a sealed memtable; the next one has its own promise, so that nobody waits for more than wanted. Never rejects. */
+  /** Flushes one sealed memtable. Each flush has its own promise, so a caller waits only for the flushes it needs. Never rejects. */
   async #flushNext(next: SealedMemtable): Promise<void> {
     let isDone = false;
     try {
@@ -421,7 +428,7 @@ export class Background {
       this.#onJobFailure('flush', error);
     }
     this.#flushing = undefined;
-    // A close waits for the flushes that follow: they let go of their logs.
+    // During a close, keep flushing the remaining sealed memtables, which releases their WAL segments.
     const after = this.#isClosing && isDone ? this.#nextFlush() : undefined;
     if (after !== undefined) this.#flushing = this.#flushNext(after);
     this.kick();
@@ -463,7 +470,7 @@ export class Background {
     this.watchRangeDeletes();
   }
 
-  /** False when there is nothing to do. */
+  /** Starts the next compaction, or when idle a flush that reclaims space. Returns false if there is nothing to do. */
   #compactNext(isIdle: boolean): boolean {
     const plan = this.#compactionRunner.pick(isIdle);
     if (plan !== undefined) this.#compacting = this.#compactOnce(plan);
@@ -471,7 +478,7 @@ export class Background {
     return true;
   }
 
-  /** What hides much of the tables goes to them, so that a compaction finds it. False: nothing does. */
+  /** Flushes the active memtable if it shadows much table data, so that a compaction can reclaim that. Returns true if it did. */
   #flushForSpace(): boolean {
     const writer = this.#host.writer();
     if (writer === undefined || writer.active.isEmpty() || !this.hasMemtableSlot) return false;
@@ -491,7 +498,7 @@ export class Background {
       const { plan, isPinned } = this.#compactionRunner.pickHiding();
       if (plan !== undefined) this.#compacting = this.#compactOnce(plan);
       else if (hidesMuch(this.#tree.current, writer.active)) {
-        // Garbage is not collected in the segment that is being written.
+        // Seal the active value-log segment, because garbage collection skips it.
         writer.sealValueLogSegment();
         if (!writer.rotate()) this.watchRangeDeletes();
       } else if (isPinned) this.watchRangeDeletes();
@@ -511,7 +518,7 @@ export class Background {
     return this.#host.writer()?.counters.groups ?? 0;
   }
 
-  /** Comes back when nothing was written for a while. */
+  /** Arms a timer that starts an idle compaction once writes have paused. */
   #watchForIdle(): void {
     const hasWork = this.#tree.current.runs.length > 0 || this.#compactionRunner.movesOn;
     if (this.#idleTimer !== undefined || !hasWork) return;
@@ -524,7 +531,7 @@ export class Background {
     });
   }
 
-  /** One try: when there is nothing to save, only new tables are a reason to look again. */
+  /** Tries one idle compaction. If there is nothing to reclaim, the next try waits for new tables. */
   #compactWhenIdle(): void {
     if (!this.#mayCompact()) return;
     this.#isIdle = false;
@@ -576,7 +583,7 @@ export class Background {
       }
       this.#compactionRetry ??= this.#retryTimer(() => (this.#compactionRetry = undefined));
     }
-    // Writers that wait for the other kind of job are none of this one's.
+    // Fail only the writers that wait for this kind of job.
     const isStuck = this.pressure().mode === 'stop' && this.stuckBy() === error;
     if (isStuck || (job === 'flush' && this.#isFlushAwaited)) this.#host.onStuck(error);
     if (job === 'flush') this.#isFlushAwaited = false;

@@ -1,16 +1,16 @@
-/** Collects the garbage of the value log when somebody asks for it, not when it is due. */
+/** Manual garbage collection of the value log. */
 import type { Background } from './background.js';
 import type { CompactionRunner } from './compaction-runner.js';
 import type { WriteQueue } from '../write/write-queue.js';
 
-/** Until no segment has garbage of at least `ratio`. Requires empty memtables. @throws as writes do */
+/** Collects until no segment has a garbage ratio of at least `ratio`. The memtables must be flushed. @throws the errors of a write */
 export async function collectGarbage(
   ratio: number,
   compaction: CompactionRunner,
   queue: WriteQueue,
   background: Background,
 ): Promise<void> {
-  // Else the garbage of a small database, which has no other segment, would stay for ever.
+  // Seal the active segment too. A small database has no other, and its garbage would otherwise never be collected.
   if (compaction.activeGarbageRatio() >= ratio) await queue.leaveValueLogSegment();
   await compaction.dropEmptySegments();
   while (await background.compactNow(() => compaction.pickCollection(ratio))) continue;

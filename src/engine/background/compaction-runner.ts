@@ -36,7 +36,7 @@ import type { RetentionSource } from './retention.js';
 import { newIdentity } from '../files/unique-identity.js';
 import { type SegmentReport, valueLogGarbage } from '../vlog/gc-picker.js';
 
-/** Garbage worth collecting when there is nothing else to do. */
+/** The garbage ratio at which an idle database collects a value-log segment. */
 const IDLE_GC_RATIO = 0.25;
 
 export const COMPACTION_LANE = 'compaction';
@@ -74,10 +74,10 @@ export class CompactionRunner {
   readonly #options: Options;
   readonly #core: Core;
   readonly #host: CompactionHost;
-  /** What running jobs hold; an ingest takes its place among them. */
+  /** The tables and ranges that running jobs have claimed. Ingests register their claims here too. */
   readonly claims: Claims;
   readonly #cancel: SharedArrayBuffer;
-  /** The highest version in a memtable when it was first looked at. */
+  /** The highest version that each memtable had when `isFlushWorth` first examined it. */
   readonly #began: WeakMap<Memtable, number>;
   readonly #hidden: HiddenBytes;
 
@@ -108,25 +108,29 @@ export class CompactionRunner {
     };
   }
 
-  /** The most useful compaction now, or undefined. `isIdle`: nobody writes, so space alone is worth one. */
+  /** Returns the most useful compaction, or undefined. With `isIdle`, reclaiming space is enough to justify one. */
   pick(isIdle: boolean): CompactionPlan | undefined {
     const options = this.#pickOptions();
     const context = this.#pickContext(this.#garbageToCollect(isIdle), isIdle);
     const plan = pickCompaction(this.#version(), options, context);
     const isCrowded = this.#core.tree.current.runs.length >= this.#options.l0SlowdownTrigger;
     if (plan !== undefined || !isCrowded) return plan;
-    // A policy may wait for more runs than there will ever be, because writers wait for fewer.
+    // Writes are being throttled at fewer L0 runs than the policy is waiting for, so fall back to leveled compaction.
     return pickCompaction(this.#version(), { ...options, compactionPolicy: 'leveled' }, context);
   }
 
-  /** Next step of freeing what range deletes hide. `isPinned`: a snapshot holds some of it. @throws CorruptionError, IoError */
+  /**
+   * Picks the next compaction that reclaims data under range tombstones. `isPinned` is true if a snapshot protects some of that
+   * data.
+   * @throws CorruptionError, IoError
+   */
   pickHiding(): { plan: CompactionPlan | undefined; isPinned: boolean } {
     const context = this.#pickContext(new Set(), false);
     const { bytes, isPinned } = this.#hidden.ofTables(this.#core.tree.current, context.retention);
     return { plan: pickHiding(this.#version(), this.#pickOptions(), context, bytes), isPinned };
   }
 
-  /** Next step of a full compaction by hand; undefined when it is done. */
+  /** Picks the next step of a full manual compaction. Returns undefined when it is complete. */
   pickFull(seqMax: number): CompactionPlan | undefined {
     return pickManual(
       this.#version(),
@@ -163,27 +167,27 @@ export class CompactionRunner {
     });
   }
 
-  /** Of the segment being written; what memtables point to counts as garbage. */
+  /** Returns the garbage ratio of the active value-log segment. Values that only memtables point to count as garbage. */
   activeGarbageRatio(): number {
     return this.report(1).find(({ verdict }) => verdict === 'active')?.garbageRatio ?? 0;
   }
 
-  /** What is kept for readers moves on, and leaves garbage behind. */
+  /** True if the database has a safe point, whose advance turns old versions into garbage without any write. */
   get movesOn(): boolean {
     return this.#core.snapshots.history !== undefined;
   }
 
-  /** Calls `listener` whenever it does. */
+  /** Calls `listener` whenever the safe point changes. */
   onMove(listener: () => void): void {
     this.#core.snapshots.onHistory = listener;
   }
 
-  /** Nobody writes: does this memtable hide much of what lies in tables? */
+  /** True if an idle database should flush this memtable, because it shadows much of the data in tables. */
   isFlushWorth(memtable: Memtable): boolean {
     const figures = memtable.figures();
-    // Rows of the system alone hide nothing.
+    // The memtable has no managed versions, so it holds only system rows, which shadow no user data.
     if (figures.maxVersion <= figures.maxSeq) return false;
-    // What comes later must not put it off for ever.
+    // Use the version from the first check, so that later writes cannot postpone the flush forever.
     const began = this.#began.get(memtable) ?? figures.maxVersion;
     this.#began.set(memtable, began);
     const garbage = new GarbageJudge(this.#host.retention.current(), true);
@@ -207,7 +211,7 @@ export class CompactionRunner {
     await this.dropEmptySegments();
   }
 
-  /** For who takes a range away. Requires that no compaction runs. */
+  /** Returns a cutter that removes `ranges` from the tree. No compaction may be running. */
   cutterOf(ranges: readonly KeyRange[]): RangeCutter {
     const parts = {
       env: this.#env,
@@ -252,7 +256,7 @@ export class CompactionRunner {
     );
   }
 
-  /** Those worth it whose live values the disk has room for beside them, the smallest first; one of them at least. */
+  /** Chooses segments to collect, smallest first, as long as the disk has room for a copy of their live values, and at least one. */
   #segmentsToCollect(ratio: number): ReadonlySet<number> {
     const segments = this.report(ratio).filter(({ verdict }) => verdict === 'collect');
     const chosen = new Set<number>();
@@ -379,7 +383,7 @@ export class CompactionRunner {
     };
   }
 
-  /** Segments that nothing points into any more leave the version; their files go with the last reader. */
+  /** Removes unreferenced value-log segments from the version. Their files are deleted when the last reader has finished. */
   async dropEmptySegments(): Promise<void> {
     const empty = this.report(this.#options.valueLogGcRatio)
       .filter((segment) => segment.verdict === 'remove')

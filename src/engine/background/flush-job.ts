@@ -1,9 +1,9 @@
 /**
- * A flush: the entries of one sealed memtable to one table of L0. Versions that no reader needs are left
- * out already. Runs in a worker, which shares the memtable's arenas and only reads them.
+ * The flush job writes one sealed memtable to one L0 table, and drops the versions that no reader needs. It runs in a worker
+ * thread, which shares the memtable's arenas and only reads them.
  *
- * All or nothing: on any error the partial file is removed and the error is thrown on; the memtable and its
- * log stay, and the flush can be tried again under another file number.
+ * On any error, the job deletes the partial file and rethrows. The memtable and its WAL segment stay, so the flush can be retried
+ * with another file number.
  */
 import type { JobEnv } from '../../base/env.js';
 import { detach } from '../../base/bytes.js';

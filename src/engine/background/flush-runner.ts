@@ -37,11 +37,11 @@ export class FlushRunner {
   /** Requires a sealed memtable without pending entries, older than all others. @throws IoError, ReadOnlyError */
   async flush(memtable: LoggedMemtable): Promise<void> {
     const { tree } = this.#core;
-    // Of a database that was opened on a full disk: it never took a write.
+    // The placeholder memtable of a database that was opened on a full disk has log number 0, and is always empty.
     this.builtMs = this.#env.clock.monotonicMs();
     if (memtable.logNumber === 0) return;
     tree.mustTakeEdits();
-    // The table will point into value-log segments: they must not be behind it.
+    // The table will point into value-log segments, so they must be durable before it is.
     await this.#core.valueLog.sync();
     let result: FlushResult | undefined;
     if (!memtable.memtable.isEmpty()) {

@@ -1,33 +1,37 @@
 /**
- * When the entries of a table become garbage: known as it is written, where a safe point moves on by itself (a cluster). An entry goes when
- * the safe point reaches the version of the next newer one of its key, a delete at the bottom at its own, a value when it has
- * expired. So the picker can tell, without reading a table, what a rewrite would free now.
+ * Predicts when the entries of a table become garbage. The forecast is computed while the table is written, in a cluster store,
+ * where the safe point advances by itself. A version becomes garbage when the safe point reaches the next newer version of its
+ * key, a tombstone in the bottom level when the safe point reaches the tombstone, and a value when it expires. With the forecast,
+ * the compaction picker knows what a rewrite would free without reading the table.
  */
 
-/** Lists of moments: from which on some, a quarter, half of the bytes can go. Shorter when so much never can. */
+/**
+ * Each list gives the points from which some, a quarter and half of the table's bytes are garbage. A list is shorter if a share
+ * is never reached.
+ */
 export interface GarbageForecast {
-  /** Safe points, as versions. */
+  /** The points as safe-point versions, for shadowed versions and tombstones. */
   readonly versions: readonly number[];
-  /** Of what expires, wall milliseconds. */
+  /** The points as wall-clock milliseconds, for expiring entries. */
   readonly times: readonly number[];
 }
 
-/** Lengths of such a list by now. */
+/** The results of `dueOf`: how many points of a list have been reached. */
 export const SOME = 1;
 export const QUARTER = 2;
 export const HALF = 3;
 const SHARES = [0, 0.25, 0.5];
-/** Of an entry that stays. */
+/** The point of an entry that never becomes garbage. */
 export const NEVER = Number.POSITIVE_INFINITY;
 
-/** How much can go now: 0, SOME, QUARTER or HALF. */
+/** Returns how much of the table is garbage at `now`: 0, SOME, QUARTER or HALF. */
 export function dueOf(moments: readonly number[], now: number): number {
   let due = 0;
   while (due < moments.length && (moments[due] as number) <= now) due++;
   return due;
 }
 
-/** Plain data from a file; undefined when it is none. */
+/** Validates a forecast that was read from a file. Returns undefined if it is malformed. */
 export function forecastOf(json: unknown): GarbageForecast | undefined {
   const { versions, times } = (json ?? {}) as Partial<Record<keyof GarbageForecast, unknown>>;
   return isMoments(versions) && isMoments(times) ? { versions, times } : undefined;
@@ -46,13 +50,16 @@ export class ForecastBuilder {
   readonly #versions = new BytesByMoment();
   readonly #times = new BytesByMoment();
 
-  /** An entry of `bytes`, its value in the value log included, goes at this safe point, or at this time. Either may be NEVER. */
+  /**
+   * Records that an entry of `bytes`, including its separated value, becomes garbage at safe point `version` or at time `atMs`.
+   * Either may be NEVER.
+   */
   note(bytes: number, version: number, atMs: number): void {
     if (version !== NEVER) this.#versions.add(version, bytes);
     if (atMs !== NEVER) this.#times.add(atMs, bytes);
   }
 
-  /** `bytes`: of all entries. undefined: nothing ever goes. */
+  /** `bytes` is the total size of all entries. Returns undefined if no entry ever becomes garbage. */
   finish(bytes: number): GarbageForecast | undefined {
     const versions = this.#versions.reached(bytes);
     const times = this.#times.reached(bytes);
@@ -62,7 +69,10 @@ export class ForecastBuilder {
 
 const SLOTS_MAX = 64;
 
-/** Sums by moment, in slots that become wider: a moment counts as the end of its slot, so never too early. */
+/**
+ * A histogram of bytes by version or time, whose slots widen as needed. A point is rounded up to the end of its slot, so the
+ * forecast is never too early.
+ */
 class BytesByMoment {
   #slots = new Map<number, number>();
   /** A power of two. */
@@ -78,7 +88,7 @@ class BytesByMoment {
     while (this.#slots.size > SLOTS_MAX) this.#widen();
   }
 
-  /** For each of SHARES that is reached at some time: when. */
+  /** Returns the point at which each of SHARES is reached, omitting those that never are. */
   reached(total: number): number[] {
     if (this.#slots.size === 0) return [];
     const moments = [this.#first];

@@ -11,14 +11,14 @@ import type { TombstoneSet } from '../range-tombstones.js';
 import { valueLogBytes } from '../table-meta.js';
 import type { Level, OpenTable, TreeVersion } from '../tree-version.js';
 
-/** Less is not worth a flush or a compaction of its own. */
+/** Fewer hidden bytes than this do not justify a flush or a compaction. */
 const HIDDEN_BYTES_MIN = 8 * MIB;
-/** Ranges of one memtable or table that are weighed: this runs on the thread of the user. */
+/** The maximum number of ranges examined per memtable or table, because this code runs on the main thread. */
 const FRAGMENTS_MAX = 2048;
 
 type Tables = Pick<TreeVersion, 'runs' | 'levels'>;
 
-/** A quick check: is there a range delete, and enough data that it could hide? */
+/** A quick check: true if there is a range tombstone, and enough data that it could be worth reclaiming. */
 export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
   if (tree.tombstones.length === 0 && active.memtable.rangeTombstones.length === 0) return false;
   let bytes = 0;
@@ -26,20 +26,23 @@ export function mayHideMuch(tree: TreeVersion, active: LoggedMemtable): boolean 
   return bytes >= HIDDEN_BYTES_MIN;
 }
 
-/** Does a memtable hide much that no table hides yet? @throws CorruptionError, IoError */
+/**
+ * True if the memtable's range tombstones hide much data that those in tables do not already hide. @throws CorruptionError,
+ * IoError
+ */
 export function hidesMuch(tree: TreeVersion, active: LoggedMemtable): boolean {
   return hiddenBy(active.rangeTombstones(), tree, tree.tombstones) >= HIDDEN_BYTES_MIN;
 }
 
 export interface HidingTables {
-  /** By file number, of the tables that hide much which no reader needs. */
+  /** The hidden bytes by file number, for the tables whose range tombstones hide much data that no reader needs. */
   readonly bytes: ReadonlyMap<number, number>;
-  /** There will be more when a snapshot is closed. */
+  /** True if more data can be reclaimed once a snapshot is closed. */
   readonly isPinned: boolean;
 }
 
 export class HiddenBytes {
-  /** Each table is weighed once. A figure that has become too high only sends it down early. */
+  /** Each table is estimated once. If the estimate has become too high since, the table is merely compacted early. */
   readonly #known = new WeakMap<OpenTable, number>();
 
   /** @throws CorruptionError, IoError */
@@ -76,7 +79,7 @@ function hiddenBy(deletes: TombstoneSet, older: Tables, except: readonly Tombsto
   return bytes;
 }
 
-/** The last one may lie behind the range. */
+/** Returns the tables of a level that overlap a range. The last one may lie entirely after the range. */
 function tablesIn(level: Level, { lower, upper }: KeyRange): OpenTable[] {
   const first = level.indexFor(lower, 0, lower.length);
   return level.tables.slice(first, level.indexFor(upper, 0, upper.length) + 1);

@@ -1,6 +1,6 @@
 /**
- * Table bytes that went into and out of each level: since the database was opened, and within the last minute. Every
- * change of the tree passes here as an edit (flush, compaction, move), so the two always add up to the level's size.
+ * Counts the table bytes that enter and leave each level, since the database was opened and within the last minute. Every version
+ * edit (flush, compaction, move) is counted, so bytes in minus bytes out always equals the change in the level's size.
  */
 import { LEVEL_COUNT } from '../../base/limits.js';
 
@@ -10,7 +10,7 @@ const SLOTS = 12;
 const WINDOW_MS = SLOT_MS * SLOTS;
 
 export interface LevelFlow {
-  /** Since the opening. */
+  /** Totals since the database was opened. */
   readonly bytesIn: number;
   readonly bytesOut: number;
   /** Mean over the last minute, or since the opening when that is shorter. */
@@ -22,9 +22,9 @@ export class LevelTraffic {
   readonly #openedMs: number;
   readonly #in: Float64Array;
   readonly #out: Float64Array;
-  /** [slot][level] in, then out. */
+  /** Each slot holds the incoming bytes of every level, followed by the outgoing bytes of every level. */
   readonly #slots: Float64Array[];
-  /** Number of the slot that a time falls into, for the newest one used. */
+  /** The number (time / SLOT_MS) of the newest slot in use. */
   #newest: number;
 
   /** `nowMs`: monotonic milliseconds, as everywhere here. */
@@ -65,7 +65,7 @@ export class LevelTraffic {
     slot[at] = (slot[at] as number) + bytes;
   }
 
-  /** Empties the slots that the time passed by. */
+  /** Advances to the slot of `nowMs`, and clears the slots on the way. */
   #moveTo(nowMs: number): void {
     const now = Math.floor(nowMs / SLOT_MS);
     const first = Math.max(this.#newest + 1, now - SLOTS + 1);

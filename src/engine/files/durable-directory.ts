@@ -1,11 +1,8 @@
-/**
- * Directories whose names outlive a power loss: what is synced inside one is lost with it when the name in its parent
- * was not.
- */
+/** Makes directories survive a power loss. A synced file is still lost if the entry of its directory in the parent was not synced. */
 import type { Fs } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 
-/** Makes a directory and its parents; the names of those that were not there are durable. @throws IoError */
+/** Creates a directory and any missing parents, and syncs the new entries. @throws IoError */
 export function makeDurableDirectory(fs: Fs, directory: string): void {
   const parents: string[] = [];
   for (let path = directory; fs.stat(path) === undefined; path = parents.at(-1) as string)
@@ -16,8 +13,8 @@ export function makeDurableDirectory(fs: Fs, directory: string): void {
 }
 
 /**
- * Makes durable the name of a directory that is there, and those of its parents: one who made them may have been killed
- * before that. A parent that may not be read was made by somebody else. @throws IoError
+ * Syncs the entries of an existing directory and of its ancestors, because the process that created them may have been killed
+ * before it did. An ancestor that this process may not read is skipped, as it cannot have created it. @throws IoError
  */
 export function syncDirectoryNames(fs: Fs, directory: string): void {
   let path = directory;

@@ -1,7 +1,4 @@
-/**
- * Every file name in a workdir, made and recognised here only. All numbers come from one sequence
- * and are never reused.
- */
+/** Builds and parses all file names in a workdir. File numbers come from one sequence and are never reused. */
 
 import type { Fs } from '../../base/env.js';
 
@@ -9,19 +6,19 @@ export const CURRENT_NAME = 'CURRENT';
 export const CURRENT_TEMP_NAME = 'CURRENT.tmp';
 export const LOCK_NAME = 'LOCK';
 export const MODE_NAME = 'MODE.json';
-/** How far a migration came. */
+/** Records the progress of a migration. */
 export const PROGRESS_NAME = 'MIGRATION_PROGRESS.json';
-/** There while a backup is restored into a workdir. */
+/** Exists while a backup is being restored into the workdir. */
 export const RESTORING_NAME = 'RESTORING';
-/** Marks a directory of backups, which is no workdir. */
+/** Marks a backup directory, to distinguish it from a workdir. */
 export const BACKUPS_NAME = 'NOKV-BACKUPS';
 export const VALUE_LOG_DIRECTORY = 'vlog';
-/** In the workdir of a node: tables of copies of regions, from others and for others. Its start empties both. */
+/** Where a cluster store keeps the tables of Raft snapshots that it receives and sends. It empties both when it starts. */
 export const INCOMING_DIRECTORY = 'incoming';
 export const OUTGOING_DIRECTORY = 'outgoing';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
-/** What their tables are called, before a number. */
+/** The name prefixes of the tables in INCOMING_DIRECTORY and OUTGOING_DIRECTORY. */
 export const SYSTEM_ROWS = 'system';
 export const REGION_ROWS = 'rows';
 
@@ -30,7 +27,7 @@ const COPY_NAMES: Readonly<Record<string, RegExp>> = {
   [OUTGOING_DIRECTORY]: new RegExp(`^${REGION_ROWS}-\\d{6}\\.sst$`),
 };
 
-/** Does a file of this name in this directory of a workdir belong to a copy of a region? */
+/** True if a file with this name, in this directory of a workdir, belongs to a Raft snapshot. */
 export function isCopyName(directory: string, name: string): boolean {
   return COPY_NAMES[directory]?.test(name) === true;
 }
@@ -64,7 +61,7 @@ export interface FileName {
 
 const PATTERN = /^(?:MANIFEST-(\d{6,10})|(\d{5,10})\.(wal|sst|vlog))$/;
 
-/** What a name in a workdir (or a value-log bucket) stands for; undefined when it is not of ours. */
+/** Parses the name of a file in a workdir or value-log bucket. Returns undefined if it is not the name of a database file. */
 export function parseFileName(name: string): FileName | undefined {
   const match = PATTERN.exec(name);
   if (match === null) return undefined;

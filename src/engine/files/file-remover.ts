@@ -1,7 +1,6 @@
 /**
- * Removes obsolete files off the main thread: freeing a log segment of 64 MiB takes tens of milliseconds.
- * Only files that the durable manifest does not name any more come here; one that stays behind, for
- * whatever reason, is an orphan that the next open removes.
+ * Deletes obsolete files off the main thread, because freeing a 64 MiB WAL segment takes tens of milliseconds. It is given only
+ * files that the durable manifest no longer names. If a deletion fails, the file is an orphan that the next open deletes.
  */
 import type { Fs, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -28,7 +27,7 @@ export class FileRemover {
     this.#pending.add(removal);
   }
 
-  /** Resolves when nothing is on its way; the workdir may be opened again then. */
+  /** Resolves when no deletion is in progress. The workdir may then be opened again. */
   async drained(): Promise<void> {
     while (this.#pending.size > 0) await Promise.all(this.#pending);
   }

@@ -1,24 +1,25 @@
 /**
- * The disk of a database that has as many files as the process may open, or more. Files that are only read (tables,
- * value-log segments) are lent: so many stay open, the others come back at their next reads. A call that finds no descriptor
- * closes all of them, and from then on fewer stay open: others in the process want some, too. Without this a tree that
- * has grown to the limit could never be made smaller: compaction opens its inputs beside the tables that are open for reads.
+ * A file system wrapper that keeps a database within the process's limit on file descriptors. Read-only files (tables and
+ * value-log segments) are "lent": only a limited number of them keep a descriptor, and the others are reopened on their next
+ * read. When a call runs out of descriptors, all lent files are closed and the limit is lowered, because other code in the
+ * process needs descriptors too. Without this, a tree that has grown to the limit could never shrink, since a compaction opens
+ * its inputs in addition to the tables that are open for reads.
  *
- * For the one process that writes: a file that is read has its name as long as it is in use. A follower has to hold
- * its files, which their owner removes.
+ * Reopening is safe only in the writing process, where a file keeps its name while it is in use. A follower must keep its files
+ * open, because the writer may delete them.
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
 
-/** Of the descriptors of a process so many are for others than the lent files, and a quarter of the rest. */
+/** Lent files leave this many descriptors, plus a quarter of the rest, to other uses. */
 const RESERVE = 64;
-/** So many lent files may always stay open. */
+/** The limit on open lent files never drops below this. */
 const LENT_MIN = 8;
-/** Times that a job is run again for want of descriptors, while there are any to give back. */
+/** The maximum number of runs of a job that keeps running out of descriptors. */
 const JOB_RUNS_MAX = 8;
 
 export interface FrugalFsOptions {
-  /** Files that the process may have open. Default: without end. */
+  /** The process's limit on open files. Default: unlimited. */
   readonly openFilesMax?: number | undefined;
   /** Every file that is opened for reading is lent. Default false. */
   readonly lendsAll?: boolean;
@@ -34,11 +35,11 @@ export function lentFilesMax(openFilesMax: number): number {
 export class FrugalFs implements Fs {
   readonly #fs: Fs;
   readonly #lendsAll: boolean;
-  /** Lent files with a descriptor, the one that has had it for longest first. */
+  /** The lent files that hold a descriptor, in the order in which they got it. */
   readonly #held: Set<LentFile>;
-  /** How many there may be. */
+  /** The limit on the size of #held. */
   #heldMax: number;
-  /** So many of them are left to other threads. */
+  /** The part of #heldMax that is left to other threads. */
   #setAside: number;
   readonly #claim: FrugalFsOptions['claim'];
 
@@ -51,12 +52,12 @@ export class FrugalFs implements Fs {
     this.#claim = claim;
   }
 
-  /** Opens a file for reads that nobody removes or changes before it is closed. */
+  /** Opens a lent file. The file must not be deleted or modified until it is closed. */
   lend(path: string): FsFile {
     return new LentFile(path, this, this.#held);
   }
 
-  /** For a lent file. @throws IoError */
+  /** Opens a descriptor for a lent file, closing others if necessary. @throws IoError */
   openToLend(path: string): FsFile {
     this.trim(1);
     return this.#retried(() => this.#fs.open(path, 'read'));
@@ -79,7 +80,7 @@ export class FrugalFs implements Fs {
     }
   }
 
-  /** Gives the descriptors of all lent files back; false when there was none. From now on half as many are kept. */
+  /** Closes the descriptors of all lent files, and halves the number that may stay open. Returns false if none was open. */
   release(): boolean {
     if (this.#held.size === 0) return false;
     this.#heldMax = Math.max(LENT_MIN, Math.min(this.#heldMax, Math.floor(this.#held.size / 2)));
@@ -87,14 +88,14 @@ export class FrugalFs implements Fs {
     return true;
   }
 
-  /** Runs a job that opens files elsewhere, and again when it ran out of descriptors which are lent here. */
+  /** Runs a job that opens files in another thread. If it runs out of descriptors, releases those of the lent files and retries. */
   async runJob<T>(run: () => Promise<T>): Promise<T> {
     for (let runs = 1; ; runs++) {
       try {
         return await run();
       } catch (error) {
         const isShort = isOutOfDescriptors(error) || hasThreadStopped(error);
-        // Reads that went on meanwhile have taken some again.
+        // Release again before every retry, because concurrent reads reopen files.
         if (!isShort || runs === JOB_RUNS_MAX || !this.release()) throw error;
       }
     }
@@ -167,7 +168,7 @@ export class FrugalFs implements Fs {
     return this.#fs.realPath?.(path) ?? path;
   }
 
-  /** Once more with the descriptors of lent files: a call that found none has done nothing. */
+  /** Runs `call`, and if it runs out of descriptors, releases the lent files and retries once. The failed call had no effect. */
   #retried<T>(call: () => T): T {
     try {
       return call();
@@ -182,12 +183,12 @@ function isOutOfDescriptors(error: unknown): boolean {
   return error instanceof IoError && (error.errno === 'EMFILE' || error.errno === 'ENFILE');
 }
 
-/** As one does, with its own words for it, that finds no descriptors to begin with. */
+/** True if a worker thread died. A thread that finds no descriptors at startup fails this way instead of with EMFILE. */
 function hasThreadStopped(error: unknown): boolean {
   return error instanceof NokvError && error.code === 'NOKV_IO' && error.details['op'] === 'job';
 }
 
-/** Only to be read; without a descriptor in between. */
+/** A read-only file that can give up its descriptor between reads and reopen it on demand. */
 class LentFile implements FsFile {
   readonly path: string;
   readonly #fs: FrugalFs;

@@ -1,11 +1,11 @@
 /**
- * MODE.json: which command a workdir belongs to. Written by a migration, or by the first start of a node; without it the workdir is
- * standalone.
+ * MODE.json records which kind of process owns a workdir. A migration or the first start of a node writes it. A workdir without
+ * the file is standalone.
  *
- *   {"mode":"standalone"}                                                                    open() and the commands of rows
- *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}        nokv migrate init is under way
- *   {"mode":"seeded", ...}                                                                   a node that was never served
- *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                                   a node of a cluster (nokv serve)
+ *   {"mode":"standalone"}                                                                for open() and the data commands
+ *   {"mode":"preparing","cluster_id":"prod","store_id":1,"region_id":1,"peer_id":101}    nokv migrate init is in progress
+ *   {"mode":"seeded", ...}                                                               a store that has never been served
+ *   {"mode":"cluster","cluster_id":"1f0c...","store_id":1}                               a store of a cluster (nokv serve)
  */
 import { TextDecoder } from 'node:util';
 import type { Fs } from '../../base/env.js';
@@ -19,16 +19,16 @@ export const PREPARING = 'preparing';
 export const SEEDED = 'seeded';
 export const CLUSTER = 'cluster';
 
-/** Of a replica, served or not yet. */
+/** The modes of a cluster store, whether or not it has been served yet. */
 export const MEMBER_MODES: readonly string[] = [SEEDED, CLUSTER];
 
-/** Of a workdir that a migration has begun to change, or has changed. */
+/** The modes of a workdir that a migration has changed or begun to change. */
 export const MIGRATED_MODES: readonly string[] = [PREPARING, SEEDED, CLUSTER];
 
-/** In the place of MODE.json until that is whole: what a start leaves that was killed. */
+/** The temporary file that is renamed to MODE.json. A start that is killed can leave it behind. */
 export const MODE_TEMP_NAME = `${MODE_NAME}.tmp`;
 
-/** As it is written. Fields that are missing, or of another type, are undefined. */
+/** The contents of MODE.json. A field that is missing or has the wrong type is undefined. */
 export interface Mode {
   readonly mode: string;
   readonly clusterId: string | undefined;
@@ -45,7 +45,7 @@ export function hasDatabase(fs: Pick<Fs, 'join' | 'stat'>, workdir: string): boo
   return fs.stat(fs.join(workdir, CURRENT_NAME)) !== undefined;
 }
 
-/** Makes the mode of a workdir durable, in one step. @throws IoError */
+/** Writes the mode of a workdir atomically and durably. @throws IoError */
 export function writeMode(
   fs: Fs,
   workdir: string,
@@ -61,7 +61,7 @@ export function writeMode(
   replaceText(fs, workdir, MODE_NAME, `${JSON.stringify(fields)}\n`);
 }
 
-/** Puts a small file into a workdir, or in the place of an older one: durably, whole or not at all. @throws IoError */
+/** Creates or replaces a small file in a workdir, atomically and durably. @throws IoError */
 export function replaceText(fs: Fs, workdir: string, name: string, text: string): void {
   const temp = fs.join(workdir, `${name}.tmp`);
   if (fs.stat(temp) !== undefined) fs.remove(temp);
@@ -77,7 +77,7 @@ export function replaceText(fs: Fs, workdir: string, name: string, text: string)
   fs.syncDirectory(workdir);
 }
 
-/** @throws CorruptionError when the file is no JSON with a mode; IoError */
+/** Reads the mode of a workdir. @throws CorruptionError if the file is not JSON or has no mode; IoError */
 export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: string): Mode {
   const path = fs.join(workdir, MODE_NAME);
   const fields = fs.stat(path) === undefined ? NO_FILE : parse(fs.readFile(path), path);
@@ -116,13 +116,13 @@ function parse(bytes: Uint8Array, path: string): Fields {
   }
 }
 
-/** What an open in one of the modes `supported` says of a workdir in another: with the command that goes on from there. */
+/** Returns the error for a workdir whose mode is not in `supported`. The error names the command to run instead. */
 export function wrongMode(workdir: string, found: Mode, supported: readonly string[]): ModeError {
   const next = nextCommand(workdir, found, supported);
   return new ModeError({ workdir, found: found.mode, supported: supported.join(', '), next });
 }
 
-/** '' when nobody knows. */
+/** Returns the command that handles a workdir in this mode, or '' if there is no obvious one. */
 function nextCommand(
   workdir: string,
   { mode, storeId }: Mode,

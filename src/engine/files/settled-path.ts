@@ -1,15 +1,15 @@
 /**
- * Paths of callers, settled when a call begins: whoever changes the working directory of the process, or switches a link to
- * another release, does not move what is open already. Every path that is used after the call has returned goes through here.
+ * Resolves a caller's path at the start of a call. A later change of the working directory, or of a symbolic link, then does not
+ * redirect a database that is already open. Every path that is still used after its call has returned must be resolved here.
  */
 import type { Fs } from '../../base/env.js';
 
-/** Of a directory: where it is now, links followed. */
+/** Returns the absolute path of a directory, with symbolic links resolved. */
 export function settledPath(fs: Fs, path: string): string {
   return fs.realPath?.(path) ?? path;
 }
 
-/** Of a file that may be a link: the link itself, in the directory where it is now. */
+/** Resolves the directory of a file, but not the file itself, which may be a symbolic link. */
 export function settledFile(fs: Fs, path: string): string {
   const whole = fs.join(path);
   const parent = fs.join(path, '..');

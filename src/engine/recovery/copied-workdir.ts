@@ -1,11 +1,11 @@
 /**
- * What is said of a workdir that is a copy, made by cp, rsync or tar while a process had it open. Its files are of different
- * moments: mostly it does not open, and when it does, rows may be missing. A copy made after that process was killed looks the same,
- * and is good: so nothing is refused for it.
+ * Messages for a workdir that was copied with cp, rsync or tar while a process had it open. The files of such a copy are from
+ * different points in time, so it usually fails to open, and if it opens, rows may be missing. A copy that was made after the
+ * process was killed looks the same but is consistent, so being a copy is never a reason to refuse a workdir.
  */
 import { CorruptionError } from '../../base/errors.js';
 
-/** In the log, when it opens. */
+/** The warning that is logged when such a copy opens. */
 export const COPY_OF_LIVE =
   'this directory was copied while a process had it open, or after that was killed; in the first case rows may be missing';
 
@@ -13,7 +13,7 @@ const HINT =
   'This directory is a copy, made while a process had it open: its files are of different moments. Throw it away, and copy the ' +
   'original with "nokv backup create", which works while it is in use';
 
-/** The error of an open, with the likely cause in its hint when it is damage. */
+/** If opening a copy failed with corruption, returns the error with a hint that names the likely cause. */
 export function withWordOfCopy(error: unknown): unknown {
   if (!(error instanceof CorruptionError)) return error;
   const { file, offset, details } = error;

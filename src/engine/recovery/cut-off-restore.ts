@@ -1,4 +1,4 @@
-/** A workdir that a restore has begun and not ended: it holds no database yet, and must not be taken for a new one. */
+/** Detects a workdir in which a restore was interrupted. It holds no database yet, and must not be mistaken for a new one. */
 import type { Fs } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { CURRENT_NAME, RESTORING_NAME } from '../files/file-names.js';
@@ -10,7 +10,7 @@ export function isCutOffRestore(fs: Fs, workdir: string): boolean {
   );
 }
 
-/** What an open says of one; undefined when it is none. */
+/** Returns the error for opening a workdir with an interrupted restore, or undefined for any other workdir. */
 export function cutOffRestore(fs: Fs, workdir: string): CorruptionError | undefined {
   if (!isCutOffRestore(fs, workdir)) return undefined;
   const where = { file: fs.join(workdir, CURRENT_NAME), offset: 0 };

@@ -1,8 +1,9 @@
 /**
- * What the logs tell that the manifest does not name. They are left-overs of flushes, and yet each says how long the
- * manifest was, durably, when it was created. One whose first record is there says more while the machine stays up:
- * the edit that names it was appended before that record. A manifest that has lost its end, and would take all newer
- * files for orphans, does not fit them. Page: docs/internals/formats/manifest.md, "Continuity".
+ * Detects a truncated manifest from the WAL segments that it does not name. Such segments are normally leftovers of flushes. But
+ * the header of each records how much of the manifest was durable when the segment was created. And if the machine has not
+ * rebooted, a segment with a record proves that the edit which names it was appended, because that happens before the first
+ * record. A manifest that has lost its tail contradicts this evidence, and without the check recovery would delete all newer
+ * files as orphans. See "Continuity" in docs/internals/formats/manifest.md.
  */
 import type { Env, Fs } from '../../base/env.js';
 import { CorruptionError, hasCode, IoError } from '../../base/errors.js';
@@ -25,9 +26,9 @@ interface LogStart {
 }
 
 /**
- * `reread`: the manifest as it is now, for who looks while another process may write: a log that does not fit is
- * judged again by the manifest as it was after the log was looked at.
- * @throws CorruptionError naming the manifest and where it ends, IoError
+ * A caller that inspects the workdir while another process may be writing passes `reread`, which reloads the manifest. A segment
+ * that fails the check is then checked again, against a manifest that was read after the segment.
+ * @throws CorruptionError naming the manifest and its end offset; IoError
  */
 export function checkLeftOverLogs(
   env: Env,
@@ -41,7 +42,7 @@ export function checkLeftOverLogs(
     const parsed = parseFileName(name);
     if (parsed?.kind !== 'wal' || manifest.version.wals.has(parsed.fileNumber)) continue;
     const path = fs.join(workdir, name);
-    // A pipe would never open.
+    // Opening a named pipe would block forever.
     if (fs.stat(path)?.isFile !== true) continue;
     const start = startOf(fs, path, name, parsed.fileNumber);
     if (start === undefined) continue;
@@ -61,7 +62,7 @@ export function checkLeftOverLogs(
 function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string): void {
   const { fileNumber, header, hasRecord, name } = start;
   checkManifestContinues(manifest, header);
-  // Below that number it is one that was flushed. A power loss may take the edit, when it was not synced.
+  // A segment with a lower number has been flushed. The check below excludes power losses, which can drop an unsynced edit.
   if (fileNumber < manifest.version.nextFileNumber || !hasRecord) return;
   if (crashOf(header.bootId, bootId) !== 'process') return;
   throw new CorruptionError(`manifest has lost the edit that names ${name}, which holds records`, {
@@ -70,7 +71,7 @@ function checkLeftOver(manifest: LoadedManifest, start: LogStart, bootId: string
   });
 }
 
-/** undefined when its creation did not come to an end, or it was removed meanwhile. */
+/** Reads the start of a segment. Returns undefined if its creation was interrupted, or if it has been deleted since. */
 function startOf(fs: Fs, path: string, name: string, fileNumber: number): LogStart | undefined {
   try {
     return { name, fileNumber, ...readWalStart(fs, path, fileNumber) };

@@ -17,11 +17,11 @@ export interface RecoveryReport {
   walEntries: number;
   /** Bytes of the log cut off as torn by the crash. */
   walTornBytes: number;
-  /** Segments behind a torn one, dropped with it (power loss with durability `os` only). */
+  /** Segments that were dropped because they follow a torn one. This needs a power loss and durability `os`. */
   walLostSegments: number;
   valueLogSegments: number;
   orphansRemoved: number;
-  /** Milliseconds by step, in order. */
+  /** The duration of each recovery step in milliseconds, in order. */
   steps: { step: string; ms: number }[];
 }
 
@@ -51,7 +51,7 @@ export function reportOf(
   };
 }
 
-/** One `RECOVERY_METRIC key=value` line per figure, when the environment asks for them. */
+/** Prints one `RECOVERY_METRIC key=value` line per metric if tracing is enabled. */
 export function traceRecovery(env: Env, report: RecoveryReport): void {
   if (env.trace === undefined) return;
   const { steps, ...figures } = report;

@@ -1,9 +1,10 @@
 /**
- * Opening a workdir, step by step: mode gate, lock, manifest, tables, value log, write-ahead log. Ends
- * with a Core, everything that the database is made of. Idempotent: a crash at any point of it leaves
- * a workdir that opens to the same state (docs/internals/architecture.md, "Recovery").
+ * Opens a workdir and returns its Core. Recovery checks the mode, takes the lock, and loads the manifest, the write-ahead log,
+ * the tables and the value log. It is idempotent: after a crash at any point, the workdir opens to the same state (see "Recovery"
+ * in docs/internals/architecture.md).
  *
- * What a crash leaves is mended and reported; what it can not leave is refused with file and offset.
+ * Any state that a crash can produce is repaired and reported. Any other inconsistency is corruption, and fails the open with a
+ * file name and offset.
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { CorruptionError, hasCode, NokvError } from '../../base/errors.js';
@@ -63,8 +64,8 @@ import { loadRetention } from '../watch/retention-file.js';
 import { writeAgain } from '../../log/write-whole.js';
 
 /**
- * Opens a workdir for what `make` makes of its core, and closes it again when that throws: else nobody could, and the
- * lock would stay. @throws LockedError, ModeError, CorruptionError, FormatError, IoError, NokvError NOKV_INVALID
+ * Opens a workdir and passes its Core to `make`. If `make` throws, the Core is closed here, because the caller has no way to
+ * release the lock. @throws LockedError, ModeError, CorruptionError, FormatError, IoError, NokvError NOKV_INVALID
  */
 export async function openFor<T>(
   env: Env,
@@ -83,7 +84,7 @@ export async function openFor<T>(
     traceRecovery(env, core.report);
     return make(core);
   } catch (error) {
-    // What goes wrong now follows from what went wrong first.
+    // A failure to close is only a consequence of the original error, so it is not reported.
     await core.close(core.lastSeq).catch(() => undefined);
     throw error;
   }
@@ -118,7 +119,7 @@ async function openCore(
   }
 }
 
-/** A workdir in another mode belongs to another command; but a replica may be looked at like any database. */
+/** Rejects a workdir whose mode belongs to another command. A cluster store's workdir may still be opened read-only. */
 function checkMode(
   { fs }: Env,
   workdir: string,
@@ -142,7 +143,7 @@ function prepareDirectory(env: Env, workdir: string, options: Options): void {
     if (!options.createIfMissing) throw notFound(workdir);
     makeDurableDirectory(fs, workdir);
   } else if (fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined) {
-    // What a killed open made, for all anybody knows.
+    // An earlier open may have created the directory and been killed before syncing its parents.
     syncDirectoryNames(fs, workdir);
   }
 }
@@ -215,7 +216,7 @@ async function openLocked(
   }
 }
 
-/** Of an open that failed: no file stays open, and nothing is removed any more once the lock is released. */
+/** Cleans up after a failed open, so that no file stays open and no deletion runs after the lock is released. */
 async function closeFailed(manifest: ManifestLog, tree: Tree | undefined): Promise<void> {
   const steps = [
     () => tree?.close(),
@@ -224,7 +225,7 @@ async function closeFailed(manifest: ManifestLog, tree: Tree | undefined): Promi
     },
     () => tree?.remover.drained(),
   ];
-  // What goes wrong now follows from what went wrong first.
+  // A failure to close is only a consequence of the original error, so it is not reported.
   await runAll('Cannot close cleanly: see errors', steps).catch(() => undefined);
 }
 
@@ -239,7 +240,7 @@ function refuseBackups({ fs }: Env, workdir: string): void {
   });
 }
 
-/** Without CURRENT there must be none of our data: an empty database over old files would hide a loss. */
+/** Rejects a workdir that has data files but no CURRENT. Creating an empty database over them would hide the data loss. */
 function refuseStrayFiles(env: Env, workdir: string): void {
   const cutOff = cutOffRestore(env.fs, workdir);
   if (cutOff !== undefined) throw cutOff;
@@ -255,7 +256,7 @@ function refuseStrayFiles(env: Env, workdir: string): void {
   }
 }
 
-/** What has a name of ours in the workdir: path and number. */
+/** A directory entry in the workdir that is named like a database file. */
 interface FoundFile {
   readonly path: string;
   readonly isRegular: boolean;
@@ -289,17 +290,17 @@ function listFiles(env: Env, workdir: string): FoundFile[] {
 /** A crash leaves files behind with numbers that the manifest does not know of, but not further ahead than this. */
 const NUMBERS_AHEAD_MAX = 1024 * 1024;
 
-/** No number that this database can have given out: of somebody's file of such a name, which would use numbers up. */
+/** True if this database cannot have allocated the file's number. Counting such a foreign file would waste file numbers. */
 function isFarAhead({ fileNumber }: FoundFile, { nextFileNumber }: Version): boolean {
   return fileNumber >= nextFileNumber + NUMBERS_AHEAD_MAX;
 }
 
-/** What is foreign is left alone. */
+/** True for an entry that only looks like a database file. Recovery leaves it alone. */
 function isForeign(file: FoundFile, version: Version): boolean {
   return !file.isRegular || isFarAhead(file, version);
 }
 
-/** The highest number that is taken, also by something that is no file of ours but in the way of one. */
+/** Returns the highest file number in use. It counts entries such as directories too, because they would block a new file. */
 function highestNumber(files: readonly FoundFile[], version: Version): number {
   return files
     .filter((file) => !isFarAhead(file, version))
@@ -324,7 +325,10 @@ function replayLogs(
   return replayed;
 }
 
-/** A segment that nobody names would be removed, and the values in it with it. @throws CorruptionError */
+/**
+ * Checks that the manifest names a value-log segment that the WAL points into. Otherwise recovery would delete the segment, and
+ * its values, as an orphan. @throws CorruptionError
+ */
 function checkNamed({ version, path, tail }: LoadedManifest, fileNumber: number): void {
   if (version.valueLog.has(fileNumber)) return;
   throw new CorruptionError(
@@ -339,8 +343,8 @@ function isKept({ isLost, memtable }: ReplayedSegment): boolean {
 }
 
 /**
- * Makes durable what was found, then removes what nothing refers to. The file numbers of orphans are
- * taken out of circulation first, so that none is used again.
+ * Makes the recovered state durable, then deletes orphaned files. The next file number is raised past the orphans first, so that
+ * no number is used twice.
  */
 async function repair(
   env: Env,
@@ -383,8 +387,9 @@ async function repair(
 }
 
 /**
- * A full disk must not keep anybody from opening. What no edit names gives space back; if that is not enough, the edit comes
- * before the next one, and nothing that it replaces is removed. False: it is owed.
+ * Applies the recovery edit. A full disk must not prevent opening, so in that case `makeSpace` deletes the orphans and the edit
+ * is retried. If it still does not fit, it is deferred (`Tree.owe`) and this returns false. The caller must then keep the files
+ * that the edit makes obsolete.
  */
 async function applyOrOwe(
   env: Env,
@@ -411,12 +416,13 @@ async function applyOrOwe(
 }
 
 /**
- * What a process wrote and did not live to sync may still be in memory alone. From here on tables may replace a log and point
- * into the value log, and new logs may be synced that follow the old ones. The sync of a file may have failed in that process:
- * then the system shows what the disk does not have, and no later sync would write it. So all of it that no record calls
- * durable is written again, unless another boot (`isOtherBoot`) shows what the disk has.
+ * Makes the unsealed WAL segments durable. Data that the previous process wrote but did not sync may exist only in the page
+ * cache. It must reach the disk now, because tables that replace these segments, and synced segments that follow them, will
+ * depend on it. A plain sync is not enough: if a sync failed in the previous process, the page cache may show data that the disk
+ * lacks and that no later sync would write. So everything that is not known to be durable is written again. That is unnecessary
+ * after a reboot (`isOtherBoot`), when reads show what is on the disk.
  *
- * Returns where the logs end now: what was torn behind that is cut off, and nothing comes there again.
+ * Truncates torn tails, and returns the final end position of each segment.
  */
 function settleLogs(
   env: Env,
@@ -437,7 +443,7 @@ function settleLogs(
   return logs.map(({ fileNumber, bytes, chain }) => ({ fileNumber, bytes, chain }));
 }
 
-/** The same for the value log. */
+/** Makes the unsealed value-log segments durable, in the same way as `settleLogs`. */
 function settleValues(
   env: Env,
   tree: Tree,
@@ -466,7 +472,7 @@ function settleValues(
 /** The largest piece that a file system writes at once. */
 const PAGE_BYTES = 64 * KIB;
 
-/** Where the part of a segment begins that may not be on the disk: at its last page in any case, because of its length. */
+/** Returns the offset from which a value-log segment may not be durable. The last page always counts, as it determines the length. */
 function firstInDoubt(
   file: FsFile,
   fileNumber: number,
@@ -494,8 +500,8 @@ interface SegmentEnds {
 }
 
 /**
- * Segments that were being written to end where they end now; nothing is appended to them again. One whose name, or whose
- * name and edit, alone survived a power loss (`mayLackFiles`) is given up: nothing durable points into it.
+ * Seals the unsealed value-log segments at their current length. After a power loss (`mayLackFiles`), a segment that the manifest
+ * names may have no file or no header. It is then dropped, provided that nothing durable points into it.
  */
 function endOpenSegments(
   env: Env,
@@ -519,7 +525,7 @@ function endOpenSegments(
       !replayed.some(({ valueLogs }) => valueLogs.has(fileNumber)) &&
       !hasSegmentHeader(env, path, fileNumber, identity)
     ) {
-      // Sealed as it is, it would be damage to the next one who looks.
+      // If the segment were sealed without a header, the next open or check would report it as corrupt.
       ends.lost.push(fileNumber);
     } else if (sealedBytes === undefined) {
       ends.sealed.push({ fileNumber, bytes: stat.bytes });

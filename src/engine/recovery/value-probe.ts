@@ -1,4 +1,4 @@
-/** What a loss of unsynced data may have taken of the value log: for recovery and inspection. */
+/** Checks whether the values that WAL entries point to survived a loss of unsynced data. Recovery and inspection use it. */
 import { equalBytes } from '../../base/bytes.js';
 import { getU64, viewOf } from '../../base/codec.js';
 import type { Env, Fs } from '../../base/env.js';
@@ -14,12 +14,12 @@ import { checkRecord, ValueLogFile } from '../vlog/reader.js';
 import { pointerFileNumber, pointerLength, pointerStart } from '../vlog/value-pointer.js';
 
 /**
- * Where a pointer leads. there: to the value of its entry. lost: to where that was written, and has not reached the disk.
- * wrong: to anything else, damage included.
+ * What a value pointer leads to. `there`: the entry's value. `lost`: a write that never reached the disk. `wrong`: anything else,
+ * including corruption.
  */
 export type ValueVerdict = 'there' | 'lost' | 'wrong';
 
-/** Pointers come in the order of their places, so that most are answered from the piece that was read for one before. */
+/** Pointers arrive in file order, so most are checked against the window that was read for an earlier one. */
 const WINDOW_BYTES = MIB;
 
 /** Follows the pointers of logs. Keeps one segment open. */
@@ -28,7 +28,7 @@ export class ValueProbe {
   readonly #workdir: string;
   readonly #version: Pick<Version, 'valueLog'>;
   #fileNumber: number;
-  /** What every pointer into the segment leads to when it can not be read at all. */
+  /** The verdict for every pointer into the current segment if that segment cannot be opened. */
   #verdict: ValueVerdict;
   #segment: ValueLogFile | undefined;
   /** Bytes [#windowStart, #windowStart + #windowLength) of the segment. */
@@ -50,7 +50,7 @@ export class ValueProbe {
     this.#windowLength = 0;
   }
 
-  /** For the entry at `at`, which holds a pointer. @throws IoError: a read that fails says nothing about what was lost */
+  /** Checks the pointer of the entry at `at`. @throws IoError, because a failed read does not show whether the value was lost */
   judge(bytes: Uint8Array, view: DataView, at: number): ValueVerdict {
     const pointerAt = entryValueStart(view, at);
     const fileNumber = pointerFileNumber(bytes, pointerAt);
@@ -69,7 +69,7 @@ export class ValueProbe {
       if (!(error instanceof CorruptionError)) throw error;
       return hasLoss(this.#windowPart(), base, end) ? 'lost' : 'wrong';
     }
-    // The place may hold another entry: one that was taken back, so that its place was used again.
+    // The record may belong to another entry, whose write was undone so that its offset was reused.
     return this.#isOf(base, bytes, view, at) ? 'there' : 'lost';
   }
 
@@ -113,7 +113,7 @@ export class ValueProbe {
     this.#fileNumber = fileNumber;
   }
 
-  /** Has the window begin at or before the record, and hold all of it if the file does. */
+  /** Positions the window so that it contains the record, or as much of it as the file has. */
   #load(segment: ValueLogFile, start: number, length: number): void {
     const isInside =
       start >= this.#windowStart && start + length <= this.#windowStart + this.#windowLength;
@@ -139,7 +139,7 @@ function lacksHeader(fs: Fs, path: string): boolean {
   }
 }
 
-/** @throws IoError: a read that fails says nothing about what was lost */
+/** True if the segment has a valid header. @throws IoError, because a failed read does not show whether the header was lost */
 export function hasSegmentHeader(
   env: Env,
   path: string,
@@ -155,7 +155,7 @@ export function hasSegmentHeader(
   }
 }
 
-/** A segment that is not sealed, and that no table points into, may be gone with the power. */
+/** True if a power loss may have removed the segment: it is not sealed, and no table points into it. */
 export function mayBeLost(version: Version, fileNumber: number): boolean {
   if (version.valueLog.get(fileNumber)?.sealedBytes !== undefined) return false;
   const isNamedBy = (meta: TableMeta): boolean =>

@@ -1,10 +1,12 @@
 /**
- * Replays the log segments of a version into sealed memtables. A segment is read straight into an
- * arena: file offsets are arena offsets, and nothing is copied again.
+ * Replays the WAL segments of a version into sealed memtables. Each segment is read straight into an arena, so file offsets are
+ * arena offsets and nothing is copied again.
  *
- * Rules beyond those of one segment (record-log-tail.ts): a segment that the manifest names must be
- * there; one that lost unsynced records takes all later ones with it, so that what is recovered is a
- * prefix of what was written; a value that a record points to must be readable where it may have been lost.
+ * record-log-tail.ts has the rules for a single segment. This file adds three:
+ *
+ *   - A segment that the manifest names must exist.
+ *   - If a segment lost unsynced records, all later segments are dropped, so that recovery yields a prefix of the writes.
+ *   - If a value may have been lost, the record that points to it is recovered only if the value is readable.
  */
 import { viewOf } from '../../base/codec.js';
 import type { Env } from '../../base/env.js';
@@ -27,13 +29,13 @@ export interface ReplayedSegment {
   readonly path: string;
   /** undefined when the segment holds no entry. */
   readonly memtable: Memtable | undefined;
-  /** undefined when the segment has none, or is lost. */
+  /** Undefined if the segment has no header or is lost. */
   readonly header: LogHeader | undefined;
-  /** Valid bytes. */
+  /** The length of the valid prefix of the segment. */
   readonly bytes: number;
-  /** Chain value behind them. */
+  /** The value of the checksum chain at the end of that prefix. */
   readonly chain: number;
-  /** Where the file holds that. */
+  /** The file offset at which that chain value is stored. */
   readonly chainAt: number;
   readonly records: number;
   readonly entries: number;
@@ -42,8 +44,8 @@ export interface ReplayedSegment {
   /** Lowest value-log file a pointer in it names; Infinity when none does. */
   readonly minValueLog: number;
   /**
-   * Value-log files that pointers in it name: where the first value lies in each that no record calls durable; Infinity
-   * when there is none.
+   * The value-log files that the segment points into. Each maps to the offset of its first value that no record declares durable,
+   * or to Infinity if all are durable.
    */
   readonly valueLogs: ReadonlyMap<number, number>;
   /** Dropped, because an earlier segment lost records. */
@@ -55,13 +57,13 @@ export interface ReplayContext {
   readonly pool: ArenaPool;
   /** Checks that the segment continues the manifest. @throws CorruptionError */
   readonly checkHeader: (header: LogHeader) => void;
-  /** The last segment may still grow: one that needs a larger arena than usual gets half as much again. */
+  /** Set if the last segment may still grow. If it needs a larger arena than usual, it then gets 50% headroom. */
   readonly isGrowing?: boolean;
   /** Read no more segments than this. Default: all. */
   readonly segmentsMax?: number;
 }
 
-/** All segments of the version, or the first ones, oldest first. @throws CorruptionError */
+/** Replays the segments of the version, up to `segmentsMax`, oldest first. @throws CorruptionError */
 export function replaySegments(
   env: Env,
   workdir: string,
@@ -86,7 +88,7 @@ export function replaySegments(
   return segments;
 }
 
-/** Where a segment ended, synced or not, when its successor was begun: nothing behind that was ever part of it. */
+/** Returns where a segment ended, synced or not, when its successor was created. Bytes after that were never part of the log. */
 export function writtenEnd(wal: AddWal, successor: AddWal | undefined): LogEnd | undefined {
   if (successor?.previous !== wal.fileNumber) return undefined;
   return { bytes: successor.previousBytes, chain: successor.previousChain };
@@ -104,7 +106,7 @@ function lostSegment(env: Env, workdir: string, fileNumber: number): ReplayedSeg
     chainAt: 0,
     records: 0,
     entries: 0,
-    // A follower tells by the length of a log whether it has more to show: this one has not.
+    // A follower compares a segment's length with the bytes it has seen to detect new records, so count the whole file as seen.
     tornBytes: env.fs.stat(path)?.bytes ?? 0,
     maxSeq: 0,
     minValueLog: Number.POSITIVE_INFINITY,
@@ -173,7 +175,7 @@ function replayOne(
   }
 }
 
-/** A segment whose directory entry a power loss took before anything in it was promised. */
+/** Handles a missing segment. That is corruption, unless a power loss dropped the file before anything in it was durable. */
 function missingSegment(
   env: Env,
   workdir: string,
@@ -195,7 +197,7 @@ interface FoundEntries {
   readonly chainAt: number;
   readonly records: number;
   readonly maxSeq: number;
-  /** Bytes that a record says were durable. */
+  /** The highest offset that any record declares durable. */
   readonly syncedThrough: number;
 }
 
@@ -204,7 +206,7 @@ interface FoundSegment extends FoundEntries {
   readonly valueLogs: ReadonlyMap<number, number>;
 }
 
-/** The offsets of all valid entries; what is torn is left out, what is damaged is refused. */
+/** Returns the offsets of all valid entries. A torn tail is left out, and corruption throws. */
 function readEntries(
   env: Env,
   workdir: string,
@@ -257,19 +259,19 @@ function collectEntries(loaded: LoadedWal, walContext: WalContext): FoundEntries
   return { entries, bytes, chain, chainAt, records, maxSeq, syncedThrough };
 }
 
-/** What is asked of a log to find out what it has lost. */
+/** The facts about a WAL segment that are needed to find its lost values. */
 interface LoggedEntries {
   /** `entries` are offsets in here. */
   readonly bytes: Uint8Array;
   readonly view: DataView;
   readonly entries: readonly number[];
-  /** Bytes that a record says were durable. */
+  /** The highest offset that any record declares durable. */
   readonly syncedThrough: number;
 }
 
 /**
- * The first entry whose value was lost; undefined when there is none. In the same boot a value is lost only where none of
- * the later records calls its own durable, and where it shows: what else is wrong is for the reads to tell.
+ * Returns the first entry whose value was lost, or undefined. If the machine has not rebooted, a value counts as lost only if no
+ * later record declares it durable and the value log shows signs of the loss. Any other bad value is left for reads to report.
  */
 export function firstLostValue(
   { bytes, view, entries, syncedThrough }: LoggedEntries,
@@ -283,7 +285,7 @@ export function firstLostValue(
   });
 }
 
-/** Adds which segments of the value log the entries point into; values of entries before `durable` are. */
+/** Adds the value-log segments that the entries point into. The values of entries before offset `durable` are known to be durable. */
 function withValueLogs(found: FoundEntries, { bytes }: LoadedWal, durable: number): FoundSegment {
   const view = viewOf(bytes);
   const valueLogs = new Map<number, number>();
@@ -301,8 +303,8 @@ function withValueLogs(found: FoundEntries, { bytes }: LoadedWal, durable: numbe
 }
 
 /**
- * Start of the record whose value a power loss took: the log ends there, unless a later record tells
- * that it had been synced. @throws CorruptionError
+ * Returns the start of the record whose value was lost in a power loss. The log must be truncated there.
+ * @throws CorruptionError if a later record declares that this record was synced
  */
 export function recordToCut(loaded: LoadedWal, header: LogHeader, entryAt: number): number {
   const scanner = scanRecords(loaded.bytes, loaded.length, header);
@@ -312,7 +314,7 @@ export function recordToCut(loaded: LoadedWal, header: LogHeader, entryAt: numbe
     if (scanner.recordStart <= entryAt) cut = scanner.recordStart;
     else syncedThrough = Math.max(syncedThrough, scanner.syncedThrough);
   }
-  // What the power tore behind it does not silence the records that come after.
+  // Records after a torn spot still count as evidence of what was synced.
   if (scanner.scanEnd === 'bad')
     syncedThrough = Math.max(syncedThrough, searchBehind(scanner).syncedThrough);
   if (syncedThrough > cut) {
@@ -324,7 +326,7 @@ export function recordToCut(loaded: LoadedWal, header: LogHeader, entryAt: numbe
   return cut;
 }
 
-/** Where a segment ends that a living process wrote, as far as that is known. */
+/** Returns the end of a segment as the manifest records it, or undefined if the segment is still open. */
 export function expectedEnd(
   version: Version,
   wal: AddWal,

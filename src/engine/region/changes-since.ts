@@ -1,9 +1,9 @@
 /**
- * What was written to a range behind a version, as tables and memtables keep it: every version of every key, deletes included.
- * In steps that are short whatever lies there, and nothing is held between two of them: below a version at which nobody writes any more the
- * same is found at any moment, as long as history is kept.
+ * Collects the writes to a range after a given version from the tables and memtables: every version of every key, including
+ * deletes. The work is done in bounded steps, and nothing is pinned between steps. That is safe because no more writes arrive at
+ * or below `upTo`, so every step sees the same versions as long as the history is retained.
  *
- * Memory has a bound: when there is more, the walk ends at an earlier version, up to which it has all.
+ * Memory is bounded. If there are too many changes, the walk lowers `upTo` to a version up to which it has all of them.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -22,7 +22,7 @@ import type { ValueLogReader } from '../vlog/reader.js';
 export interface RowChange {
   readonly version: number;
   readonly key: Uint8Array;
-  /** undefined: it was deleted. */
+  /** Undefined for a delete. */
   readonly value: Uint8Array | undefined;
   /** Wall milliseconds; 0: never. */
   readonly expiresAt: number;
@@ -31,7 +31,7 @@ export interface RowChange {
 export interface ChangesHost {
   readonly state: ReadState;
   readonly valueLog: ValueLogReader;
-  /** Entries above are not there yet. */
+  /** Entries with a higher sequence number are not visible yet. */
   readonly visibleSeq: number;
 }
 
@@ -39,17 +39,17 @@ export interface ChangesPlan {
   /** Encoded keys. */
   readonly range: KeyRange;
   readonly above: number;
-  /** Nobody writes at it any more. */
+  /** The highest version to collect. No new write may have this version or a lower one. */
   readonly upTo: number;
-  /** About so much is found at most, and at least all of one version. */
+  /** A soft limit on the size of the result. The changes of one version are never split. */
   readonly bytesMax: number;
 }
 
-/** Between two steps. */
+/** The work per step, in bytes. */
 const STEP_BYTES = 256 * KIB;
 const ENTRY_COST = 64;
 
-/** In the order of versions, then of keys. */
+/** Orders changes by version, then by key. */
 export function compareChanges(a: RowChange, b: RowChange): number {
   return a.version - b.version || compareArrays(a.key, b.key);
 }
@@ -63,7 +63,7 @@ export class ChangesSince {
   /** All changes up to this version are among the result. */
   upTo: number;
 
-  /** `host`: asked anew at each step. */
+  /** `host` is called again for each step. */
   constructor(host: () => ChangesHost, plan: ChangesPlan) {
     this.#host = host;
     this.#plan = plan;
@@ -73,7 +73,7 @@ export class ChangesSince {
     this.upTo = plan.upTo;
   }
 
-  /** False when that was all. @throws CorruptionError, IoError, ClosedError */
+  /** Does one step, and returns false when the walk is complete. @throws CorruptionError, IoError, ClosedError */
   step(): boolean {
     const host = this.#host();
     const { upper } = this.#plan.range;
@@ -103,7 +103,7 @@ export class ChangesSince {
     return this.#changes;
   }
 
-  /** Only those that may have something. */
+  /** Opens cursors on the memtables and tables that may have matching entries. */
   #sources({ active, sealed, tree }: ReadState): EntryCursor[] {
     const { above, range } = this.#plan;
     const mayHold = ({ maxVersion, lower, upper }: TableMeta): boolean =>
@@ -123,7 +123,7 @@ export class ChangesSince {
     return sources;
   }
 
-  /** Leaves the cursor at the next key. Returns what it cost. */
+  /** Collects the versions of the current key and advances to the next key. Returns the work done, in bytes. */
   #takeKey(cursor: EntryCursor, host: ChangesHost): number {
     const { keyBytes, keyStart, keyLength } = cursor;
     const encoded = keyBytes.slice(keyStart, keyStart + keyLength);
@@ -137,7 +137,7 @@ export class ChangesSince {
         break;
       }
       cost += ENTRY_COST;
-      // Of several of one version the newest comes first, and alone was ever seen.
+      // If several entries have the same version, the newest comes first and is the only one that was ever visible.
       if (version > this.upTo || version === last || seq > host.visibleSeq) continue;
       last = version;
       key ??= userKeyOf(encoded);
@@ -161,7 +161,7 @@ export class ChangesSince {
     return bytes;
   }
 
-  /** Puts them in order, and gives up the latest versions of what is too much. */
+  /** Sorts the changes, and drops the latest versions until the rest fits into about `bytesMax`. */
   #cut(bytesMax: number): void {
     const changes = this.#changes.sort(compareChanges);
     let [bytes, count] = [0, 0];

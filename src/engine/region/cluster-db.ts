@@ -1,6 +1,7 @@
 /**
- * A database as a node of a cluster uses it: opened in that mode, read at a time that the region decides instead of the clock of this
- * machine, its history kept from a safe point on.
+ * The database as a cluster store uses it. It opens a workdir in cluster mode, evaluates expiry at a time that the region chooses
+ * instead of the local clock, and keeps MVCC history from a safe point on. It also exports and installs the data of Raft
+ * snapshots.
  */
 import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -32,7 +33,7 @@ export { INCOMING_DIRECTORY };
 
 export class ClusterDb {
   readonly db: Db;
-  /** Point reads at a time of the caller's. */
+  /** Point reads that evaluate expiry at a time given by the caller. */
   readonly reader: EntryReader;
   readonly #core: Core;
   readonly #snapshots: SnapshotRegistry;
@@ -49,20 +50,21 @@ export class ClusterDb {
     this.#sizes = new RangeSizes();
   }
 
-  /** How many bytes lie where, by the tables of now. @throws IoError, ClosedError */
+  /** Returns size estimates for key ranges, refreshed from the current tables. @throws IoError, ClosedError */
   sizes(): RangeSizes {
     this.#sizes.refresh(this.reader.state);
     return this.#sizes;
   }
 
-  /** The present, with expiry judged at `wallMs`. The caller closes it. */
+  /** Takes a snapshot of the current state that evaluates expiry at `wallMs`. The caller must close it. */
   snapshotAt(wallMs: number): Snapshot {
     return this.#snapshots.create(this.reader.visibleSeq, wallMs);
   }
 
   /**
-   * All rows between two user keys, of every family of a region, as of now: what readers from `safePoint` on find. undefined: no bound.
-   * They are written to tables part by part. The caller closes it.
+   * Starts exporting the current rows of [start, end) in all families of a region, with every version that a read at or after
+   * `safePoint` can see. An undefined bound is unbounded. The export writes its tables part by part, and the caller must close
+   * it.
    * @throws IoError, ClosedError
    */
   async beginExport(
@@ -93,7 +95,7 @@ export class ClusterDb {
   ): Promise<readonly string[]> {
     const cancel = new Int32Array(new SharedArrayBuffer(4));
     this.#exports.add(cancel);
-    // Whoever began it may let go of it meanwhile.
+    // The caller may close the export, and so release its reference, while the job runs.
     tree.retain();
     try {
       const job: ExportJob = {
@@ -111,9 +113,9 @@ export class ClusterDb {
     }
   }
 
-  /** Retained tables that hold all that is visible now. */
+  /** Flushes, and returns a retained tree version that contains everything that is visible now. */
   async #tablesOfNow(): Promise<{ readonly tree: TreeVersion; readonly seqMax: number }> {
-    // Flushes and compactions keep what it sees.
+    // The snapshot stops flushes and compactions from dropping entries that are visible now.
     const snapshot = this.db.snapshot();
     try {
       await this.db.flush();
@@ -125,12 +127,12 @@ export class ClusterDb {
     }
   }
 
-  /** Ends exports that are under way: before the database closes. */
+  /** Cancels the running exports. Call it before closing the database. */
   endExports(): void {
     for (const cancel of this.#exports) Atomics.store(cancel, 0, 1);
   }
 
-  /** While rows are exported: false when their files begin to take the place of what is written here. */
+  /** False when the disk is so full that exported files would take space that writes need. */
   get hasRoomToSpare(): boolean {
     return hasRoomToSpare(this.#core);
   }
@@ -177,9 +179,9 @@ export class ClusterDb {
   }
 
   /**
-   * Puts tables that an export made, and rows of the system, in the place of all rows between two user keys: durably, at one moment.
-   * Takes the files. Nobody else writes there meanwhile.
-   * @throws as Db.ingest; then everything is as it was
+   * Atomically and durably replaces all rows of [start, end) with exported tables, and writes the `system` rows in the same step.
+   * The database takes ownership of the files. Nothing else may write to the range meanwhile.
+   * @throws the errors of `Db.ingest`. The database is unchanged then.
    */
   async installRows(
     start: Uint8Array | undefined,
@@ -194,7 +196,7 @@ export class ClusterDb {
     await this.db.ingester?.replace(rangesOf(start, end), [...paths, ...written]);
   }
 
-  /** Has somebody written to a range of user keys since this version? Deletes count, expiry does not. undefined: no bound. */
+  /** True if [start, end) has a write above version `since`. Deletes count, but expiry does not. An undefined bound is unbounded. */
   hasNewerRow(
     family: number,
     start: Uint8Array | undefined,
@@ -206,8 +208,8 @@ export class ClusterDb {
   }
 
   /**
-   * What was written to a range of user keys at versions behind `above`, up to `upTo`, at which nobody writes any more. undefined: no
-   * bound. Requires that the history behind `above` is kept until it ends.
+   * Returns a walk over the writes to [start, end) with versions in (`above`, `upTo`]. An undefined bound is unbounded. No new
+   * write may have a version up to `upTo`, and the history after `above` must be retained until the walk ends.
    */
   changesSince(
     family: number,
@@ -224,26 +226,26 @@ export class ClusterDb {
     return new ChangesSince(host, { ...plan, range: rangeIn(family, start, end) });
   }
 
-  /** Of any row or range delete, the sequence numbers of ordinary ones included. From memory. */
+  /** The highest version of any row or range tombstone, including the sequence numbers of ordinary writes. Needs no I/O. */
   get highestVersion(): number {
     const { active, sealed } = this.reader.state;
     return highestVersionOf(this.#core, [active, ...sealed]);
   }
 
-  /** Compaction may drop what is older. */
+  /** Sets the safe point. Compaction may then drop versions that only older reads could see. */
   keepHistoryFrom(history: History): void {
     this.#snapshots.history = history;
   }
 }
 
-/** Of an export: so much lies on the disk at a time, 256 MiB by default. */
+/** The size of one part of an export, in tables. Only one part is on disk at a time, which is 256 MiB by default. */
 const TABLES_PER_PART = 4;
 const EXPORT_LANE = 'export';
 
-/** Nothing may go before the regions say so. */
+/** The initial safe point, which keeps everything until the regions report theirs. */
 const ALL_HISTORY: History = { version: 0, wallMs: 0 };
 
-/** `modes`: those in which the workdir may be. @throws ModeError when it is not one of a cluster; as openDb */
+/** Opens a workdir whose mode is one of `modes`. @throws ModeError if it has another mode; the errors of `openDb` */
 export async function openClusterDb(
   env: Env,
   workdir: string,
@@ -259,8 +261,8 @@ export async function openClusterDb(
 }
 
 /**
- * Ordinary rows that are written from now on hide every row that is there, also those with versions of a cluster: as long as their numbers
- * were lower, embedded programs would write below these. @throws as openClusterDb
+ * Raises the last sequence number of a workdir to its highest version. Without this, the ordinary writes of an embedded program
+ * would get lower versions than the rows that a cluster wrote, and be hidden by them. @throws the errors of `openClusterDb`
  */
 export async function continueAbove(
   env: Env,
@@ -277,7 +279,7 @@ function highestVersionOf({ tree, lastSeq }: Core, memtables: readonly LoggedMem
   return [...tables, ...inMemory].reduce((a, b) => Math.max(a, b), lastSeq);
 }
 
-/** Encoded keys between two user keys, one range a family. */
+/** Returns the encoded ranges of [start, end), one for each family of a region. */
 function rangesOf(start: Uint8Array | undefined, end: Uint8Array | undefined): KeyRange[] {
   return REGION_FAMILIES.map((family) => rangeIn(family, start, end));
 }

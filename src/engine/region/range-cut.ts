@@ -1,9 +1,9 @@
 /**
- * Takes all rows of key ranges out of the tables, for one edit that puts others in their place: tables that lie inside go, those that reach
- * across a border are written again without them. Nothing of it counts before that edit; other ranges are read, written and compacted
- * meanwhile.
+ * Removes key ranges from the tree, as part of one version edit that also installs their replacement. Tables inside the ranges
+ * are dropped, and tables that straddle a boundary are rewritten without the ranges. Nothing takes effect before that edit, and
+ * other ranges can be read, written and compacted meanwhile.
  *
- * The caller knows that nobody writes into the ranges, and that their memtables are flushed.
+ * The caller guarantees that nothing writes to the ranges, and that their data in the memtables has been flushed.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -21,7 +21,7 @@ import type { RetentionSource } from '../background/retention.js';
 import type { ValueLogReference } from '../table-meta.js';
 import type { Tree } from '../tree.js';
 
-/** Its part of the edit. */
+/** The cut's share of the version edit. */
 export interface RangeCut {
   readonly removeTables: readonly RemoveTable[];
   readonly addTables: readonly AddTable[];
@@ -42,12 +42,12 @@ export class RangeCutter {
   readonly #parts: RangeCutParts;
   /** Sorted, disjoint. */
   readonly #ranges: readonly KeyRange[];
-  /** By level. */
+  /** The tables that overlap the ranges, by level. */
   readonly #inputs: readonly (readonly CompactionJobInput[])[];
   #claims: readonly number[];
   #made: RangeCut;
 
-  /** Claims the tables: requires that no compaction holds one of them. */
+  /** Claims the overlapping tables. No running compaction may be using any of them. */
   constructor(parts: RangeCutParts, ranges: readonly KeyRange[]) {
     this.#parts = parts;
     this.#ranges = [...ranges].sort((a, b) => compareArrays(a.lower, b.lower));
@@ -62,7 +62,7 @@ export class RangeCutter {
     this.claim();
   }
 
-  /** Until `release` no compaction may have the tables. Requires that none has one. */
+  /** Keeps compactions away from the tables until `release`. No running compaction may be using any of them. */
   claim(): void {
     const { claims } = this.#parts;
     this.#claims = this.#inputs.flatMap((inputs, level) => {
@@ -72,7 +72,10 @@ export class RangeCutter {
     });
   }
 
-  /** Writes what is to stay. @throws IoError, CorruptionError, ClosedError; then no file is left */
+  /**
+   * Rewrites the straddling tables and returns the cut. @throws IoError, CorruptionError, ClosedError; the failed job leaves no
+   * file
+   */
   async run(): Promise<RangeCut> {
     for (const input of this.#inputs.flat()) {
       const { level, meta } = input;
@@ -93,7 +96,7 @@ export class RangeCutter {
     return this.#made;
   }
 
-  /** Others may have the tables, or their ranges. Idempotent. */
+  /** Releases the claims, so that compactions may use the tables and their ranges again. Idempotent. */
   release(): void {
     for (const claim of this.#claims) this.#parts.claims.release(claim);
     this.#claims = [];
@@ -116,7 +119,7 @@ export class RangeCutter {
       retention: retention.current(),
       inputs: [input],
       outputLevel: input.level,
-      // One table stays one.
+      // Each input table yields at most one output table.
       targetTableBytes: Number.MAX_SAFE_INTEGER,
       fileNumbers: { first: fileNumber, count: 1 },
       olderRanges: [ALL_KEYS],
@@ -140,7 +143,7 @@ function spanOf(inputs: readonly CompactionJobInput[]): KeyRange {
   return { lower, upper };
 }
 
-/** The tables as they are behind the cut, for whoever places others. */
+/** Returns the version as it will be after the cut, for choosing the levels of the ingested tables. */
 export function versionWith(version: Version, cut: RangeCut | undefined): Version {
   if (cut === undefined) return version;
   const gone = new Set(cut.removeTables.map(({ fileNumber }) => fileNumber));
@@ -151,7 +154,7 @@ export function versionWith(version: Version, cut: RangeCut | undefined): Versio
   return { ...version, levels };
 }
 
-/** The edit of an ingest together with a cut. */
+/** Merges a cut into the version edit of an ingest. */
 export function withCut(edit: VersionEdit, cut: RangeCut | undefined): VersionEdit {
   if (cut === undefined) return edit;
   const { removeTables, discard } = cut;

@@ -1,16 +1,16 @@
 /**
- * The rows of key ranges as of one moment, written part by part: no more than one part has to lie on this disk at a time, beside the tables
- * that are held for it.
+ * Exports a snapshot of key ranges part by part. Only one part has to be on disk at a time, in addition to the tables that the
+ * export pins.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { KeyRange } from '../compaction/drop-rules.js';
 import { type TableMeta, valueLogBytes } from '../table-meta.js';
 
-/** What the database lends for it. */
+/** What an export needs from the database. */
 export interface RegionExportHost {
-  /** Paths of the tables, durable. */
+  /** Writes and syncs the tables for `ranges`, and returns their paths. */
   write(ranges: readonly KeyRange[], directory: string): Promise<readonly string[]>;
-  /** Lets go of the moment. */
+  /** Releases the pinned tables. */
   release(): void;
 }
 
@@ -27,12 +27,15 @@ export class RegionExport {
     this.#isOpen = true;
   }
 
-  /** There is another part. */
+  /** True if another part remains to be written. */
   get isMore(): boolean {
     return this.#next < this.#parts.length;
   }
 
-  /** Writes the next part into a directory; its tables may be none. @throws IoError, CorruptionError, ClosedError; then no file is left */
+  /**
+   * Writes the next part into `directory`, and returns the paths of its tables, of which there may be none.
+   * @throws IoError, CorruptionError, ClosedError. A failed part leaves no files behind.
+   */
   write(directory: string): Promise<readonly string[]> {
     return this.#host.write(this.#parts[this.#next++] ?? [], directory);
   }
@@ -45,7 +48,7 @@ export class RegionExport {
   }
 }
 
-/** Cuts ranges where tables begin, so that each part has about so many bytes. `ranges`: sorted, disjoint. */
+/** Splits sorted, disjoint ranges at table boundaries into parts of about `partBytes` each. */
 export function partsOf(
   ranges: readonly KeyRange[],
   tables: readonly TableMeta[],

@@ -1,9 +1,10 @@
 /**
- * Functions run inside a transaction: begin, call, commit; again on a conflict. For transactions of a database, and of a cluster.
+ * The retry loop of managed transactions: begin, call the user's function, commit, and repeat after a conflict. Embedded and
+ * cluster transactions share it.
  *
- * Before an attempt is repeated, everything that was written when it failed becomes visible: otherwise the next one
- * would begin before the write it had lost to. From the second repetition on it waits, longer each time, with
- * jitter, so that rivals part.
+ * Before a retry, the loop waits until all writes so far are visible. Otherwise the next attempt could start from a snapshot that
+ * precedes the write it just lost to. From the second retry on, it also backs off exponentially with jitter, so that competing
+ * transactions spread out.
  */
 import { assert } from '../../base/assert.js';
 import { ConflictError } from '../../base/errors.js';
@@ -12,18 +13,21 @@ import type { Env } from '../../base/env.js';
 /** What an attempt needs of a transaction. */
 export interface Attempted<C> {
   readonly isOpen: boolean;
-  /** Before its function is called: it will be concluded, so that nobody has to await a commit of the function's. */
+  /** Called before the user's function. It promises a call of `conclude`, so the function need not await a commit of its own. */
   run(): void;
-  /** Commits if it is open. Resolves when it is committed, or was rolled back by a call; else rejects as its commit. */
+  /**
+   * Commits the transaction if it is open. Resolves if it committed or was rolled back explicitly, and otherwise rejects like
+   * `commit`.
+   */
   conclude(options: C): Promise<void>;
   rollback(): void;
-  /** Is this what its commit failed with? */
+  /** True if `error` is the error with which this transaction's commit failed. */
   hasFailedWith(error: unknown): boolean;
 }
 
 const RETRIES_DEFAULT = 10;
 export const RETRIES_MAX = 1000;
-/** Longest wait before the second repetition; doubles up to BACKOFF_MS_MAX. */
+/** The longest wait before the second retry. It doubles with each further retry, up to BACKOFF_MS_MAX. */
 const BACKOFF_MS_MIN = 2;
 const BACKOFF_MS_MAX = 128;
 
@@ -45,9 +49,9 @@ export function checkBody(fn: unknown): void {
 }
 
 /**
- * Calls `fn` in a transaction and commits it, again after a conflict. What `fn` throws rolls back and is thrown on.
- * Resolves only when the transaction is committed, or `fn` rolled it back: one that expired, that ended with the
- * database, or whose commit by `fn` fails rejects as that commit does, awaited by `fn` or not.
+ * Runs `fn` in a transaction and commits it, retrying after a conflict. If `fn` throws, the transaction is rolled back and the
+ * error is rethrown. Resolves only if the transaction committed or `fn` rolled it back. It rejects if the transaction expired or
+ * the database was closed, and if a commit that `fn` started fails, whether or not `fn` awaited it.
  */
 export async function runAttempts<T, C, X extends Attempted<C>>(
   env: AttemptsEnv,
@@ -64,11 +68,11 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
       return result;
     } catch (error) {
       if (transaction.isOpen) transaction.rollback();
-      // A commit that fn left may be under way; its outcome is not what fn threw.
+      // `fn` may have started a commit before it threw. Wait for that commit, but report the error of `fn`.
       else await transaction.conclude(commit).catch(() => undefined);
       if (!(error instanceof ConflictError) || attempt === retries) throw error;
       assert(error.outcome === 'none', 'attempts: a commit that may have happened is not repeated');
-      // One of another transaction is fn's.
+      // A conflict of some other transaction that `fn` ran is an ordinary error of `fn`, and is not retried.
       if (!transaction.hasFailedWith(error)) throw error;
     }
     await source.untilVisible();
@@ -76,7 +80,7 @@ export async function runAttempts<T, C, X extends Attempted<C>>(
   }
 }
 
-/** Between half and the whole of what the attempt allows. */
+/** Returns a random delay between half of the attempt's maximum backoff and all of it. */
 function backoffMs(env: AttemptsEnv, attempt: number): number {
   const longest = Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** Math.min(attempt - 1, 10));
   return Math.ceil(longest / 2 + (env.random.u32() / 2 ** 32) * (longest / 2));

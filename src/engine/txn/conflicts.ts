@@ -1,6 +1,6 @@
 /**
- * Which write of somebody else forbids a commit. Pure questions over the recent writes and, for a transaction that
- * reads at a version, over the stored entries; when they are asked is the business of oracle.ts.
+ * Conflict detection: pure functions that find a concurrent write which forbids a commit. They search the recent writes and, for
+ * a transaction with a `readVersion`, the stored entries. oracle.ts decides when they are called.
  */
 import { compareBytes } from '../../base/bytes.js';
 import { ConflictError, type ConflictReason } from '../../base/errors.js';
@@ -15,7 +15,7 @@ import type { ReadSet } from './read-set.js';
 import type { RecentWrite, RecentWrites } from './recent-writes.js';
 import type { WriteSet } from './write-set.js';
 
-/** The conflict of a transaction that began at `sinceSeq`, or undefined. `reads` is undefined when reads do not count. */
+/** Returns the conflict of a transaction that began at `sinceSeq`, or undefined. `reads` is undefined if reads are not validated. */
 export function findConflict(
   recent: RecentWrites,
   sinceSeq: number,
@@ -39,8 +39,8 @@ export function findConflict(
 }
 
 /**
- * The same for a transaction that reads at a version: an entry above it, among what its snapshot sees, is a commit
- * that it does not see. Looks at every stored entry of what it has written and read.
+ * The additional check for a transaction with a `readVersion`. An entry in its snapshot with a higher version is a commit that
+ * the transaction did not see. This examines every stored entry of the keys and ranges that the transaction wrote or read.
  */
 export function findNewerVersion(
   state: ReadState,

@@ -1,8 +1,8 @@
 /**
- * Half-open ranges of encoded keys, and sets of them: what a transaction has read as ranges, and what it
- * has deleted as ranges. A set is sorted and disjoint, so that one binary search says whether it holds a key.
+ * Half-open ranges of encoded keys, and sets of them, for the ranges that a transaction has read or deleted. A merged set is
+ * sorted and disjoint, so one binary search finds whether it contains a key.
  *
- * Ownership: bounds are kept, not copied; they must not change.
+ * Bounds are not copied, so callers must not modify them.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 
@@ -29,7 +29,7 @@ export function mergeSpans(spans: readonly KeySpan[]): KeySpan[] {
   return merged;
 }
 
-/** What became of a merged set: `removed` had been where the span at `at` is now. */
+/** Records a change to a merged set for undoing it: the span at index `at` replaced the spans in `removed`. */
 export interface SpanChange {
   readonly at: number;
   readonly removed: readonly KeySpan[];
@@ -47,15 +47,15 @@ export function addSpan(spans: KeySpan[], span: KeySpan): SpanChange {
   return { at, removed };
 }
 
-/** The set before the last change: `spans`, changed, or another array. */
+/** Undoes the last change. It may modify `spans` in place or return a new array. */
 export function withoutChange(spans: KeySpan[], { at, removed }: SpanChange): KeySpan[] {
-  // Not all at once as arguments: there may be too many for the stack.
+  // Do not spread many spans into arguments, which could overflow the stack.
   if (removed.length > 1) return spans.slice(0, at).concat(removed, spans.slice(at + 1));
   spans.splice(at, 1, ...removed);
   return spans;
 }
 
-/** One span for those of a set that a span meets or touches. */
+/** Returns the union of `span` and the spans that it overlaps or touches. */
 function joined(met: readonly KeySpan[], span: KeySpan): KeySpan {
   const [first, last] = [met[0], met.at(-1)];
   if (first === undefined || last === undefined) return span;
@@ -65,7 +65,7 @@ function joined(met: readonly KeySpan[], span: KeySpan): KeySpan {
   };
 }
 
-/** Index of the first span of a disjoint, sorted list that ends behind the key. */
+/** Returns the index of the first span of a sorted, disjoint list that ends after the key. */
 export function firstBehind(spans: readonly KeySpan[], key: Uint8Array): number {
   let low = 0;
   let high = spans.length;
@@ -77,7 +77,7 @@ export function firstBehind(spans: readonly KeySpan[], key: Uint8Array): number 
   return low;
 }
 
-/** Index of the first span of a disjoint, sorted list that begins at the key or behind it. */
+/** Returns the index of the first span of a sorted, disjoint list that begins at or after the key. */
 export function firstAt(spans: readonly KeySpan[], key: Uint8Array): number {
   let low = 0;
   let high = spans.length;
@@ -110,7 +110,7 @@ export function spanOf(
   return compareBytes(upper, 0, upper.length, bytes, start, length) > 0 ? span : undefined;
 }
 
-/** Does any span of a merged set share a key with `other`, which is not empty? */
+/** True if any span of a merged set overlaps `other`, which must not be empty. */
 export function meetsSpans(spans: readonly KeySpan[], other: KeySpan): boolean {
   const span = spans[firstBehind(spans, other.lower)];
   return span !== undefined && compareArrays(span.lower, other.upper) < 0;

@@ -1,9 +1,9 @@
 /**
- * Which of many range writes that holds a key is the newest: a list of disjoint pieces in key order, each with the newest
- * range that holds it. A range that comes is as new as all before, or newer, and so takes the place of what lies within it; what
- * it cuts keeps its outer parts. So there are fewer than twice as many pieces as ranges, and a key is found by one search.
+ * Finds the newest of many range writes that contains a key. It keeps a sorted list of disjoint pieces, each labelled with the
+ * newest range that covers it. Ranges are added in sequence order, so a new range replaces all pieces inside it and trims those
+ * that it overlaps. There are thus fewer than twice as many pieces as ranges, and a lookup is one binary search.
  *
- * Ownership: ranges and bounds are kept, not copied; they must not change.
+ * Ranges and bounds are not copied, so callers must not modify them.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { firstAt, firstBehind, type KeySpan, spanOf } from './key-spans.js';
@@ -19,7 +19,7 @@ interface Piece extends KeySpan {
 }
 
 export class NewestRanges {
-  /** Ranges that were added. */
+  /** The number of ranges added. */
   count: number;
   #pieces: Piece[];
 
@@ -28,7 +28,7 @@ export class NewestRanges {
     this.#pieces = [];
   }
 
-  /** Requires that it is not empty, and that its number is not below any added before. */
+  /** Adds a non-empty range. Its sequence number must not be lower than that of any earlier range. */
   add(range: RangeWrite): void {
     this.count++;
     const { lower, upper } = range;
@@ -36,7 +36,7 @@ export class NewestRanges {
     const to = firstAt(this.#pieces, upper);
     const [first, last] = [this.#pieces[from], this.#pieces[to - 1]];
     const pieces: Piece[] = [{ lower, upper, range }];
-    // Those that are cut may be one piece, of which both ends stay.
+    // `first` and `last` may be the same piece, in which case both of its ends remain.
     if (first !== undefined && from < to && compareArrays(first.lower, lower) < 0)
       pieces.unshift({ lower: first.lower, upper: lower, range: first.range });
     if (last !== undefined && from < to && compareArrays(last.upper, upper) > 0)

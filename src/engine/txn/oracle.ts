@@ -1,29 +1,31 @@
 /**
- * The oracle of transactions: gives out snapshots, decides which commits are in order, knows who is open.
+ * The oracle of the embedded database's optimistic transactions. It hands out snapshots, validates commits and tracks the open
+ * transactions.
  *
- * Why a commit's validation is exact. All writes of the database, transactional or not, get their sequence numbers
- * in WriteQueue, in the order in which they are encoded into the log; that order is the order of versions. A
- * transaction T reads at S, the highest number visible when it began.
+ * Validation is exact for the following reasons. WriteQueue assigns sequence numbers to all writes, transactional or not, in the
+ * order in which they are encoded into the log, and that is also the order of their versions. A transaction T reads at S, the
+ * highest sequence number that was visible when T began.
  *
- * 1. Every write above S that was encoded before T's commit is in `recent`. Those encoded while a transaction is
- *    open are noted as they get their number, visible or not. Those that were encoded before the first one began,
- *    but are not visible yet (their group is open, or on its way to the disk with durability `disk`), lie above S,
- *    too: `queue.track` notes them when noting begins. Writes that wait for room have no number yet; they are noted
- *    when they get one. `recent` forgets numbers up to the oldest open S only.
- * 2. Validation runs when there is room for T's batch, in the same turn as its encoding (BatchGuard): nothing comes
- *    between. So what was validated is all that precedes T, and what T missed comes behind T and is checked against T:
- *    T's own entries are noted like all others.
- * 3. A write that T conflicts with may still fail on its way to the disk. T is refused then although nothing
- *    happened. The other way round cannot be: what T read was visible, and so durable as asked, at its begin; groups
- *    become visible in their order, so that T is never acknowledged before what it was validated against.
+ *   1. Every write above S that was encoded before T's commit is in `recent`. A write that is encoded while a transaction is open
+ *      is recorded when it gets its sequence number, visible or not. A write that was encoded before the first transaction began,
+ *      but was not visible yet (its group was open, or waiting for a sync), is also above S, and `queue.track` records it when
+ *      tracking starts. A stalled write has no sequence number yet, and is recorded when it gets one. `recent` forgets only
+ *      writes up to the oldest open S.
+ *   2. Validation runs once there is room for T's batch, synchronously with its encoding (BatchGuard), so no write can come in
+ *      between. T is therefore validated against everything that precedes it. Any other write follows T, and a transaction among
+ *      those is validated against T, whose entries are recorded like all others.
+ *   3. A write that T conflicts with may still fail to reach the disk, and T is then rejected needlessly. The opposite error is
+ *      impossible. What T read was visible, and so as durable as requested, when T began. Groups become visible in order, so T is
+ *      never acknowledged before the writes that it was validated against.
  *
- * So a serializable transaction behaves as if it had run at its place in the log, and one that only reads as if it
- * had run at S: serial order is the order of the numbers. A snapshot transaction validates its writes only.
+ * So a serializable transaction behaves as if it ran at its position in the log, and a read-only transaction as if it ran at S.
+ * The serial order is the order of the sequence numbers. Snapshot isolation validates only the writes.
  *
- * What counts as a conflict is a write to the key, whatever it wrote; a range delete writes every key of its range.
- * Expiry is no write: it is judged at the time of begin.
+ * Any write to a key conflicts, whatever value it wrote, and a range delete writes every key of its range. Expiry is not a write;
+ * it is evaluated at the time the transaction began.
  *
- * Cost: nothing for reads; for a write one branch while no transaction that writes is open, else its key is copied.
+ * Plain reads pay nothing for this. A write pays one branch while no read-write transaction is open, and a copy of its key
+ * otherwise.
  */
 import { NokvError, type TransactionEnd } from '../../base/errors.js';
 import type { Timer } from '../../base/env.js';
@@ -44,15 +46,15 @@ import {
 } from './transaction.js';
 
 export interface BeginOptions {
-  /** Refuses writes, needs no validation, and never conflicts. Default false. */
+  /** A read-only transaction rejects writes, needs no validation and never conflicts. Default false. */
   readonly readOnly?: boolean;
-  /** Default `serializable`. */
+  /** The isolation level. Default `serializable`. */
   readonly isolation?: Isolation;
-  /** Ends it when it is open for longer; 0: never. Default: the option `transactionTimeoutMs`. */
+  /** Rolls the transaction back if it stays open for longer than this; 0 disables the timeout. Default: `transactionTimeoutMs`. */
   readonly timeoutMs?: number;
-  /** Reads see the newest entry of at most this version (managed writes); default: any. */
+  /** Reads see the newest entry whose managed version is at most this. Default: no limit. */
   readonly readVersion?: number;
-  /** false: commits without validation; the last writer wins. Default true. */
+  /** If false, the transaction commits without validation, and the last writer wins. Default true. */
   readonly detectConflicts?: boolean;
 }
 
@@ -65,7 +67,7 @@ export interface TransactionCounters {
   expired: number;
 }
 
-/** Of the write queue (write-queue.ts), what commits need. */
+/** The part of the write queue (write-queue.ts) that commits use. */
 export interface CommitQueue {
   writeBatch(
     operations: readonly BatchOperation[],
@@ -81,11 +83,11 @@ export interface CommitQueue {
 export interface OracleHost extends TransactionParts {
   /** @throws ClosedError, ReadOnlyError */
   mustWrite(call: string): CommitQueue;
-  /** Pins the present. @throws ClosedError */
+  /** Takes a snapshot of the current state. @throws ClosedError */
   snapshot(): Snapshot;
-  /** Ends the noting of writes. */
+  /** Stops the tracking of writes. */
   untrack(): void;
-  /** Of the transactions that begin; absent: `Transaction`. */
+  /** The class of new transactions. Default: `Transaction`. */
   transactionClass?: typeof Transaction;
 }
 
@@ -96,15 +98,15 @@ const BEGIN_NAMES = new Set([
   'readVersion',
   'detectConflicts',
 ]);
-/** Timers hold no longer delays. */
+/** The longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
 export class Oracle implements TransactionHost {
   readonly counters: TransactionCounters;
   readonly #host: OracleHost;
-  /** Not over; oldest first. */
+  /** The transactions that have not ended, oldest first, with their timeout timers. */
   readonly #open: Map<Transaction, Timer | undefined>;
-  /** Those that are to be validated, oldest first: their snapshots never descend. */
+  /** The transactions that will be validated, oldest first. Their snapshots are therefore in ascending order. */
   readonly #watching: Set<Transaction>;
   readonly #recent: RecentWrites;
 
@@ -161,7 +163,7 @@ export class Oracle implements TransactionHost {
     return this.#host.mustWrite('transaction').untilVisible();
   }
 
-  /** Requires that it is not unpinned. @throws ConflictError */
+  /** Checks a transaction for conflicts. It must not have been unpinned yet. @throws ConflictError */
   validate(transaction: Transaction): void {
     const { settings, snapshot, writes, reads } = transaction;
     if (!settings.detectsConflicts) return;
@@ -196,7 +198,7 @@ export class Oracle implements TransactionHost {
     else this.counters.rolledBack++;
   }
 
-  /** Ends all that are open; those being committed go on. */
+  /** Ends all open transactions. Commits in progress continue. */
   closeAll(): void {
     for (const transaction of [...this.#open.keys()]) transaction.end('closed');
   }

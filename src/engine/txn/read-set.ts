@@ -1,10 +1,10 @@
 /**
- * What a serializable transaction has read: points, present or absent, and ranges. A range is what a scan or an
- * iterator has in fact looked at: from where it was put to the last key it showed, and to the bound when it came
- * to the end. Keys that are not there are part of it, so that a row that appears is seen at the commit.
+ * The read set of a serializable transaction: the keys that it read, whether or not they existed, and the ranges that it scanned.
+ * A range covers what a scan or iterator actually visited, from its seek position to the last key that it returned, or to its
+ * bound if it reached the end. The range includes keys that do not exist, so the commit detects phantoms.
  *
- * Limits: READS_MAX points and ranges, and READ_BYTES_MAX of memory with the objects around the keys; ranges are joined before
- * they count as too many.
+ * The set is limited to READS_MAX keys and ranges, and to READ_BYTES_MAX of memory including object overhead. Ranges are merged
+ * regularly, so that overlapping ones do not exhaust the limit.
  */
 import { TransactionTooLargeError } from '../../base/errors.js';
 import { GIB } from '../../base/limits.js';
@@ -12,20 +12,20 @@ import type { KeyBuffer } from '../key.js';
 import { type KeySpan, mergeSpans } from './key-spans.js';
 import { keyText } from './write-set.js';
 
-/** Points, and ranges that do not touch, of one transaction. */
+/** The maximum number of keys and disjoint ranges that one transaction may read. */
 const READS_MAX = 4 * 1024 * 1024;
-/** Memory of them: as much as what it writes may have. */
+/** The memory limit of a read set, which equals that of a write set. */
 const READ_BYTES_MAX = GIB;
-/** Heap of a point beside its key: a string and a place in the map. Measured with Node 20: 60 to 90. */
+/** Heap overhead of a key: a string and a map entry. Measured with Node 20: 60 to 90 bytes. */
 const POINT_BYTES = 96;
-/** Heap of a range beside its bounds: two arrays and the object. Measured: 470. */
+/** Heap overhead of a range: two arrays and an object. Measured: 470 bytes. */
 const SPAN_BYTES = 480;
 
-/** A range that was read. Its bounds are replaced, never changed. */
+/** A range that was read. Its bounds may be replaced, but their bytes are never modified. */
 export interface ReadSpan {
   lower: Uint8Array;
   upper: Uint8Array;
-  /** A cursor stands in it and may widen it. */
+  /** True while a cursor is positioned in the range and may widen it. */
   isGrowing: boolean;
 }
 
@@ -35,15 +35,15 @@ const JOIN_AT_MIN = 1024;
 export class ReadSet {
   readonly #readsMax: number;
   readonly #bytesMax: number;
-  /** Hash of the encoded key by its latin-1 text. */
+  /** Maps each encoded key, as a latin-1 string, to its hash. */
   readonly #points: Map<string, number>;
   #spans: ReadSpan[];
   #pointBytes: number;
   #spanBytes: number;
-  /** Ranges at which they are joined. */
+  /** The number of ranges at which they are merged next. */
   #joinAt: number;
 
-  /** The limits are those above, but for tests. */
+  /** Only tests override the limits. */
   constructor(readsMax = READS_MAX, bytesMax = READ_BYTES_MAX) {
     this.#readsMax = readsMax;
     this.#bytesMax = bytesMax;
@@ -58,7 +58,7 @@ export class ReadSet {
     return this.#points.size + this.#spans.length;
   }
 
-  /** Memory, as the limit counts it. */
+  /** The estimated memory use, which is checked against the limit. */
   get bytes(): number {
     return this.#pointBytes + this.#spanBytes;
   }
@@ -72,7 +72,7 @@ export class ReadSet {
     if (this.#points.size > before) this.#pointBytes += bytes;
   }
 
-  /** A range that its cursor goes on to widen. @throws TransactionTooLargeError */
+  /** Adds a range that its cursor will go on widening. @throws TransactionTooLargeError */
   addSpan(span: ReadSpan): void {
     if (this.#spans.length >= this.#joinAt) this.#join();
     const bytes = sizeOf(span);
@@ -81,7 +81,7 @@ export class ReadSet {
     this.#spanBytes += bytes;
   }
 
-  /** The bounds of a range that was added, and is growing, got longer by so many bytes. The next read may be refused for it. */
+  /** Accounts for the bounds of a growing range becoming longer by `bytes`. The limit is enforced at the next read. */
   lengthened(bytes: number): void {
     this.#spanBytes += bytes;
   }

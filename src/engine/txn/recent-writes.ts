@@ -1,19 +1,18 @@
 /**
- * The recent-commit table: which keys were written since the oldest open transaction began, and with which
- * sequence number last. Commits are validated against it (transactions.ts says how and why that is exact).
+ * The table of recent writes: the keys written since the oldest open transaction began, each with its latest sequence number.
+ * Commits are validated against it; oracle.ts explains how, and why that is exact.
  *
- * It holds whole keys, not fingerprints: a point is never confused with another one, and ranges can be asked
- * for. It is a list of segments, oldest first. A segment has its keys one after another, one row each (a key
- * written again while its segment is the last one only gets its new number), an open-addressed table from hash
- * to row, and the range deletes of its time, in their order and, when a point is asked for, as pieces (newest-ranges.ts).
- * Segments grow from 256 rows to 16,384 (less when the memory is small), and are dropped whole, when every open
- * transaction began behind their last write.
+ * It stores whole keys instead of fingerprints, so it has no false positives and can answer range queries. The table is a list of
+ * segments, oldest first. A segment stores its keys contiguously, one row per key, with an open-addressing hash table from key to
+ * row. Rewriting a key of the last segment only updates its sequence number. A segment also lists the range deletes of its time,
+ * and indexes them on the first key lookup (newest-ranges.ts). Segments grow from 256 to 16,384 rows (fewer with a small memory
+ * limit). A segment is dropped as a whole once every open transaction began after its last write.
  *
- * Bound: above `bytesMax` the oldest segment is dropped although somebody may need it. `floor` is the highest
- * number that was in it: a transaction that began before cannot be validated any more.
+ * Above `bytesMax`, the oldest segment is dropped even if a transaction may need it. `floor` then becomes its highest sequence
+ * number, and a transaction that began before that can no longer be validated.
  *
- * Invariant: every write with a number above max(floor, the number at which noting began) that is above the
- * last `forget` is in the table, whether its group is visible, on its way to the disk, or later undone.
+ * Invariant: the table contains every write whose sequence number is above `floor`, above the number at which tracking began, and
+ * above the last `forget`. That holds whether the write's group is visible, is waiting for a sync, or is later undone.
  */
 import { copyBytes, equalBytes } from '../../base/bytes.js';
 import { KIB, MIB } from '../../base/limits.js';
@@ -31,16 +30,16 @@ import { NewestRanges, type RangeWrite } from './newest-ranges.js';
 
 const SEGMENT_ROWS_MIN = 256;
 const SEGMENT_ROWS_MAX = 16 * KIB;
-/** A segment with this many bytes of keys takes no more. */
+/** A segment with this many bytes of keys is full. */
 const SEGMENT_KEY_BYTES = MIB;
-/** Numbers of one row: seq 8, start 4, length 4, hash 4, two slots of the table 8. */
+/** The bytes per row: 8 for seq, 4 each for start, length and hash, and 8 for two hash table slots. */
 const ROW_BYTES = 28;
 /** Room for keys that a segment starts with, per row. */
 const KEY_BYTES_GUESS = 32;
-/** Of the object for a range delete, and of its pieces; measured 530 to 590. */
+/** Heap overhead of a range delete and its pieces. Measured: 530 to 590 bytes. */
 const RANGE_OVERHEAD_BYTES = 560;
 
-/** A write that somebody must not have missed. */
+/** A write that conflicts with a transaction. */
 export interface RecentWrite {
   /** Encoded key, or the encoded start of a range delete; owned by the receiver. */
   readonly key: Uint8Array;
@@ -54,7 +53,7 @@ class Segment {
   maxSeq: number;
   readonly ranges: RangeWrite[];
   #rangeBytes: number;
-  /** Of the ranges, the first #newest.count of them. */
+  /** An index of the first `#newest.count` entries of `ranges`, which `rangeOf` extends lazily. */
   readonly #newest: NewestRanges;
   readonly seqs: Float64Array;
   readonly starts: Uint32Array;
@@ -62,7 +61,7 @@ class Segment {
   readonly hashes: Uint32Array;
   bytes: Uint8Array;
   #used: number;
-  /** Row + 1 by hash; 0: free. Twice as many slots as rows, a power of two. */
+  /** The hash table. A slot holds row + 1, or 0 if it is free. Its size is twice the number of rows, a power of two. */
   readonly #table: Uint32Array;
 
   constructor(rows: number) {
@@ -138,11 +137,11 @@ class Segment {
     return this.bytes.slice(start, start + (this.lengths[row] as number));
   }
 
-  /** Forgets everything and keeps its memory. Costs as much as there was. */
+  /** Empties the segment but keeps its memory. The cost is proportional to the rows in use. */
   clear(): void {
     const mask = this.#table.length - 1;
     for (let row = 0; row < this.count; row++) {
-      // Every slot from the key's own one up to the next free one may be taken by it.
+      // With linear probing, the key may be in any slot from its home slot up to the next free one.
       let slot = (this.hashes[row] as number) & mask;
       while (this.#table[slot] !== 0) {
         this.#table[slot] = 0;
@@ -184,14 +183,14 @@ class Segment {
 }
 
 export class RecentWrites {
-  /** Numbers up to this one are no longer known, although a transaction might ask. */
+  /** Writes up to this sequence number have been evicted, although an open transaction may need them. */
   floor: number;
   readonly #bytesMax: number;
-  /** Rows of the largest segment: an eighth of the memory at most. */
+  /** The rows of the largest segment, which takes at most an eighth of the memory limit. */
   readonly #rowsMax: number;
   /** Oldest first; the last one takes the writes. Never empty. */
   #segments: Segment[];
-  /** Of all segments but the last. */
+  /** The memory of all segments except the last. */
   #sealedBytes: number;
 
   /** `bytesMax`: memory above which the oldest part is dropped. */
@@ -203,7 +202,7 @@ export class RecentWrites {
     this.#sealedBytes = 0;
   }
 
-  /** Notes an entry as it lies in a memtable's arena. Requires that its number is above all noted before. */
+  /** Records the entry at offset `at` of a memtable's arena. Its sequence number must be above all recorded ones. */
   note(view: DataView, data: Uint8Array, at: number, hash: number): void {
     const keyStart = entryKeyStart(view, at);
     const keyLength = entryKeyLength(view, at);
@@ -221,7 +220,7 @@ export class RecentWrites {
     });
   }
 
-  /** Notes a write of every key in [lower, upper). Bounds are kept. */
+  /** Records a write of every key in [lower, upper). The bounds are not copied. */
   noteRange(lower: Uint8Array, upper: Uint8Array, seq: number): void {
     this.#roomy().addRange({ lower, upper, seq });
   }
@@ -263,7 +262,7 @@ export class RecentWrites {
     return undefined;
   }
 
-  /** Nobody asks for numbers up to `seq` any more. */
+  /** Drops the segments that hold only writes up to `seq`, which no open transaction needs. */
   forget(seq: number): void {
     let dropped = 0;
     while (dropped < this.#segments.length - 1) {
@@ -275,7 +274,7 @@ export class RecentWrites {
     if (dropped > 0) this.#segments.splice(0, dropped);
   }
 
-  /** Forgets everything; the next transaction starts anew. */
+  /** Forgets everything. Called when no transaction needs validation any more. */
   clear(): void {
     const first = this.#segments[0] as Segment;
     const isSmall = first.rows === SEGMENT_ROWS_MIN && this.#segments.length === 1;
@@ -294,7 +293,7 @@ export class RecentWrites {
     };
   }
 
-  /** The last segment, or a new one when it is full. */
+  /** Returns the last segment. If that is full, appends a new one and evicts old ones to stay within the memory limit. */
   #roomy(): Segment {
     const last = this.#segments.at(-1) as Segment;
     if (!last.isFull) return last;
@@ -310,7 +309,7 @@ export class RecentWrites {
   }
 }
 
-/** A power of two, as the slots of a table have to be. */
+/** Returns the rows of the largest segment. This is a power of two, as the hash table requires. */
 function rowsMaxOf(bytesMax: number): number {
   let rows = SEGMENT_ROWS_MIN;
   while (rows < SEGMENT_ROWS_MAX && 16 * rows * (ROW_BYTES + KEY_BYTES_GUESS) <= bytesMax)

@@ -1,4 +1,4 @@
-/** Functions that run inside a transaction of a database: what its users ask for. How they are repeated: attempts.ts. */
+/** Implements `Db.transaction`, `Db.update` and `Db.view`, and defines their options. The retry loop is in attempts.ts. */
 import { isPromiseLike } from '../../base/realms.js';
 import type { Durability } from '../options.js';
 import { checkNames, durabilityOf } from '../requests.js';
@@ -7,12 +7,12 @@ import type { BeginOptions, Oracle } from './oracle.js';
 import type { Transaction } from './transaction.js';
 
 export interface UpdateOptions extends Omit<BeginOptions, 'readOnly'> {
-  /** Of the commit. Default: the database's. */
+  /** The durability of the commit. Default: the database's `durability` option. */
   readonly durability?: Durability;
 }
 
 export interface TransactionOptions extends UpdateOptions {
-  /** Repetitions after a ConflictError of the commit, 0 to 1000. Default 10. */
+  /** How often to retry after the commit fails with a ConflictError, from 0 to 1000. Default 10. */
   readonly retries?: number;
 }
 
@@ -26,8 +26,8 @@ const RUN_NAMES = new Set([
 ]);
 
 /**
- * Calls `fn` in a read-only transaction, which ends when `fn` returns, or when the promise it returns settles. Nothing is
- * committed: that it ended before matters to its reads only, which throw then.
+ * Runs `fn` in a read-only transaction, which ends when `fn` returns or when the promise that it returns settles. There is no
+ * commit, so if the transaction ends early, only its later reads throw.
  */
 export function runView<T>(
   oracle: Oracle,
@@ -47,7 +47,7 @@ export function runView<T>(
   }
 }
 
-/** As runAttempts. */
+/** Validates the options and runs `fn` with `runAttempts`. */
 export async function runTransaction<T>(
   oracle: Oracle,
   env: AttemptsEnv,

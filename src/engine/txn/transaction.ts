@@ -1,14 +1,15 @@
 /**
- * One transaction: reads from a snapshot, writes kept in memory until the commit, which is one atomic batch. What
- * may be committed is decided by the oracle (oracle.ts), at the moment the batch gets its place in the log.
+ * One optimistic transaction. It reads from a snapshot and buffers its writes in memory, and its commit is one atomic batch. The
+ * oracle (oracle.ts) validates the commit at the instant that the batch gets its sequence numbers.
  *
  *   open -> committing -> committed | failed
  *   open -> rolled back | expired | closed
  *
- * The snapshot is pinned from begin until the batch has its place, or the transaction is over. Scans and iterators
- * of the transaction end with it. Exactly one kind of callback runs, once, before commit's promise settles.
+ * The snapshot is pinned from `begin` until the batch has its sequence numbers or the transaction ends. The transaction's scans
+ * and iterators end with it. Either the commit callbacks or the rollback callbacks run, once, before the promise of `commit`
+ * settles.
  *
- * Single thread: a transaction belongs to no caller in particular, and calls may interleave between awaits.
+ * A transaction is used from one thread, but is not tied to one caller: calls from several async tasks may interleave.
  */
 import { detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -55,7 +56,10 @@ import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-se
 import { ReadSet } from './read-set.js';
 import { TxnCursor } from './txn-cursor.js';
 
-/** snapshot: what it writes, nobody else has written since. serializable: nor what it has read. */
+/**
+ * When a commit conflicts. `snapshot`: if another write has changed a key that the transaction writes. `serializable`: also if
+ * one has changed a key or range that it read.
+ */
 export type Isolation = 'snapshot' | 'serializable';
 
 export type TxnReadOptions = Pick<ReadOptions, 'columnFamily'>;
@@ -64,14 +68,14 @@ export type TxnPutOptions = Omit<PutOptions, 'durability'>;
 export type TxnDeleteOptions = Pick<TxnPutOptions, 'version' | 'columnFamily'>;
 
 export interface CommitOptions extends WriteOptions {
-  /** Managed version of every write that has none of its own; default: its sequence number. */
+  /** The managed version for all writes that do not have their own. Default: each write's sequence number. */
   readonly version?: number;
 }
 
 /** How and why a transaction was not committed. */
 export interface RollbackReason {
   readonly end: Exclude<TransactionEnd, 'committed'>;
-  /** What commit rejects with; its outcome may be unknown. undefined when commit was not called. */
+  /** The error that `commit` rejected with, whose outcome may be unknown. Undefined if `commit` was not called. */
   readonly error: unknown;
 }
 
@@ -81,25 +85,25 @@ export interface TransactionParts {
   readonly options: Options;
   readonly reader: PointReader;
   readonly valueLog: ValueLogReader;
-  /** Memory of rows. */
+  /** Allocates the rows that scans return. */
   readonly memory: ValueMemory;
-  /** Scratch of every call. */
+  /** A scratch buffer that all calls share. */
   readonly key: KeyBuffer;
   /** undefined once closed. */
   state(): ReadState | undefined;
 }
 
-/** Where commits go. */
+/** The oracle, as a transaction sees it. */
 export interface TransactionHost {
-  /** Validates and writes as one. Rejects with ConflictError, and with what a batch rejects with. */
+  /** Validates and writes the transaction in one step. Rejects with ConflictError or any error of a batch. */
   write(transaction: Transaction, version: number, durability: Durability): Promise<void>;
-  /** Nothing is read or validated for it any more. Idempotent. */
+  /** Releases the snapshot and the history that the transaction's reads and validation need. Idempotent. */
   unpin(transaction: Transaction): void;
-  /** It is over; called once. */
+  /** Called once when the transaction has ended. */
   ended(transaction: Transaction, end: TransactionEnd): void;
 }
 
-/** What was asked for at begin. */
+/** The options that the transaction was begun with. */
 export interface TransactionSettings {
   readonly isReadOnly: boolean;
   readonly isolation: Isolation;
@@ -114,7 +118,7 @@ const CLEAR_NAMES = new Set(['version']);
 const COMMIT_NAMES = new Set(['durability', 'version']);
 
 export class Transaction {
-  /** Pinned as long as the transaction needs it; its sequence number stays readable. */
+  /** The snapshot that the transaction reads. It is closed when no longer needed, but its `seq` stays valid. */
   readonly snapshot: Snapshot;
   readonly settings: TransactionSettings;
   /** For the oracle. */
@@ -129,11 +133,11 @@ export class Transaction {
   readonly #onRollback: ((reason: RollbackReason) => void)[];
   #state: 'open' | 'committing' | TransactionEnd;
   #commitSeq: number;
-  /** Settles as the commit does; undefined before. */
+  /** The promise of the commit. Undefined until `commit` is called. */
   #outcome: Promise<void> | undefined;
   /** What the commit rejected with. */
   #failure: unknown;
-  /** Somebody awaits `conclude`, whatever becomes of the promises of `commit`. */
+  /** True if the retry loop will await `conclude`, so a failed commit must not cause an unhandled rejection. */
   #isRun: boolean;
 
   /** Made by `Db.begin()`. Owns the snapshot. */
@@ -166,17 +170,17 @@ export class Transaction {
     return this.#state === 'open';
   }
 
-  /** Highest sequence number of its writes; 0 before the commit, and when it wrote nothing. */
+  /** The highest sequence number of the transaction's writes. It is 0 before the commit, and if nothing was written. */
   get commitSeq(): number {
     return this.#commitSeq;
   }
 
-  /** Open scans and iterators. */
+  /** The number of open scans and iterators. */
   get openScans(): number {
     return this.#holds.size;
   }
 
-  /** As `Db.get`: own writes first, else the snapshot. @throws TransactionDoneError */
+  /** Like `Db.get`, but reads the transaction's own writes first and then its snapshot. @throws TransactionDoneError */
   get(key: Key, options?: TxnReadOptions): Uint8Array | undefined {
     const buffer = this.#encode('get', key, options);
     const own = this.#own(buffer);
@@ -194,7 +198,7 @@ export class Transaction {
     return checkKeys(keys).map((key) => this.get(key, options));
   }
 
-  /** Is there a value? Reads no value-log file. */
+  /** Returns true if the key exists. Does not read the value log. */
   has(key: Key, options?: TxnReadOptions): boolean {
     const buffer = this.#encode('has', key, options);
     const own = this.#own(buffer);
@@ -214,8 +218,9 @@ export class Transaction {
   }
 
   /**
-   * Sets a key at the commit; copies key and value.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError: nothing was changed
+   * Buffers a write of a key until the commit. The key and value are copied.
+   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError. The transaction is unchanged
+   * then.
    */
   put(key: Key, value: Value, options: TxnPutOptions = {}): void {
     this.#mustWrite('put');
@@ -227,7 +232,7 @@ export class Transaction {
     this.writes.put(buffer, valueBytes(value), expiresAt, version);
   }
 
-  /** Deletes a key at the commit; fine when it is not there. @throws as put */
+  /** Buffers a delete of a key until the commit. The key need not exist. @throws the errors of `put` */
   del(key: Key, options: TxnDeleteOptions = {}): void {
     this.#mustWrite('del');
     checkNames(options, NAMES.laterDelete);
@@ -236,7 +241,10 @@ export class Transaction {
     this.writes.del(buffer, this.#checkVersion(options.version));
   }
 
-  /** Deletes every key in [start, end) at the commit: a write of every key of the range, there or not. @throws as put */
+  /**
+   * Buffers a delete of [start, end) until the commit. It counts as a write of every key in the range, existing or not.
+   * @throws the errors of `put`
+   */
   deleteRange(start: Key, end: Key, options: TxnDeleteOptions = {}): void {
     this.#mustWrite('deleteRange');
     checkNames(options, NAMES.laterDelete);
@@ -244,7 +252,10 @@ export class Transaction {
     this.writes.deleteRange(lower, upper, this.#checkVersion(options.version));
   }
 
-  /** Deletes every key of a range at the commit, as `deleteRange`; without a range, of the column family. @throws as put */
+  /**
+   * Like `deleteRange`, but takes the bounds of a scan. Without bounds, deletes the whole column family. @throws the errors of
+   * `put`
+   */
   clear(range: RangeOptions = {}, options: Pick<TxnDeleteOptions, 'version'> = {}): void {
     this.#mustWrite('clear');
     checkNames(options, CLEAR_NAMES);
@@ -252,7 +263,7 @@ export class Transaction {
     this.writes.deleteRange(lower, upper, this.#checkVersion(options.version));
   }
 
-  /** As `Db.scan`, with the own writes that there are now. Ends with the transaction. */
+  /** Like `Db.scan`, but includes the transaction's writes so far. The scan ends with the transaction. */
   scan(options: TxnScanOptions = {}): Scan {
     this.#mustBeOpen('scan');
     checkNames(options, SCAN_NAMES);
@@ -262,7 +273,7 @@ export class Transaction {
     return new Scan(cursor, plan, valueLog, memory, env.clock, hold);
   }
 
-  /** As `Db.iterator`, with the own writes that there are now. Ends with the transaction. */
+  /** Like `Db.iterator`, but includes the transaction's writes so far. The iterator ends with the transaction. */
   iterator(options: Omit<TxnScanOptions, 'limit' | 'reverse' | 'keysOnly'> = {}): DbIterator {
     this.#mustBeOpen('iterator');
     checkNames(options, ITERATOR_NAMES);
@@ -276,15 +287,16 @@ export class Transaction {
     );
   }
 
-  /** Remembers the writes so far. @throws TransactionDoneError, TransactionTooLargeError */
+  /** Creates a savepoint that `rollbackTo` can return to. @throws TransactionDoneError, TransactionTooLargeError */
   savepoint(): Savepoint {
     this.#mustBeOpen('savepoint');
     return this.writes.savepoint();
   }
 
   /**
-   * Takes back every write since; the savepoint stays, later ones are gone. What was read stays read.
-   * @throws NokvError NOKV_INVALID when it is no savepoint of this transaction (any more)
+   * Undoes all writes since a savepoint. That savepoint stays valid, and later ones do not. Reads since then still count for
+   * conflict detection.
+   * @throws NokvError NOKV_INVALID if the savepoint is not valid in this transaction
    */
   rollbackTo(savepoint: Savepoint): void {
     this.#mustBeOpen('rollbackTo');
@@ -292,23 +304,24 @@ export class Transaction {
     throw new NokvError('NOKV_INVALID', 'Cannot roll back: there is no such savepoint');
   }
 
-  /** Called once when it is committed and visible, with the highest sequence number of its writes. */
+  /** Registers a callback that runs once the commit is visible. It receives the highest sequence number of the writes. */
   onCommit(callback: (seq: number) => void): void {
     this.#mustBeOpen('onCommit');
     this.#onCommit.push(callback);
   }
 
-  /** Called once when it ends in any other way. */
+  /** Registers a callback that runs if the transaction ends without committing. */
   onRollback(callback: (reason: RollbackReason) => void): void {
     this.#mustBeOpen('onRollback');
     this.#onRollback.push(callback);
   }
 
   /**
-   * Writes everything or nothing. Resolves when it is visible and as durable as asked. The transaction is over
-   * either way, but for a wrong argument. Without writes it does nothing, unless it is asked for durability `disk`: then, as an
-   * empty batch, it makes durable what was acknowledged before.
-   * @throws ConflictError (rejects): nothing was written, run it again; BusyError, IoError, ReadOnlyError as a batch
+   * Commits all writes atomically. Resolves once they are visible and have the requested durability. The transaction ends whether
+   * or not the commit succeeds, unless an argument is invalid. A commit without writes does nothing, except that with
+   * `durability: 'disk'` it syncs all earlier writes, like an empty batch.
+   * @throws (rejects) ConflictError, in which case nothing was written and the transaction can be run again; BusyError, IoError,
+   * ReadOnlyError
    */
   commit(options: CommitOptions = {}): Promise<void> {
     try {
@@ -339,7 +352,7 @@ export class Transaction {
     this.#finish('committed', undefined);
   }
 
-  /** Drops the writes. Does nothing when it is over. @throws TransactionDoneError while it is being committed */
+  /** Discards the writes. Does nothing if the transaction has ended. @throws TransactionDoneError during a commit */
   rollback(): void {
     if (this.#state === 'committing') this.#mustBeOpen('rollback');
     this.end('rolled back');
@@ -349,19 +362,22 @@ export class Transaction {
     this.end('rolled back');
   }
 
-  /** For the database: ends it when it is open. */
+  /** Ends the transaction if it is open. The database calls this on a timeout or when it closes. */
   end(end: 'rolled back' | 'expired' | 'closed'): void {
     if (this.#state !== 'open') return;
     this.#closeCursors(end);
     this.#finish(end, undefined);
   }
 
-  /** For run.ts, before its function is called: it will `conclude`, so that nobody has to await a commit of the function's. */
+  /** Called by the retry loop (attempts.ts) before the user's function, which then need not await a commit of its own. */
   run(): void {
     this.#isRun = true;
   }
 
-  /** For run.ts: commits if it is open. Resolves when it is committed, or was rolled back by a call; else rejects as its commit. */
+  /**
+   * For the retry loop: commits if open. Resolves if the transaction committed or was rolled back explicitly, else rejects like
+   * `commit`.
+   */
   async conclude(options: CommitOptions): Promise<void> {
     if (this.#state === 'open') return this.commit(options);
     if (this.#state === 'rolled back') return;
@@ -369,12 +385,12 @@ export class Transaction {
     await this.#outcome;
   }
 
-  /** For run.ts: is this what its commit failed with? */
+  /** For the retry loop: true if `error` is the error with which this transaction's commit failed. */
   hasFailedWith(error: unknown): boolean {
     return this.#state === 'failed' && this.#failure === error;
   }
 
-  /** For the oracle: the batch has its place, up to this sequence number. */
+  /** Called by the oracle when the batch has its sequence numbers, of which `seq` is the last. */
   placed(seq: number): void {
     this.#commitSeq = seq;
   }
@@ -391,7 +407,7 @@ export class Transaction {
     else for (const call of this.#onRollback) this.#try(() => call({ end, error }));
   }
 
-  /** A callback that fails is logged: what it was told is true all the same. */
+  /** Runs a callback and logs its failure, which does not change the outcome of the transaction. */
   #try(callback: () => void): void {
     try {
       callback();

@@ -1,15 +1,15 @@
 /**
- * What a transaction sees of a range: its own writes, as they were when the cursor was opened, over the rows of its
- * snapshot. An own write stands for the row of the same key; a range deleted here hides rows, not own writes.
+ * The cursor of a transaction. It merges the transaction's own writes, as of the time the cursor was opened, with the rows of its
+ * snapshot. An own write replaces the row with the same key. A range that the transaction deleted hides rows, but not own writes.
  *
- * Forward, both sides stand at or behind the shown key, and the lesser one is shown; in reverse both stand at or
- * before it. Turning round seeks the rows and searches the own writes anew.
+ * Moving forward, both inputs are at or after the current key, and the smaller one is returned. In reverse, both are at or before
+ * it. A change of direction seeks both inputs again.
  *
- * With a read set the cursor notes what it has looked at (read-set.ts): one span for each seek, widened by the
- * moves that follow. It is worked out when the cursor turns, seeks again, ends or is closed: until then the shown
- * key is its edge, and a pass over a range allocates nothing for it.
+ * If there is a read set (read-set.ts), the cursor records what it visits: one span per seek, widened by the moves that follow.
+ * The span is updated only when the cursor changes direction, seeks, ends or is closed. Until then the current key is its
+ * implicit edge, so a pass over a range does not allocate for it.
  *
- * Ownership: owns the cursor over the rows and closes it. Buffers are borrowed until the next move.
+ * The cursor owns the row cursor and closes it. Its buffers are valid until the next move.
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes.js';
@@ -23,14 +23,14 @@ import { type KeySpan, spanOf } from './key-spans.js';
 import type { ReadSet, ReadSpan } from './read-set.js';
 import { keyText, lowerBound, type PendingWrite } from './write-set.js';
 
-/** What becomes of the rows in a move. */
+/** How a move affects the row cursor. */
 const STAY = 0;
 const STEP = 1;
 const SEEK = 2;
 const SEEK_BEFORE = 3;
 
 export interface TxnCursorOptions {
-  /** Encoded keys, half-open: those of the cursor over the rows. Kept, not copied. */
+  /** The half-open range of encoded keys, the same as that of the row cursor. The bounds are not copied. */
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
   /** All own writes, in key order. */
@@ -39,7 +39,7 @@ export interface TxnCursorOptions {
   readonly deleted: readonly KeySpan[];
   /** Wall milliseconds at which expiry is judged. */
   readonly nowMs: number;
-  /** undefined: reads are not noted. */
+  /** The read set, or undefined if reads are not recorded. */
   readonly reads: ReadSet | undefined;
 }
 
@@ -65,7 +65,7 @@ export class TxnCursor implements EntryCursor {
   /** The own write that is next in the direction of the last move. */
   #at: number;
   #isForward: boolean;
-  /** An own write is shown; #isOver: the rows stand at the same key. */
+  /** #isOwn: the current entry is an own write. #isOver: the row cursor is at the same key, so the write shadows its row. */
   #isOwn: boolean;
   #isOver: boolean;
   #span: ReadSpan | undefined;
@@ -162,7 +162,7 @@ export class TxnCursor implements EntryCursor {
     this.next();
   }
 
-  /** Adds nothing: what is read ahead would be noted as read. */
+  /** Does not read ahead into the batch, because rows that the caller never sees would enter the read set. */
   nextKeyInto(_batch: RowBatch): void {
     this.next();
   }
@@ -174,7 +174,7 @@ export class TxnCursor implements EntryCursor {
     this.#rows.close();
   }
 
-  /** Moves the rows and shows what is there. On a failure the rest of the range counts as read. */
+  /** Moves the row cursor and finds the new current entry. If that fails, the rest of the range counts as read. */
   #move(how: number, target: Uint8Array): void {
     this.valid = false;
     try {
@@ -231,7 +231,7 @@ export class TxnCursor implements EntryCursor {
     }
   }
 
-  /** The deleted range that hides the row the rows stand at. */
+  /** Returns the deleted range that hides the row cursor's current row, if any. */
   #hiddenBy(): KeySpan | undefined {
     const { deleted } = this.#options;
     const rows = this.#rows;
@@ -239,7 +239,7 @@ export class TxnCursor implements EntryCursor {
     return spanOf(deleted, rows.keyBytes, rows.keyStart, rows.keyLength);
   }
 
-  /** Order of an own write against the row; an own write alone is before. */
+  /** Compares the key of an own write with that of the current row. Returns -1 if either is missing. */
   #compare(own: PendingWrite | undefined): number {
     const rows = this.#rows;
     if (own === undefined || !rows.valid) return -1;
@@ -268,7 +268,7 @@ export class TxnCursor implements EntryCursor {
     this.valueLength = own.value.length;
   }
 
-  /** Shows the row, or the end. */
+  /** Makes the row cursor's position the current entry. If the rows have ended, this cursor becomes invalid. */
   #showRow(): void {
     const rows = this.#rows;
     this.valid = rows.valid;
@@ -286,12 +286,12 @@ export class TxnCursor implements EntryCursor {
     this.valueLength = rows.valueLength;
   }
 
-  /** The shown key, copied. */
+  /** Returns a copy of the current key. */
   #key(): Uint8Array {
     return this.keyBytes.slice(this.keyStart, this.keyStart + this.keyLength);
   }
 
-  /** A seek: what was looked at before is one span, what comes is another. `target` is borrowed. */
+  /** Ends the current read span and starts a new one at the target of a seek. `target` is copied. */
   #begin(target: Uint8Array): void {
     this.#widen();
     this.#endSpan();
@@ -303,7 +303,7 @@ export class TxnCursor implements EntryCursor {
     this.#span = span;
   }
 
-  /** The span reaches to the shown key, or to the bound that was met. */
+  /** Extends the read span to the current key, or to the range's bound if the cursor has reached it. */
   #widen(): void {
     const span = this.#span;
     if (span === undefined) return;

@@ -1,6 +1,6 @@
 /**
- * The history of one key: all its stored versions, newest first, deletes included. Managed versions are kept;
- * of ordinary writes only what a reader may still need is there, until a compaction comes by.
+ * Lists the stored versions of one key, newest first, including deletes. Managed versions are always kept. An overwritten
+ * ordinary version is kept only while a reader may need it, or until a compaction drops it.
  */
 import { encodeKey, keySuccessor } from '../key.js';
 import { KIND_DELETE, KIND_VALUE_POINTER } from '../entry.js';
@@ -17,7 +17,7 @@ import type { ValueLogReader } from '../vlog/reader.js';
 export interface VersionsOptions {
   /** Only versions above this one. */
   readonly since?: number;
-  /** Versions at most. */
+  /** The maximum number of versions. */
   readonly limit?: number;
   readonly columnFamily?: FamilyName;
   /** As of this snapshot; default: now. */
@@ -28,11 +28,11 @@ export interface VersionsOptions {
 export interface KeyVersion {
   readonly version: number;
   readonly seq: number;
-  /** delRange: a range delete that holds the key. */
+  /** `delRange` is a range delete that covers the key. */
   readonly kind: 'put' | 'del' | 'delRange';
   /** undefined for a delete. */
   readonly value: Uint8Array | undefined;
-  /** Wall milliseconds, 0 when it does not expire. It is listed also when that has passed. */
+  /** The expiry time in wall-clock milliseconds, or 0 for none. Expired versions are listed too. */
   readonly expiresAt: number;
 }
 
@@ -45,7 +45,7 @@ interface VersionsSource {
   readonly snapshots: SnapshotRegistry;
 }
 
-/** What to list: the versions of an encoded key in (since, ...], up to a sequence number. */
+/** Selects the versions of an encoded key that are above `since` and have a sequence number up to `seqMax`. */
 interface VersionsPlan {
   readonly key: Uint8Array;
   readonly seqMax: number;
@@ -59,8 +59,8 @@ interface Stamp {
 }
 
 /**
- * The versions that a read at `visibleSeq`, or at the snapshot of the options, can see. They are held from now on, until it
- * is read to its end or returned from.
+ * Yields the versions that a read at `visibleSeq`, or at `options.snapshot`, can see. The generator pins its sources from this
+ * call until it finishes or is returned from.
  * @throws TypeError, RangeError, ClosedError
  */
 export function openVersions(
@@ -93,7 +93,7 @@ export function openVersions(
   return begun(keyVersions(source, cursor, hold, valueLog, plan));
 }
 
-/** Keeps the state alive until it is read to its end or returned from; ends early when the database closes. To be `begun`. */
+/** Releases `hold` when it finishes or is returned from, and stops early if the database closes. It must be started with `begun`. */
 function* keyVersions(
   state: ReadState,
   cursor: MergingCursor,

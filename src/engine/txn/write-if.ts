@@ -1,6 +1,6 @@
 /**
- * Writes with conditions: a transaction that reads the keys of the conditions, and writes if they have what is asked for.
- * One that lost to another write begins anew, so that an answer is always that of the conditions.
+ * Conditional writes. Each runs as a transaction that reads the keys of the conditions and writes if they all hold. After a write
+ * conflict the transaction is retried, so the result always reflects the conditions and not a race.
  */
 import { compareArrays, detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -11,10 +11,10 @@ import type { Oracle } from './oracle.js';
 import { runTransaction } from './run.js';
 import type { Transaction, TxnPutOptions } from './transaction.js';
 
-/** Each loss means that somebody else has written. */
+/** The limit can be high because every conflict means that another writer made progress. */
 const RETRIES = 1000;
 
-/** Writes checked operations, or none of them. @throws ConflictError with reason `condition` (rejects) when one does not hold */
+/** Applies validated operations atomically. @throws (rejects) ConflictError with reason `condition` if a condition fails */
 export async function writeIf(
   oracle: Oracle,
   env: Pick<Env, 'clock' | 'random'>,
@@ -22,7 +22,7 @@ export async function writeIf(
   durability: Durability,
 ): Promise<void> {
   const operations = given.map(detached);
-  // What was asked for before this write comes before it.
+  // Wait for earlier writes, so that the conditions see them.
   await oracle.untilVisible();
   const run = (transaction: Transaction): void => {
     for (const operation of operations) check(transaction, operation);
@@ -31,7 +31,7 @@ export async function writeIf(
   await runTransaction(oracle, env, run, { durability, retries: RETRIES, timeoutMs: 0 });
 }
 
-/** Keys and values may be the caller's, who goes on using them. */
+/** Copies the key and values of an operation, because the caller may reuse its buffers. */
 function detached(operation: BatchInput): BatchInput {
   if (operation.type === 'deleteRange') return operation;
   const copy = <T extends Value>(bytes: T): T =>

@@ -1,17 +1,17 @@
 /**
- * What a transaction has written and not committed: the last write of each key, and the ranges it has deleted.
- * Kept so that it can be read at once (points by map, ranges in key order) and taken back to a savepoint.
+ * The uncommitted writes of a transaction: the last write of each key, and the deleted ranges. The set supports key lookups,
+ * ordered scans and rolling back to a savepoint.
  *
- * A range delete first drops the writes of its keys; later writes of such a key stand above it. So the batch of a
- * commit is: range deletes, then one operation per key.
+ * A range delete drops the earlier writes in its range, and later writes take precedence over it. So the batch of a commit
+ * consists of the range deletes, followed by one operation per key.
  *
- * Ownership: keys and values are copies. `sorted()` and `deleted` hand out arrays that are not changed afterwards: a scan
- * keeps what was there when it was opened, and the next change makes a copy.
+ * Keys and values are copied. The arrays that `sorted()` and `deleted` return are copy-on-write, so a scan keeps seeing the state
+ * from when it was opened.
  *
- * Memory: the limit of bytes counts what the writes take here, not in the batch: keys and values, the objects around them, and
- * what is kept to go back to a savepoint. A key that is written again since the last savepoint leaves nothing behind.
+ * The byte limit applies to the memory used here, not to the size of the batch. It counts keys, values, object overhead and the
+ * undo log of the savepoints. Rewriting a key uses no extra memory unless there is a savepoint between the two writes.
  *
- * Invariant: #sorted, when it is there, has exactly the writes of #points in key order.
+ * Invariant: if #sorted is defined, it holds exactly the writes of #points, in key order.
  */
 import { detach } from '../../base/bytes.js';
 import { TransactionTooLargeError } from '../../base/errors.js';
@@ -24,7 +24,7 @@ import { addSpan, type KeySpan, type SpanChange, spanOf, withoutChange } from '.
 
 /** One write of a key. */
 export interface PendingWrite {
-  /** Encoded key, and the same bytes as a string of latin-1: its order is the order of the bytes. */
+  /** The encoded key. `text` is the same bytes as a latin-1 string, which sorts in the same order. */
   readonly key: Uint8Array;
   readonly text: string;
   readonly hash: number;
@@ -34,7 +34,7 @@ export interface PendingWrite {
   readonly expiresAt: number;
   /** Managed version, or 0 for that of the commit. */
   readonly version: number;
-  /** The last savepoint when it was written, or 0. */
+  /** The id of the latest savepoint at the time of the write, or 0. */
   readonly savepoint: number;
 }
 
@@ -42,22 +42,22 @@ interface RangeDelete extends KeySpan {
   readonly version: number;
 }
 
-/** What takes a change back: of a key, or the last range delete. */
+/** An entry of the undo log. It restores either the previous write of a key, or the deleted ranges before the last range delete. */
 type Undo = { readonly text: string; readonly before: PendingWrite | undefined } | SpanChange;
 
 /**
- * Heap of an operation beside its bytes: the arrays and the string of the key and the value, their object, and a place in the map
- * and in the sorted list. Measured with Node 20: 560 to 610 for a put, 490 for a range delete, 350 for a delete.
+ * Heap overhead of an operation: the arrays and string of its key and value, its object, and its entries in the map and the
+ * sorted list. Measured with Node 20: 560 to 610 bytes for a put, 490 for a range delete, 350 for a delete.
  */
 const OPERATION_BYTES = 600;
-/** Heap of an entry of the undo log beside what was there before, and of a savepoint; measured 50 and 90. */
+/** Heap overhead of an undo entry and of a savepoint. Measured: 50 and 90 bytes. */
 const UNDO_BYTES = 64;
 const SAVEPOINT_BYTES = 96;
 
-/** When more changes than these are taken back, the sorted list is made anew. */
+/** If a rollback undoes more changes than this, the sorted list is rebuilt instead of updated. */
 const PLACED_MAX = 64;
 
-/** Where to go back to; of one transaction. */
+/** A point in a transaction that `rollbackTo` can return to. It is valid only in that transaction. */
 export interface Savepoint {
   /** Counts the savepoints of the transaction, from 1. */
   readonly id: number;
@@ -77,24 +77,24 @@ export class WriteSet {
   readonly #entriesMax: number;
   readonly #bytesMax: number;
   readonly #points: Map<string, PendingWrite>;
-  /** Merged, for reads. */
+  /** The deleted ranges as a merged set, for reads. */
   #deleted: KeySpan[];
-  /** Somebody else reads #deleted: the next change copies it. */
+  /** True if #deleted has been handed out, so the next change must copy it. */
   #isDeletedShared: boolean;
-  /** As they were asked for, in their order. */
+  /** The range deletes as they were requested, in order. */
   readonly #ranges: RangeDelete[];
   #sorted: PendingWrite[] | undefined;
-  /** Somebody else reads #sorted: the next change copies it. */
+  /** True if #sorted has been handed out, so the next change must copy it. */
   #isSortedShared: boolean;
-  /** Of the writes. */
+  /** The memory of the writes, without the undo log. */
   #bytes: number;
-  /** Changes since the first savepoint; empty while there is none. Of a key only the first one since each savepoint. */
+  /** The undo log since the first savepoint, empty if there is none. It has only the first change of a key after each savepoint. */
   readonly #undo: Undo[];
   #undoBytes: number;
   readonly #marks: Mark[];
   #savepoints: number;
 
-  /** The limits are those of a batch, of which these bytes are more than enough, but for tests. */
+  /** The default limits are those of a batch; this set counts more bytes than the batch will need. Only tests override them. */
   constructor(entriesMax = BATCH_ENTRIES_MAX, bytesMax = BATCH_BYTES_MAX) {
     this.#entriesMax = entriesMax;
     this.#bytesMax = bytesMax;
@@ -111,12 +111,12 @@ export class WriteSet {
     this.#savepoints = 0;
   }
 
-  /** Operations of the batch. */
+  /** The number of operations that the commit's batch will have. */
   get count(): number {
     return this.#points.size + this.#ranges.length;
   }
 
-  /** Memory, as the limit counts it. */
+  /** The estimated memory use, which is checked against the limit. */
   get bytes(): number {
     return this.#bytes + this.#undoBytes + this.#marks.length * SAVEPOINT_BYTES;
   }
@@ -135,7 +135,7 @@ export class WriteSet {
     return this.#points.values();
   }
 
-  /** Is the key in a range that was deleted here? A write of the key itself stands above that. */
+  /** True if the key is in a range that this transaction deleted. An own write of the key takes precedence over that. */
   isDeleted(bytes: Uint8Array, start: number, length: number): boolean {
     return this.#deleted.length > 0 && spanOf(this.#deleted, bytes, start, length) !== undefined;
   }
@@ -181,7 +181,7 @@ export class WriteSet {
     return savepoint;
   }
 
-  /** Takes back every change since; false when it is not one of here, or one that was gone back behind. */
+  /** Undoes all changes since a savepoint. Returns false if it is foreign, or was invalidated by a rollback to an earlier one. */
   rollbackTo(savepoint: Savepoint): boolean {
     const at = this.#marks.findIndex((mark) => mark.savepoint === savepoint);
     const mark = this.#marks[at];
@@ -220,7 +220,7 @@ export class WriteSet {
     return operations;
   }
 
-  /** Lets go of everything. */
+  /** Discards all writes and savepoints. */
   clear(): void {
     this.#points.clear();
     this.#deleted = [];
@@ -247,7 +247,10 @@ export class WriteSet {
     return this.#marks.at(-1)?.savepoint.id ?? 0;
   }
 
-  /** Is this, which a key has, needed to go back? Not what was written since the last savepoint: the log has what was there then. */
+  /**
+   * True if a key's previous write must go into the undo log. One made since the last savepoint need not: the log has its
+   * predecessor.
+   */
   #isToNote(before: PendingWrite | undefined): boolean {
     return this.#marks.length > 0 && before?.savepoint !== this.#savepoint;
   }
@@ -268,7 +271,7 @@ export class WriteSet {
     }
   }
 
-  /** The one place where a write of a key comes, changes or goes, but for those that a range delete drops. */
+  /** Adds, replaces or removes the write of a key. All changes go through here, except the drops of a range delete. */
   #replace(text: string, before: PendingWrite | undefined, write: PendingWrite | undefined): void {
     if (before !== undefined) this.#bytes -= sizeOf(before);
     if (write === undefined) this.#points.delete(text);
@@ -285,7 +288,7 @@ export class WriteSet {
     else sorted.splice(at, removed, write);
   }
 
-  /** Drops writes, by their places in key order. */
+  /** Drops the writes at the indexes [from, to) of the sorted list. */
   #drop(from: number, to: number): void {
     for (const write of this.#ownSorted().splice(from, to - from)) {
       if (this.#isToNote(write)) this.#note({ text: write.text, before: write });
@@ -307,7 +310,7 @@ export class WriteSet {
     return this.#sorted;
   }
 
-  /** #sorted, to be changed. */
+  /** Returns #sorted for modification, copying it first if it is shared. */
   #ownSorted(): PendingWrite[] {
     const sorted = this.#inOrder();
     if (this.#isSortedShared) this.#sorted = sorted.slice();
@@ -315,7 +318,7 @@ export class WriteSet {
     return this.#sorted as PendingWrite[];
   }
 
-  /** #deleted, to be changed. */
+  /** Returns #deleted for modification, copying it first if it is shared. */
   #ownDeleted(): KeySpan[] {
     if (this.#isDeletedShared) this.#deleted = this.#deleted.slice();
     this.#isDeletedShared = false;
@@ -355,7 +358,7 @@ function pendingOf(
   };
 }
 
-/** Memory; more than it takes of the batch. */
+/** Returns the memory of a write, which exceeds its size in the batch. */
 function sizeOf({ key, value, expiresAt }: PendingWrite): number {
   return OPERATION_BYTES + entrySize(key.length, value.length, true, expiresAt !== NO_EXPIRY);
 }
@@ -364,7 +367,7 @@ function sizeOfRange({ lower, upper }: RangeDelete): number {
   return OPERATION_BYTES + entrySize(lower.length, upper.length, true, false);
 }
 
-/** What it keeps alive; the bounds of ranges count for the range deletes. */
+/** Returns the memory that an undo entry retains. The bounds of ranges are already counted with the range deletes. */
 function sizeOfUndo(undo: Undo): number {
   if ('removed' in undo) return UNDO_BYTES;
   return UNDO_BYTES + (undo.before === undefined ? undo.text.length : sizeOf(undo.before));
