@@ -4,6 +4,7 @@ import { hasCode, type NokvError } from '../../src/base/errors.js';
 import type { ClusterClient, ClusterTransaction } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
+import type { Peer } from '../../src/raftstore/peer.js';
 import { inDoubt, intercept, isCommitOf, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
@@ -204,4 +205,76 @@ it('commits although every timestamp takes longer than the first attempt waits',
   });
   await world.settled(db.batch(['a', 'z'].map((key) => ({ type: 'put', key, value: 'v' }))));
   expect(await read(world, db, ['a', 'z'])).toEqual(['v', 'v']);
+});
+
+describe('a write that clears several regions', () => {
+  const clears = [{ family: FAMILY_DEFAULT, start: Buffer.from('a'), end: Buffer.from('k') }];
+  const clear = { kind: 'write', conditions: [], operations: [], clears } as const;
+  const pair = (i: number) =>
+    [`b${i}`, `h${i}`].map((key) => ({ type: 'put', key, value: 'x' }) as const);
+
+  async function start(seed: number, timeoutMs = 10_000) {
+    const world = await new SplitWorld(seed).start();
+    const db = await world.connect();
+    await world.settled(db.batch(pair(0)));
+    const reaching = reachCluster(world.clientEnv(), world.addresses, { timeoutMs });
+    const { calls } = await world.settled(reaching);
+    return { world, db, calls };
+  }
+
+  /** Runs `between` once, after the first region has prewritten the clear and before the second does. */
+  function betweenPrewrites(between: () => Promise<unknown>): void {
+    let prewritten = (): void => undefined;
+    const first = new Promise<void>((resolve) => (prewritten = resolve));
+    let done: Promise<unknown> | undefined;
+    intercept(async (call, handle) => {
+      const from = call.kind === 'lock' ? text(call.clears?.[0]?.start) : undefined;
+      if (from === 'a') await (done ??= first.then(between));
+      const answer = await handle();
+      if (from === 'g' && answer.outcome === 'done') prewritten();
+      return answer;
+    });
+  }
+
+  it.each([false, true])('tears no concurrent batch; leader restarts: %s', async (restarts) => {
+    const { world, db, calls } = await start(11);
+    let batch = Promise.resolve();
+    betweenPrewrites(async () => {
+      if (restarts) {
+        const leads = (peer: Peer) => peer.regionId === 2 && peer.isLeader;
+        const [id] = [...world.nodes].find(([, { store }]) => [...store.peers].some(leads))!;
+        world.kill(id);
+        await world.startStore(id);
+      }
+      batch = db.batch(pair(1));
+      await Promise.race([batch, world.nap(1_500)]);
+    });
+    await world.settled(calls.run('clear', clear, 0));
+    await world.settled(batch);
+    const [b0, h0, b1, h1] = await read(world, db, ['b0', 'h0', 'b1', 'h1']);
+    expect([b0, h0, b1]).toEqual([undefined, undefined, h1]);
+  });
+
+  it('is not starved by a stream of inserts', async () => {
+    const { world, db, calls } = await start(12, 200);
+    let isOver = false;
+    const inserting = [0, 1, 2, 3].map(async (writer) => {
+      for (let i = 0; !isOver; i++)
+        await db.put(`${writer % 2 === 0 ? 'c' : 'j'}${writer}-${i}`, 'x');
+    });
+    let rollbacks = 0;
+    intercept((call, handle) => {
+      if (call.kind === 'settle' && call.step === 'roll-back') rollbacks++;
+      return handle();
+    });
+    await world.world.run(20);
+    await world.settled(calls.run('clear', clear, 0));
+    isOver = true;
+    await world.settled(Promise.all(inserting));
+    expect([rollbacks, ...(await read(world, db, ['b0', 'h0']))]).toEqual([
+      0,
+      undefined,
+      undefined,
+    ]);
+  });
 });

@@ -22,6 +22,7 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => Promise<void>): Tw
     env: { clock: two.group.clock },
     locks: new LockResolver(settle),
     settle,
+    hasRangeLocks: () => true,
     commitPrimary: (transaction, version, endMs) =>
       settle(
         transaction.primary.key,

@@ -19,6 +19,7 @@ import type {
   WriteCall,
 } from '../../rpc/messages/calls.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type { CallQueue } from './call-queue.js';
 import { LockResolver, type MetLock } from '../txn/lock-resolver.js';
 import type { Nodes } from './nodes.js';
@@ -66,6 +67,7 @@ export class ClusterCalls {
       env,
       locks: this.#locks,
       settle,
+      hasRangeLocks: () => nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4,
       commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
       timestamp: (above, endMs) => this.timestamps.next(above, endMs),
       lock: async (transaction, part, start, endMs) => {

@@ -18,6 +18,8 @@ export interface TwoPhaseHost {
   readonly env: RetryEnv;
   readonly locks: LockResolver;
   readonly settle: Settle;
+  /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
+  hasRangeLocks(): boolean;
   /** Commits the primary key. @throws (rejects) with outcome `unknown` if any attempt may have reached the region */
   commitPrimary(transaction: TransactionId, commitTs: number, endMs: number): Promise<Decision>;
   timestamp(above: number, endMs: number): Promise<number>;
@@ -144,13 +146,14 @@ class Commit {
     const { locking } = this.#plan;
     // A rollback must not overtake a prewrite, so all of them end first.
     const ends = await Promise.allSettled(locking.map((part) => this.#prewrite(part)));
-    let highest = 0;
+    const versions: number[] = [];
     for (const [i, end] of ends.entries()) {
       if (end.status === 'rejected') throw end.reason;
       const { unmet, version } = end.value;
       if (unmet >= 0) return { unmet: (locking[i] as WritePart).places[unmet] as number };
-      highest = Math.max(highest, version);
+      versions.push(version);
     }
+    const highest = versions.reduce((a, b) => Math.max(a, b), 0);
     const patienceMs = this.#host.env.clock.monotonicMs() + this.#plan.commitTsMs;
     let commitTs: number;
     try {
@@ -160,7 +163,26 @@ class Commit {
       throw error;
     }
     const unmet = await this.#validate(commitTs);
-    return unmet >= 0 ? { unmet } : commitTs;
+    if (unmet >= 0) return { unmet };
+    if (await this.#areClearsComplete(versions, commitTs)) return commitTs;
+    return { retryAfter: new Error('another write inserted a row into a range that is cleared') };
+  }
+
+  /** A clear has locked the rows that its range had at the version of the prewrite. No row may have been added up to commitTs. */
+  async #areClearsComplete(versions: readonly number[], commitTs: number): Promise<boolean> {
+    const { write, locking } = this.#plan;
+    if ((write.clears ?? []).length === 0 || !this.#host.hasRangeLocks()) return true;
+    const checks = locking.map(async (part, i) => {
+      const since = versions[i] as number;
+      const reads = part.clears.map(({ family, ...rows }) => ({
+        family,
+        rows,
+        since,
+        expiresAt: 0,
+      }));
+      return reads.length === 0 || (await this.#changed(part, reads, commitTs)) === undefined;
+    });
+    return (await Promise.all(checks)).every(Boolean);
   }
 
   /** Waits only for younger transactions, so that no two wait for each other. @throws NokvError NOKV_KEY_LOCKED for an older one */

@@ -8,9 +8,11 @@ import type { RowKey } from '../../rpc/messages/calls.js';
 import type { OutcomeRow } from '../region/transaction-rows.js';
 import type { Proposals } from '../write/proposals.js';
 import { type HeldLock, type RegionLocks, type TransactionChanges } from './lock-table.js';
+import { RangeLocks } from './range-locks.js';
 import { rowName } from '../row-name.js';
 
 export class LockView {
+  readonly ranges = new RangeLocks();
   readonly #applied: RegionLocks;
   readonly #proposals: Proposals;
 

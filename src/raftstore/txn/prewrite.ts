@@ -54,6 +54,8 @@ export function prewrite(context: TxnContext, call: LockCall): Result {
       expiresAt: isPut ? expiryOf(operation, draft.timeMs) : 0,
     });
   }
+  const { clears = [] } = call;
+  if (clears.length > 0) context.locks.ranges.add(transaction, clears, untilMs);
   return { kind: 'lock', unmet, version: draft.version };
 }
 

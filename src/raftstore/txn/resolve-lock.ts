@@ -108,6 +108,7 @@ export function resolveLocks(
   mayBeRepeated = true,
 ): TxnStatus {
   const { locks, draft } = context;
+  locks.ranges.release(startTs);
   for (const lock of locks.of(startTs, draft.changes)) {
     const { family, key } = lock;
     const isWritten = commitTs > 0 && !(mayBeRepeated && isLateLock(context, lock, commitTs));

@@ -196,6 +196,8 @@ export class WriteDecider {
    */
   checkLocks(call: Write, draft: EntryDraft, own: number): void {
     const { changes, timeMs } = draft;
+    const rangeLock = this.#locks.ranges.find(call.operations, own, timeMs);
+    if (rangeLock !== undefined) throw keyLocked(rangeLock, timeMs);
     if (this.#locks.isEmpty(changes)) return;
     const check = (lock: HeldLock | undefined): void => {
       if (lock !== undefined && lock.start !== own) throw keyLocked(lock, timeMs);
