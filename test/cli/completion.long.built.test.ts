@@ -73,6 +73,8 @@ describe('nokv completion', () => {
 
   it.runIf(hasProgram('fish'))('works in fish', async () => {
     const script = `nokv completion fish | source; complete -C 'nokv doc'; complete -C 'nokv doctor --workdir=my'`;
-    expect((await run(script, 'fish')).stdout).toMatch(/^doctor\tFind.*\n--workdir=my data\/\n$/);
+    expect((await run(script, 'fish')).stdout).toMatch(
+      /^doctor\tDiagnose.*\n--workdir=my data\/\n$/,
+    );
   });
 });
