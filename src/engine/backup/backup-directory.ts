@@ -1,9 +1,9 @@
 /**
- * A directory of backups: which there are, and which files they share. Whoever changes it holds its lock; whoever reads it
- * takes none, so that it may lie on a disk that is mounted read-only.
+ * A backup directory: its backups and the files that they share. Changing it requires its lock. Reading takes no lock, so the
+ * directory may be on a read-only mount.
  *
- * A backup counts from the moment its record has its name; everything it needs is durable before. A file goes when no record
- * names it, and none as long as a record cannot be read.
+ * A backup exists once its record has been renamed into place, and all its files are durable before that. A file is deleted when
+ * no record names it, but nothing is deleted while any record is unreadable.
  */
 import type { DirectoryLock, Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -30,7 +30,7 @@ import {
   UNFINISHED_NAME,
 } from './format.js';
 
-/** A backup that is listed: what it is, or why it cannot be read. */
+/** A listed backup, with either its header or the error that reading it caused. */
 export interface ListedBackup {
   readonly id: number;
   readonly head: BackupHead | undefined;
@@ -42,7 +42,7 @@ export class BackupDirectory {
   readonly files: string;
   readonly #fs: Fs;
   #lock: DirectoryLock | undefined;
-  /** Somebody was cut off while he changed the directory: there may be files that nobody needs. */
+  /** True if an earlier change of the directory was interrupted, so there may be unreferenced files. */
   wasCutOff: boolean;
 
   private constructor(fs: Fs, path: string, lock: DirectoryLock | undefined) {
@@ -53,7 +53,10 @@ export class BackupDirectory {
     this.wasCutOff = false;
   }
 
-  /** To read. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID when it holds something else; FormatError, CorruptionError */
+  /**
+   * Opens a directory for reading.
+   * @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID if it is not a backup directory; FormatError, CorruptionError
+   */
   static open(fs: Fs, path: string): BackupDirectory {
     if (fs.stat(path) === undefined) throw noBackups(path, 'it is not there');
     const marker = fs.join(path, BACKUPS_NAME);
@@ -67,8 +70,9 @@ export class BackupDirectory {
   }
 
   /**
-   * To change; made when it is not there. What a backup left that was cut off goes, but for files that are whole.
-   * @throws LockedError, and as `open`
+   * Locks a directory for changing it, and creates it if `mayCreate`. Deletes the temporary files of an interrupted backup, but
+   * keeps its complete files.
+   * @throws LockedError; the errors of `open`
    */
   static async claim(env: Env, path: string, mayCreate: boolean): Promise<BackupDirectory> {
     const { fs } = env;
@@ -114,7 +118,7 @@ export class BackupDirectory {
     }
   }
 
-  /** Ascending. */
+  /** Returns the ids of the backups in ascending order. */
   ids(): number[] {
     const ids = this.#fs.list(this.path).map(recordId);
     return ids.filter((id) => id !== undefined).sort((a, b) => a - b);
@@ -162,12 +166,12 @@ export class BackupDirectory {
     return this.#fs.join(this.path, recordName(id));
   }
 
-  /** One more than the highest there was. */
+  /** Returns one more than the highest existing id. */
   nextId(): number {
     return 1 + (this.ids().at(-1) ?? 0);
   }
 
-  /** Files that have the length that their names say. */
+  /** Returns the stored files whose length matches their name. */
   stored(): StoredFile[] {
     return this.#fs.list(this.files).flatMap((name) => {
       const stored = parseStoredName(name);
@@ -181,19 +185,22 @@ export class BackupDirectory {
     return this.#fs.join(this.files, name);
   }
 
-  /** Makes a backup count. Its files are in their places, and durable. */
+  /** Commits a backup by writing its record. Its files must already be in place and synced. */
   add(head: BackupHead, edit: VersionEdit): void {
     this.#fs.syncDirectory(this.files);
     this.#publish(recordName(head.id), encodeRecord(head, edit));
   }
 
-  /** Forgets a backup; its files go with `removeUnused`. */
+  /** Deletes the record of a backup. `removeUnused` then deletes its files. */
   forget(id: number): void {
     this.#fs.remove(this.#recordPath(id));
     this.#fs.syncDirectory(this.path);
   }
 
-  /** Removes files that no backup needs, nor `keep`; returns their bytes. None while a record cannot be read: it may need them. */
+  /**
+   * Deletes the files that no backup needs and `keep` rejects, and returns their size. Deletes nothing if any record is
+   * unreadable, because that record may need them.
+   */
   removeUnused(keep: (stored: StoredFile) => boolean = () => false): number {
     const used = new Set<string>();
     for (const { head } of this.list()) {
@@ -210,12 +217,12 @@ export class BackupDirectory {
     return bytes;
   }
 
-  /** All that was begun is done. */
+  /** Marks the change of the directory as complete. */
   finish(): void {
     this.#fs.remove(this.#fs.join(this.path, UNFINISHED_NAME));
   }
 
-  /** Lets go of the lock. Idempotent. */
+  /** Releases the lock. Idempotent. */
   close(): void {
     this.#lock?.release();
     this.#lock = undefined;
@@ -239,7 +246,7 @@ export class BackupDirectory {
   }
 }
 
-/** Something in a directory that is neither of a lock nor what is in every directory. */
+/** Returns the name of any entry other than lock files, an unfinished marker, and entries that file systems add by themselves. */
 export function othersIn(fs: Fs, path: string): string | undefined {
   return fs
     .list(path)

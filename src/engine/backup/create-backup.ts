@@ -1,13 +1,14 @@
 /**
- * One more backup of an open database.
+ * Adds a backup of an open database to a backup directory:
  *
- *   1. what is in memory goes to tables, as far as the disk lets it; then the moment is taken, and held
- *   2. what came to memory since is written to tables of the backup's own
- *   3. files of earlier backups are checked and shared; each other file is linked or copied, read back and checked
- *   4. the record appears under its name: from here on the backup is there
- *   5. files that nobody needs any more go
+ *   1. Flush the memtables, if the disk allows it, and pin the resulting state.
+ *   2. Write whatever is still in memtables to tables that belong to the backup.
+ *   3. Verify and share the files that earlier backups already have. Link or copy each other file, read it back and verify it.
+ *   4. Rename the record into place. From this point the backup exists.
+ *   5. Delete the files that no backup needs.
  *
- * Cut off before 4. it leaves whole files, which the next backup takes over, and temporary ones, which it removes.
+ * A backup that is interrupted before step 4 leaves complete files, which the next backup reuses, and temporary ones, which it
+ * deletes.
  */
 import { CHECKSUM_XXH64, checksum } from '../../base/checksum.js';
 import { CHECKSUM_CRC32 } from '../../base/crc32.js';
@@ -31,18 +32,18 @@ import { writeMemtable } from './memtable-table.js';
 import { type HeldSegment, type Moment, takeMoment } from './moment.js';
 
 export interface BackupOptions {
-  /** Ends the backup; it rejects with the reason of the signal. What was copied is taken over by the next one. */
+  /** Aborts the backup, which then rejects with the signal's reason. The next backup reuses the files that were already copied. */
   readonly signal?: AbortSignal | undefined;
-  /** After each file: bytes that are in the backup, and bytes of all that it needs. */
+  /** Called after each file with the bytes done so far and the total bytes. */
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
-  /** False: every file is a copy, also where the file system could give it a second name. Default true. */
+  /** If false, every file is copied, even where a hard link is possible. Default true. */
   readonly link?: boolean | undefined;
-  /** True: files of earlier backups are shared without reading them, so damage in them is not found. Default false. */
+  /** If true, files of earlier backups are shared without being read, so corruption in them is not detected. Default false. */
   readonly quick?: boolean | undefined;
 }
 
 export interface BackupResult extends BackupInfo {
-  /** Files that no earlier backup had: bytes that were copied, and bytes that have a second name only. */
+  /** The files that no earlier backup had: their number, the bytes that were copied, and the bytes that were hard-linked. */
   readonly newFiles: number;
   readonly copiedBytes: number;
   readonly linkedBytes: number;
@@ -52,7 +53,7 @@ export interface BackupResult extends BackupInfo {
 
 const OPTION_NAMES = new Set(['signal', 'onProgress', 'link', 'quick']);
 
-/** `refresh`: of a database that is open read-only. @throws as Db.backup */
+/** `refresh` brings a read-only database up to date. @throws the errors of `Db.backup` */
 export async function createBackup(
   parts: DbParts,
   refresh: () => void,
@@ -110,14 +111,14 @@ class BackupRun {
     try {
       return await this.#run(refresh);
     } catch (error) {
-      // Whole files serve the next backup, unless somebody needs the space.
+      // Keep the complete files for the next backup, unless the disk is full.
       if (hasCode(error, 'NOKV_NO_SPACE')) this.#taker?.undo();
       this.#options.signal?.throwIfAborted();
       throw error;
     }
   }
 
-  /** Lets go of everything. */
+  /** Releases the pinned state and the abort listener. */
   end(): void {
     this.#options.signal?.removeEventListener('abort', this.#onAbort);
     this.#moment?.release();
@@ -168,7 +169,7 @@ class BackupRun {
     }
   }
 
-  /** What is in memory only, as tables of the backup; they take the numbers of the logs, which no table has. */
+  /** Writes the memtables to tables in the backup. Each takes the number of its WAL segment, which no real table has. */
   async #takeMemtables(moment: Moment, taker: FileTaker): Promise<TableMeta[]> {
     const { fs } = this.#env;
     const { blockBytes, filterBitsPerKey } = this.#parts.options;
@@ -235,7 +236,7 @@ class BackupRun {
   }
 }
 
-/** Of equal entries it is equal: a database that rests has the same table in each of its backups. */
+/** Derives a table identity from a memtable's contents, so that the backups of an idle database share the same table. */
 function contentIdentity({ data, cursor }: LoggedMemtable, seq: number): string {
   const sums = [CHECKSUM_CRC32, CHECKSUM_XXH64].map((type) => {
     return checksum(type, data, FIRST_RECORD_AT, cursor - FIRST_RECORD_AT, seq >>> 0);
@@ -243,7 +244,7 @@ function contentIdentity({ data, cursor }: LoggedMemtable, seq: number): string 
   return sums.map((sum) => sum.toString(16).padStart(8, '0')).join('');
 }
 
-/** What the database consists of at the moment. Segments that no table points into are left out. */
+/** Returns the version that describes the backup. It omits value-log segments that no table points into. */
 function versionOf(
   { seq, levels, segments, nextFileNumber }: Moment,
   recent: readonly TableMeta[],

@@ -1,8 +1,9 @@
 /**
- * One file into a backup: linked or copied, made durable, read back, and checked for what it is. A job: it runs in a worker
- * of the database, or in the thread of a reader that holds the file open while its owner may have removed the name.
+ * The job that puts one file into a backup: it links or copies the file, syncs it, reads it back and validates its contents. It
+ * runs in a worker thread. For a read-only database it runs in the calling thread instead, which holds the file open even if the
+ * writer has deleted it.
  *
- * All or nothing: on any error the new file is removed.
+ * On any error, the job deletes the new file.
  */
 import { crc32 } from '../../base/crc32.js';
 import type { Fs, FsFile } from '../../base/env.js';
@@ -20,32 +21,32 @@ export type CopyFs = Pick<Fs, 'open' | 'link' | 'remove' | 'stat'>;
 export interface BackupFileJob {
   readonly kind: 'backup';
   readonly from: string;
-  /** Not there yet; `from` itself, which then is checked where it is; or undefined, to learn the checksum only. */
+  /** The path to create. If it equals `from`, the file is validated in place. If it is undefined, only the checksum is computed. */
   readonly to: string | undefined;
-  /** What is taken: [start, start + bytes). All of the file unless it is still written to. */
+  /** The job takes [start, start + bytes). That is the whole file, unless the file is still being written. */
   readonly start: number;
   readonly bytes: number;
-  /** Nobody writes to it any more. */
+  /** True if the file is immutable and may be hard-linked. */
   readonly mayLink: boolean;
-  /** What it has to be, when it is whole. */
+  /** The expected table or segment, against which a complete file is validated. */
   readonly table?: TableMeta | undefined;
   readonly segment?: { readonly fileNumber: number; readonly identity: string } | undefined;
-  /** One Int32; not zero asks the job to stop. It ends with ClosedError. */
+  /** One Int32. Setting it to a non-zero value makes the job stop with a ClosedError. */
   readonly cancel: SharedArrayBuffer;
 }
 
 export interface BackupFileResult {
   readonly crc32: number;
   readonly isLinked: boolean;
-  /** Of a segment: where a record does not verify, after a crash or by damage; else `bytes`. */
+  /** For a value-log segment, the offset of the first invalid record, whether torn or corrupt. Otherwise `bytes`. */
   readonly soundBytes: number;
 }
 
 const PIECE_BYTES = MIB;
-/** Values between two looks at the cancel flag. */
+/** The number of records between two checks of the cancel flag. */
 const STEP_RECORDS = 256;
 
-/** @throws CorruptionError when the source is damaged, IoError, ClosedError */
+/** @throws CorruptionError if the source is corrupt; IoError, ClosedError */
 export function* runBackupFile(
   job: BackupFileJob,
   fs: CopyFs,
@@ -86,7 +87,7 @@ export function* runBackupFile(
   }
 }
 
-/** False where it has to be copied; then that says what is wrong, if something is. */
+/** Tries to hard-link the file. On any I/O error it returns false, and the copy that follows reports a real problem. */
 function maybeLink(fs: CopyFs, from: string, to: string): boolean {
   try {
     fs.link(from, to);
@@ -106,7 +107,10 @@ export interface FileRange {
   readonly bytes: number;
 }
 
-/** Returns the CRC-32 of what was copied. It is durable, the name of a new file is not. @throws IoError, CorruptionError */
+/**
+ * Copies a range and returns its CRC-32. Syncs the data, but not the directory entry of a new file. @throws IoError,
+ * CorruptionError
+ */
 export function* copyFile(
   fs: Pick<Fs, 'open'>,
   { from, start, to, at, bytes }: FileRange,
@@ -129,7 +133,7 @@ export function* copyFile(
   }
 }
 
-/** Passes over a part of a file; returns its CRC-32. @throws CorruptionError when the file ends before */
+/** Reads a range of a file piece by piece and returns its CRC-32. @throws CorruptionError if the file is too short */
 export function* pieces(
   file: FsFile,
   start: number,
@@ -193,7 +197,7 @@ function* readBack(
         actual,
       });
     }
-    // Its owner may have it in memory only, as far as a backup can know.
+    // The database may not have synced the linked file yet.
     if (isLinked) file.syncBlocking();
     return yield* pieces(file, 0, bytes, mustGoOn);
   } finally {
@@ -201,7 +205,10 @@ function* readBack(
   }
 }
 
-/** Damage that the database has not met yet must not push out backups without it. Returns how far a segment is sound. */
+/**
+ * Validates the contents, so that corruption which the database has not noticed yet cannot displace good backups. Returns the
+ * length of a segment's valid prefix.
+ */
 function* checkContent(
   { from, bytes, table, segment }: BackupFileJob,
   fs: CopyFs,

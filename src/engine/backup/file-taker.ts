@@ -1,9 +1,10 @@
 /**
- * Puts the files of a moment into a directory of backups: those that are there already are shared, others linked or copied.
- * A file is read before it is shared. A damaged one is replaced by a rename, never in place: it may be a link to the database.
+ * Puts the files of a pinned state into a backup directory. Files that are already there are verified and shared, and the others
+ * are linked or copied. A corrupt file is replaced by a rename, never overwritten, because it may be a hard link to a file of the
+ * database.
  *
- * A segment that is still written to grows from backup to backup: the pieces that earlier ones have are compared with it,
- * and only what came since is copied. When it is sealed, it is taken as a whole.
+ * The active value-log segment grows from one backup to the next. The pieces that earlier backups have are compared with it, and
+ * only the new tail is copied. Once the segment is sealed, it is stored as a whole.
  */
 import type { Env, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { ClosedError, CorruptionError, IoError } from '../../base/errors.js';
@@ -29,11 +30,11 @@ export interface Source extends Pick<StoredFile, 'kind' | 'fileNumber' | 'identi
 }
 
 const BACKUP_LANE = 'backup';
-/** A segment in more pieces than that is copied anew. */
+/** A segment that is stored in this many pieces is copied again as one. */
 const PIECES_MAX = 64;
 
 export class FileTaker {
-  /** Of this backup. */
+  /** The files of this backup, by name. */
   readonly files: Map<string, StoredFile>;
   newFiles: number;
   replacedFiles: number;
@@ -46,13 +47,13 @@ export class FileTaker {
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
-  /** What earlier backups have, or one that was cut off. Several of one key: a replacement got another checksum. */
+  /** The files of earlier backups, including interrupted ones. A key has several if a replacement got a different checksum. */
   readonly #known: Map<string, StoredFile[]>;
   readonly #pieces: StoredFile[];
-  /** Names that nobody needed before. */
+  /** The names of the files that this backup created. */
   readonly #created: string[];
 
-  /** `cancel`: not zero ends a call with ClosedError. */
+  /** A non-zero `cancel` makes the running call throw a ClosedError. */
   constructor(
     parts: DbParts,
     backups: BackupDirectory,
@@ -81,17 +82,17 @@ export class FileTaker {
     }
   }
 
-  /** Where a file is written before it has its name. */
+  /** Returns the temporary path of a file, from which it is renamed when complete. */
   temporary({ fileNumber, identity }: Pick<Source, 'fileNumber' | 'identity'>): string {
     return this.#backups.pathOf(`${fileNumber}-${identity}.tmp`);
   }
 
-  /** A table that is there already is part of this backup, too; undefined when it is not. */
+  /** Adds a table that the directory already has to this backup. Returns undefined if there is no intact copy. */
   async shareTable(fileNumber: number, identity: string): Promise<TableMeta | undefined> {
     const table = { kind: 'sst', fileNumber, identity } as const;
     const stored = await this.#firstSound(this.#knownAs(table));
     if (stored === undefined) {
-      // `take` follows, and need not read them again.
+      // The caller will call `take` next, which need not read the corrupt copies again.
       this.#known.delete(keyOf(table));
       return undefined;
     }
@@ -102,7 +103,7 @@ export class FileTaker {
     return reader.meta;
   }
 
-  /** @throws CorruptionError when the file is damaged; IoError, ClosedError */
+  /** Adds a file to the backup. @throws CorruptionError if the file is corrupt; IoError, ClosedError */
   async take(source: Source): Promise<void> {
     if (source.kind === 'part') return this.#takePieces(source);
     const known = this.#knownAs(source).filter(({ bytes }) => bytes === source.bytes);
@@ -120,7 +121,7 @@ export class FileTaker {
     else this.#share(sound);
   }
 
-  /** Of the copies of one file. undefined: the caller takes the file from the database. */
+  /** Returns the first intact copy of a file. If there is none, the caller must take the file from the database. */
   async #firstSound(copies: readonly StoredFile[]): Promise<StoredFile | undefined> {
     const [first] = copies;
     if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
@@ -161,7 +162,7 @@ export class FileTaker {
         { ...this.#jobOf(source, end), to: undefined, bytes: next.bytes },
         source,
       );
-      // What a write that failed has left may have been written over.
+      // The piece may differ from the segment, because the bytes of a failed write can be overwritten later.
       if (crc32 !== next.crc32) break;
       shared.push(next);
       end += next.bytes;
@@ -213,7 +214,7 @@ export class FileTaker {
     };
     const name = storedName(stored);
     const path = this.#backups.pathOf(name);
-    // A damaged one of this name may be needed by others.
+    // A corrupt file with this name may belong to other backups, so `undo` must not delete its replacement.
     if (fs.stat(path) === undefined) this.#created.push(name);
     fs.rename(job.to as string, path);
     this.#share(stored);
@@ -238,7 +239,10 @@ export class FileTaker {
     };
   }
 
-  /** In a worker; of a database that is open read-only here, where its files are open. No `source`: a file of the backups. */
+  /**
+   * Runs a job in a worker or, for a read-only database, in this thread, which has the files open. Without `source`, the job
+   * reads a file of the backup directory.
+   */
   async #run(job: BackupFileJob, source?: Source): Promise<BackupFileResult> {
     this.#moment.mustBeHeld();
     try {
@@ -253,13 +257,13 @@ export class FileTaker {
           : withOpenFile(fs, job, () => this.#moment.fileOf(source.fileNumber));
       return await this.inSteps(runBackupFile(job, open));
     } catch (error) {
-      // The name may be another file's by now: what is open is the right one.
+      // The linked path may name a different file by now. Retry by copying, which reads the open file.
       if (!job.mayLink || !(error instanceof CorruptionError)) throw error;
       return this.#run({ ...job, mayLink: false }, source);
     }
   }
 
-  /** Lets others have their turn between two steps. @throws ClosedError when it is cancelled */
+  /** Runs a generator, and yields to the event loop between its steps. @throws ClosedError if the backup is cancelled */
   async inSteps<T>(steps: Generator<void, T, void>): Promise<T> {
     for (let step = steps.next(); ; step = steps.next()) {
       if (step.done === true) return step.value;
@@ -268,7 +272,7 @@ export class FileTaker {
     }
   }
 
-  /** Removes what a backup that was cut off has left, and this one has no use for. */
+  /** Deletes the files of an interrupted backup that this backup cannot reuse. */
   removeUnused(sources: readonly Source[]): void {
     const wanted = new Set(sources.map((source) => `${source.fileNumber} ${source.identity}`));
     this.#backups.removeUnused((stored) => {
@@ -278,13 +282,13 @@ export class FileTaker {
     });
   }
 
-  /** Gives back the space that this backup took. */
+  /** Deletes the files that this backup created. */
   undo(): void {
     for (const name of this.#created.splice(0)) this.#env.fs.remove(this.#backups.pathOf(name));
   }
 }
 
-/** What makes two files the same: a number is used once in a database, an identity is random. */
+/** Returns the key that identifies a file. Its number is unique within a database, and its random identity across databases. */
 function keyOf({
   kind,
   fileNumber,
@@ -297,7 +301,7 @@ function keyOf({
   return `${fileNumber}-${identity}.${kind}`;
 }
 
-/** The disk, with one file that is open already: others may have removed its name. */
+/** Wraps `fs` so that opening the job's source returns the already open file, whose path the writer may have deleted. */
 function withOpenFile(fs: Fs, { from, to }: BackupFileJob, fileOf: () => FsFile): CopyFs {
   const open = (path: string, mode: OpenMode): FsFile => {
     if (path !== from || from === to) return fs.open(path, mode);

@@ -1,13 +1,13 @@
 /**
- * The files of a backup directory, and what they say. Page: docs/internals/formats/backup.md.
+ * The file formats of a backup directory. See docs/internals/formats/backup.md.
  *
- *   NOKV-BACKUPS                               makes the directory one of backups
- *   000007.backup                              one backup: what it consists of; appears whole, after its files
- *   files/000012-<identity>-<bytes>-<crc>.sst  a table, as in the workdir; .vlog: a value-log segment
- *   files/000012-<identity>-<start>+<bytes>-<crc>.part    a piece of a segment that was still written to
- *   LOCK, UNFINISHED, *.tmp                    of a backup under way, or one that was cut off
+ *   NOKV-BACKUPS                                          marks the directory as a backup directory
+ *   000007.backup                                         the record of one backup, written atomically after its files
+ *   files/000012-<identity>-<bytes>-<crc>.sst             a table, as in the workdir; .vlog for a value-log segment
+ *   files/000012-<identity>-<start>+<bytes>-<crc>.part    a piece of a segment that was still being written
+ *   LOCK, UNFINISHED, *.tmp                               belong to a backup that is running or was interrupted
  *
- * A file says in its name what it is and has, so that one which was left by a backup that was cut off can be taken over.
+ * A file's name describes it completely, so a later backup can reuse the files of an interrupted one.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
 import { crc32Of } from '../../base/crc32.js';
@@ -23,7 +23,7 @@ import {
 
 export const BACKUP_FORMAT = 1;
 export const FILES_DIRECTORY = 'files';
-/** There while the directory is changed. */
+/** Exists while the directory is being changed. */
 export const UNFINISHED_NAME = 'UNFINISHED';
 export const TEMPORARY = /\.tmp$/;
 
@@ -33,39 +33,39 @@ const utf8 = new TextEncoder();
 /** A table, a sealed value-log segment, or a piece of one that was not sealed yet. */
 export type StoredKind = 'sst' | 'vlog' | 'part';
 
-/** A file in `files/`, by its name. */
+/** A file in `files/`, as its name describes it. */
 export interface StoredFile {
   readonly kind: StoredKind;
-  /** As in the workdir. */
+  /** The number of the file in the workdir. */
   readonly fileNumber: number;
   readonly identity: string;
-  /** Where in the file of the workdir it begins: 0 but for pieces. */
+  /** The offset in the workdir's file at which this file starts. It is 0 except for pieces. */
   readonly start: number;
   readonly bytes: number;
   /** CRC-32 of the whole file. */
   readonly crc32: number;
 }
 
-/** What a record says of a backup, first of all. */
+/** The first line of a backup record. */
 export interface BackupHead {
   readonly id: number;
-  /** Wall milliseconds of its moment. */
+  /** The wall-clock time of the backed-up state, in milliseconds. */
   readonly createdMs: number;
-  /** Where the database was. */
+  /** The path of the database that was backed up. */
   readonly workdir: string;
   /** The identity of the database's manifest. Undefined in records of builds that did not store it. */
   readonly database: string | undefined;
-  /** Wall milliseconds at which the database was created empty, if its manifest still tells. */
+  /** The wall-clock time at which the database was created empty, if its manifest still records that. */
   readonly databaseCreatedMs: number | undefined;
   /** The format version of the workdir. Undefined in records without `database`. */
   readonly workdirFormat: number | undefined;
-  /** By their names in `files/`. */
+  /** The files of the backup, by their names in `files/`. */
   readonly files: ReadonlyMap<string, StoredFile>;
 }
 
 /** One backup. */
 export interface BackupRecord extends BackupHead {
-  /** What the database is: tables and value-log segments, no logs. */
+  /** The tables and value-log segments of the database. A backup has no WAL. */
   readonly version: Version;
 }
 
@@ -89,7 +89,7 @@ export function storedName(file: StoredFile): string {
 const STORED =
   /^(\d{6,10})-([0-9a-f]{16})-(?:(\d{1,10})\+)?(\d{1,16})-([0-9a-f]{8})\.(sst|vlog|part)$/;
 
-/** undefined for a name that is not of ours. */
+/** Parses the name of a stored file. Returns undefined for any other name. */
 export function parseStoredName(name: string): StoredFile | undefined {
   const match = STORED.exec(name);
   if (match === null) return undefined;
@@ -120,7 +120,7 @@ export function checkMarker(bytes: Uint8Array, file: string): void {
   checkVersion(version, file);
 }
 
-/** A line with the head, one with the state, which `edit` makes out of nothing, and one with the CRC-32 of both. */
+/** Encodes a record as three lines: the head, an edit that builds the state from an empty version, and the CRC-32 of both. */
 export function encodeRecord({ files, ...head }: BackupHead, edit: VersionEdit): Uint8Array {
   const first = utf8.encode(
     `${JSON.stringify({ version: BACKUP_FORMAT, ...head, files: [...files.keys()] })}\n`,
@@ -144,7 +144,7 @@ function crcLine(sum: number): string {
   return `${sum.toString(16).padStart(8, '0')}\n`;
 }
 
-/** What `decodeRecord` gives, but for the state. @throws CorruptionError, FormatError */
+/** Like `decodeRecord`, but does not decode the version. @throws CorruptionError, FormatError */
 export function decodeHead(bytes: Uint8Array, file: string): BackupHead {
   const at = Math.max(0, bytes.length - CRC_BYTES);
   const expected = new TextDecoder().decode(bytes.subarray(at));
@@ -228,7 +228,7 @@ function storedFilesOf(names: readonly unknown[], file: string): Map<string, Sto
   return files;
 }
 
-/** The files make up everything that the version names; pieces follow each other. @throws CorruptionError */
+/** Checks that the files cover everything that the version names, and that pieces are contiguous. @throws CorruptionError */
 function mustBeWhole({ version, files }: BackupRecord, file: string): void {
   const ends = new Map<string, number>();
   for (const [name, { fileNumber, identity, start, bytes }] of files) {

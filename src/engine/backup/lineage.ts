@@ -69,8 +69,8 @@ export function mayBeOfOneDatabase(records: readonly BackupRecord[]): boolean {
 }
 
 /**
- * The ids of the backups that stay when each series keeps its newest `keep` backups that are not `damaged`. A damaged backup stays
- * while it is among the newest `keep` of its series, because the next backup may repair it.
+ * Returns the ids of the backups that stay when each series keeps its newest `keep` intact backups. A corrupt backup stays while
+ * it is among the newest `keep` of its series, because the next backup may repair it.
  */
 export function idsToKeep(
   all: readonly Series[],

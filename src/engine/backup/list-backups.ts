@@ -1,4 +1,4 @@
-/** What a directory of backups has, whether it is still what was written, and which backups are kept. */
+/** Lists, verifies and prunes the backups of a directory. */
 import type { Env } from '../../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { checkNames } from '../requests.js';
@@ -8,15 +8,15 @@ import { pieces } from './file-copy.js';
 import { type BackupHead, type BackupRecord, type StoredFile, storedName } from './format.js';
 import { idsToKeep, seriesOf } from './lineage.js';
 
-/** What a backup is. */
+/** The description of a backup. */
 export interface BackupInfo {
   readonly id: number;
-  /** Wall milliseconds of its moment. */
+  /** The wall-clock time of the backed-up state, in milliseconds. */
   readonly createdMs: number;
-  /** Where the database was. */
+  /** The path of the database that was backed up. */
   readonly workdir: string;
   readonly files: number;
-  /** Of all its files, also those that it shares with others. */
+  /** The total size of its files, including those that it shares with other backups. */
   readonly bytes: number;
 }
 
@@ -57,11 +57,11 @@ export interface VerifyOptions {
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
 }
 
-/** A file that is not what was backed up. */
+/** A corrupt or missing file of a backup. */
 export interface BackupDamage {
   readonly file: string;
   readonly what: string;
-  /** Those that need it. */
+  /** The ids of the backups that need the file. */
   readonly backups: readonly number[];
 }
 
@@ -75,7 +75,7 @@ export interface VerifyReport {
 
 const VERIFY_NAMES = new Set(['id', 'signal', 'onProgress']);
 
-/** Reads every file whole. @throws as listWith; NokvError NOKV_NOT_FOUND for an id that is not there */
+/** Verifies the checksum of every file. @throws the errors of `listWith`; NokvError NOKV_NOT_FOUND for an unknown id */
 export async function verifyWith(
   env: Env,
   directory: string,
@@ -161,7 +161,7 @@ export const DAMAGE_HINT =
 export interface PruneResult {
   readonly kept: readonly number[];
   readonly removed: readonly number[];
-  /** Of files that no backup needs any more. */
+  /** The total size of the files that were deleted. */
   readonly removedBytes: number;
   /** The kept backups with a file that is missing or has the wrong size. Absent if there are none. */
   readonly damaged?: readonly number[];
@@ -176,8 +176,8 @@ const PRUNE_NAMES = new Set(['acrossDatabases']);
 
 /**
  * Removes all backups but the newest `keep` of each database. A backup with a missing file, or a file of the wrong size, does not
- * count towards `keep`. A corrupt record goes once it is older than the newest `keep` backups.
- * A record that is unreadable for another reason, such as a newer format, stays. @throws as listWith; LockedError
+ * count towards `keep`. A corrupt record is removed once it is older than the newest `keep` backups. A record that is unreadable
+ * for another reason, such as a newer format, stays. @throws the errors of `listWith`; LockedError
  */
 export async function pruneWith(
   env: Env,

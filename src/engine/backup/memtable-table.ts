@@ -1,6 +1,6 @@
 /**
- * What a memtable has at one moment, as a table of a backup: every entry up to a sequence number, none left out. The
- * memtable may take more meanwhile. In steps, as it runs in the thread that writes.
+ * Writes a snapshot of a memtable to a table of a backup. Unlike a flush, it keeps every entry up to a sequence number. The
+ * memtable may take more writes meanwhile. The work is done in steps, because it runs on the main thread.
  */
 import { compareBytes } from '../../base/bytes.js';
 import type { Fs } from '../../base/env.js';
@@ -18,11 +18,11 @@ import type { Memtable } from '../memtable/memtable.js';
 import { TableBuilder, type TableBuilderOptions } from '../sst/table-builder.js';
 import type { TableMeta } from '../table-meta.js';
 
-/** Work between two steps. */
+/** The work per step, in bytes. */
 const STEP_BYTES = MIB / 2;
 const ENTRY_COST = 64;
 
-/** Writes `path`, which is not there yet, and makes it durable; undefined when there is nothing to write. @throws IoError */
+/** Creates and syncs the table at `path`. Returns undefined, and leaves no file, if there is nothing to write. @throws IoError */
 export function* writeMemtable(
   memtable: Memtable,
   seqMax: number,
@@ -62,7 +62,7 @@ function* addEntries(
     const { keyBytes, keyStart } = cursor;
     const isSameKey =
       keyLength >= 0 && compareBytes(key, 0, keyLength, keyBytes, keyStart, cursor.keyLength) === 0;
-    // A batch may write a key twice: the later one comes first, and is the one that counts.
+    // A batch may write a key twice. The later write comes first here, and wins.
     if (isSameKey && cursor.version === version && cursor.seq === seq) continue;
     ({ version, seq, keyLength } = cursor);
     if (!isSameKey) {

@@ -1,9 +1,9 @@
 /**
- * One moment of a database that goes on: what it consisted of, held so that neither compaction nor value-log collection takes
- * a file away. Memtables are held only until they are written to tables; what is in tables already costs a backup nothing.
+ * Pins the state of a running database for a backup, so that neither compaction nor value-log garbage collection deletes its
+ * files. The memtables are pinned only until the backup has written them to tables.
  *
- * Writers are not stopped. Of a database that is open read-only, beside the process that writes, the files are open: they can
- * be read when their names are gone.
+ * Writes are not blocked. A read-only database cannot stop the writing process from deleting files, but it holds them open, so
+ * they stay readable.
  */
 import type { FsFile } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
@@ -16,10 +16,10 @@ import { Hold, ReadState } from '../read/read-view.js';
 import type { TableMeta } from '../table-meta.js';
 import type { OpenTable } from '../tree-version.js';
 
-/** An active value-log segment of this size is ended: else each backup would copy it again. */
+/** An active value-log segment of at least this size is sealed first. Otherwise each backup would copy it again. */
 const SEGMENT_WORTH_ENDING = 4 * MIB;
 
-/** What a hold needs of a cursor, and word of its end. */
+/** An empty cursor for a Hold, which reports when the hold is released. */
 class Watch extends MergingCursor {
   readonly #onClose: () => void;
 
@@ -45,25 +45,25 @@ class TablesOnly extends ReadState {
   }
 }
 
-/** A value-log segment as of the moment. */
+/** A value-log segment of the pinned state. */
 export interface HeldSegment extends Pick<
   ValueLogState,
   'bucket' | 'identity' | 'discardBytes' | 'discardCount'
 > {
   readonly fileNumber: number;
-  /** Behind every value that belongs to the moment. */
+  /** A length that includes every value of the pinned state. */
   readonly bytes: number;
-  /** Nothing is written to it any more. */
+  /** True if nothing more is appended to the segment. */
   readonly isSealed: boolean;
 }
 
 export class Moment {
   readonly seq: number;
   readonly createdMs: number;
-  /** By level. */
+  /** The tables of each level. */
   readonly levels: readonly (readonly TableMeta[])[];
   readonly segments: ReadonlyMap<number, HeldSegment>;
-  /** No file that belongs to the moment has this number, or one above. */
+  /** Every file of the pinned state has a lower number than this. */
   readonly nextFileNumber: number;
   readonly #parts: DbParts;
   #state: ReadState;
@@ -71,7 +71,7 @@ export class Moment {
   #hold: Hold;
   #isReleased: boolean;
 
-  /** `onEnd`: the database closes. */
+  /** `onEnd` is called if the database closes while the state is pinned. */
   constructor(parts: DbParts, state: ReadState, onEnd: () => void) {
     this.seq = parts.visibleSeq();
     this.createdMs = parts.env.clock.nowMs();
@@ -89,7 +89,7 @@ export class Moment {
     );
   }
 
-  /** Those with entries, until `releaseMemtables`. */
+  /** The non-empty memtables. Valid until `releaseMemtables`. */
   get memtables(): readonly LoggedMemtable[] {
     return [this.#state.active, ...this.#state.sealed].filter(
       ({ memtable }) => !memtable.isEmpty(),
@@ -109,7 +109,7 @@ export class Moment {
     return this.#state.tree.tables();
   }
 
-  /** The open file of a table or segment; it stays the database's. @throws CorruptionError, IoError */
+  /** Returns the open file of a table or segment, which the database still owns. @throws CorruptionError, IoError */
   fileOf(fileNumber: number): FsFile {
     const table = this.#state.tree.tables().find(({ meta }) => meta.fileNumber === fileNumber);
     return table === undefined ? this.#parts.valueLog.fileOf(fileNumber) : table.reader.file;
@@ -136,7 +136,7 @@ export class Moment {
     const { manifest } = this.#parts.tree;
     const segments = new Map<number, HeldSegment>();
     for (const [fileNumber, state] of tree.version.valueLog) {
-      // That it is sealed may be written down, and not be part of a version yet.
+      // The seal may be in the manifest but not yet in an installed version.
       const sealedBytes =
         state.sealedBytes ?? manifest.version.valueLog.get(fileNumber)?.sealedBytes;
       const { bucket, identity, discardBytes, discardCount } = state;
@@ -155,7 +155,7 @@ export class Moment {
     return segments;
   }
 
-  /** 0 for one that a power loss took before anything was in it. */
+  /** Returns the size of a segment, or 0 if a power loss dropped it while it was still empty. */
   #sizeOf(fileNumber: number): number {
     try {
       return this.#parts.valueLog.fileOf(fileNumber).size();
@@ -166,7 +166,7 @@ export class Moment {
   }
 }
 
-/** The present, with as much of it in tables as can be. `refresh`: of a database that is open read-only. */
+/** Flushes if possible, then pins the current state. A read-only database is brought up to date with `refresh` instead. */
 export async function takeMoment(
   parts: DbParts,
   refresh: () => void,
@@ -179,7 +179,7 @@ export async function takeMoment(
   return new Moment(parts, state, onEnd);
 }
 
-/** What a full or a failing disk keeps in memory is backed up from there. */
+/** Tries to flush. If the disk is full or failing, the backup takes the data from the memtables instead. */
 async function settleInTables(parts: DbParts): Promise<void> {
   const queue = parts.mustWrite('back up');
   try {

@@ -1,12 +1,12 @@
 /**
- * A backup becomes an ordinary workdir again. Every file is a copy, checked while it is written: what the new database does
- * never reaches the backup, nor the database that it is of.
+ * Restores a backup into an ordinary workdir. Every file is copied, never linked, and is verified as it is written. So the new
+ * database cannot affect the backup or the original database.
  *
- *   1. the target is empty: it is locked, and gets the mark RESTORING
- *   2. tables and value-log segments, each durable
- *   3. the manifest, and CURRENT as the last: from here on it is a database
+ *   1. Check that the target is empty, lock it, and create the marker RESTORING.
+ *   2. Copy and sync the tables and value-log segments.
+ *   3. Write the manifest, and CURRENT last. From this point the target is a database.
  *
- * Cut off before 3. it is refused by every open; the next restore begins anew there.
+ * If the restore is interrupted before step 3, every open rejects the directory, and the next restore starts over in it.
  */
 import type { Env, Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -31,16 +31,16 @@ import { mayBeOfOneDatabase } from './lineage.js';
 import { type BackupInfo, damaged, infoOf } from './list-backups.js';
 
 export interface RestoreOptions {
-  /** Which backup. Default: the newest. */
+  /** The id of the backup to restore. Default: the newest. */
   readonly id?: number | undefined;
-  /** Ends it; what was written is removed. */
+  /** Aborts the restore and deletes what it has written. */
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
 }
 
 const OPTION_NAMES = new Set(['id', 'signal', 'onProgress']);
 
-/** @throws as restoreBackup of the library */
+/** Implements `restoreBackup` with an environment of the caller's choice. */
 export async function restoreWith(
   env: Env,
   directory: string,
@@ -110,7 +110,7 @@ function mustBeOfOne(backups: BackupDirectory): void {
   );
 }
 
-/** Nothing is ever overwritten. What a restore left that was cut off is ours. @throws NokvError NOKV_INVALID */
+/** Checks that the target is empty or holds only an interrupted restore, so nothing is overwritten. @throws NokvError NOKV_INVALID */
 function mustBeFree(fs: Fs, workdir: string): void {
   const stat = fs.stat(workdir);
   if (stat === undefined) return;
@@ -162,7 +162,7 @@ class Restore {
     fs.syncDirectory(this.#workdir);
   }
 
-  /** After an error: leaves an empty directory, unless it is a database by now. What cannot be removed is refused by every open. */
+  /** Empties the directory after an error, unless it already is a database. If that fails, the marker makes every open reject it. */
   undo(): void {
     const { fs, log } = this.#env;
     try {
@@ -213,7 +213,7 @@ class Restore {
     return segmentPath(fs, this.#workdir, fileNumber, bucket);
   }
 
-  /** Of a restore that did not come to its end, this one or another: no CURRENT tells of them. */
+  /** Deletes the files of an unfinished restore, either this one or an earlier one. No CURRENT refers to them. */
   #removeFiles(): void {
     const { fs } = this.#env;
     removeBelow(

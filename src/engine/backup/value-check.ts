@@ -1,16 +1,16 @@
 /**
- * Values behind a record that does not verify. After a crash such a record may end a segment, and nothing points there or
- * behind; else it is damage, and the backup would have it, too.
+ * Checks the values after an invalid record in a value-log segment. A crash can leave such a record at the end of a segment, and
+ * then nothing points to it or past it. If a table does, the segment is corrupt, and the backup would be too.
  */
 import { KIND_VALUE_POINTER } from '../entry.js';
 import type { OpenTable } from '../tree-version.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { pointerFileNumber, pointerStart } from '../vlog/value-pointer.js';
 
-/** Entries between two steps. */
+/** The number of entries per step. */
 const STEP_ENTRIES = 4096;
 
-/** Reads each value of the tables that lies in the segment at `from` or behind. @throws CorruptionError for one that is damaged */
+/** Reads every value of the tables that lies in the segment at or after `from`. @throws CorruptionError if one is corrupt */
 export function* checkValuesBehind(
   tables: readonly OpenTable[],
   valueLog: ValueLogReader,

@@ -1,6 +1,6 @@
 /**
- * Takes the rows of a range that a reader sees into a digest, in steps that are short whatever lies there: between two of them the event
- * loop serves others. Holds what it reads until `close`.
+ * Adds the visible rows of a range to a digest. It works in bounded steps, so that the caller can yield to the event loop between
+ * them. It pins its sources until `close`.
  */
 import { KIB } from '../../base/limits.js';
 import { KIND_VALUE_POINTER } from '../entry.js';
@@ -10,11 +10,11 @@ import type { Hold } from '../read/read-view.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 import { RowDigest } from './row-digest.js';
 
-/** A step ends behind the row that passes it. */
+/** A step ends after the row that exceeds this many bytes. */
 const STEP_BYTES = 64 * KIB;
 /** What a row costs beside its bytes. */
 const ROW_COST = 64;
-/** Keys that a step may pass because they are gone. */
+/** The maximum number of deleted or expired keys that the cursor skips in one move. */
 const GONE_MAX = 1000;
 
 export class DigestWalk {
@@ -33,7 +33,10 @@ export class DigestWalk {
     this.#hasBegun = false;
   }
 
-  /** Some rows more, until the digest has `rowsMax`; false when that was all. @throws CorruptionError, IoError, ClosedError */
+  /**
+   * Digests more rows, up to a total of `rowsMax`. Returns false at the end of the range. @throws CorruptionError, IoError,
+   * ClosedError
+   */
   step(rowsMax = Number.POSITIVE_INFINITY): boolean {
     if (this.#hold.isReleased) throw this.#hold.refusal('read on');
     const cursor = this.#cursor;
@@ -48,13 +51,16 @@ export class DigestWalk {
     return cursor.valid || cursor.isAtGone;
   }
 
-  /** The user key that comes next, owned by the caller; between it and the last row there is none. Requires that `step` returned true. */
+  /**
+   * The user key at which the walk continues. No row lies between the last digested row and it. Requires that `step` returned
+   * true.
+   */
   get nextKey(): Uint8Array {
     const { keyBytes, keyStart, keyLength } = this.#cursor;
     return userKeyOf(keyBytes.slice(keyStart, keyStart + keyLength));
   }
 
-  /** Returns what it cost. */
+  /** Adds the current row to the digest, and returns the work done in bytes. */
   #take(): number {
     const { keyBytes, keyStart, keyLength, version, expiresAt, kind } = this.#cursor;
     let { valueBytes, valueStart, valueLength } = this.#cursor;

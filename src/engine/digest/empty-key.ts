@@ -1,7 +1,7 @@
 /**
- * The empty key of Redis in a digest. Its value lies among rows of ours (docs/internals/redis-storage.md), and moves when a
- * database becomes part of a cluster. Wherever it lies, it counts as a row of the default family with an empty key. Its version is no part
- * of the digest, since it moves by being written again.
+ * Digests the empty Redis key. Its value is stored in a hidden column family (docs/internals/redis-storage.md), and moves to
+ * another one when a database is migrated to a cluster. In either place, it counts as a row of the default family with an empty
+ * key. Its version is not digested, because the move rewrites it.
  */
 import { SEQ_MAX } from '../../base/limits.js';
 import type { EntryReader } from '../read/entry-reader.js';
@@ -9,7 +9,7 @@ import { FAMILY_DEFAULT, FAMILY_NOTES, FAMILY_SYSTEM, KEY_TERMINATOR } from '../
 import { NO_ROWS, RowDigest, type RowTotals } from './row-digest.js';
 
 export const REDIS_EMPTY_KEY = new TextEncoder().encode('redis/empty');
-/** Where it may lie, one of them at a time: in a cluster, and in a database of its own. */
+/** Where the key is stored in a cluster and in a standalone database. It exists in at most one of these places. */
 export const EMPTY_KEY_PLACES = [
   { family: FAMILY_NOTES, key: REDIS_EMPTY_KEY },
   { family: FAMILY_SYSTEM, key: REDIS_EMPTY_KEY },
@@ -17,7 +17,7 @@ export const EMPTY_KEY_PLACES = [
 
 const ENCODED = Uint8Array.of(FAMILY_DEFAULT, KEY_TERMINATOR);
 
-/** One row, or none. */
+/** Returns the totals of the empty Redis key: one row if it exists, else none. */
 export function digestEmptyKey(reader: EntryReader, atMs: number, versionMax = SEQ_MAX): RowTotals {
   for (const { family, key } of EMPTY_KEY_PLACES) {
     const value = reader.get(family, key, atMs, versionMax);

@@ -1,10 +1,10 @@
 /**
- * A digest of rows: the same for the same rows, in whatever order they come, and wherever they lie. It is the sum of a hash of each row, so
- * that digests of parts add up to that of the whole. 64 bits, as two halves that are hashed and summed apart.
+ * An order-independent digest of rows, which does not depend on how they are stored. It is the sum of a hash of each row, so the
+ * digests of parts add up to the digest of the whole. It has 64 bits, in two halves that are hashed and summed separately:
  *
  *   half of a row   xxh64(u64 version | u64 expiresAt | encoded key, seed = xxh64(value, seed = 1 or 2)), low 32 bits each
  *
- * An encoded key (key.ts) begins with its family. People compare digests of different builds: frozen.
+ * The encoded key (key.ts) includes the column family. Users compare digests across builds, so this definition must not change.
  */
 import { copyBytes } from '../../base/bytes.js';
 import { putU64, viewOf } from '../../base/codec.js';
@@ -15,15 +15,15 @@ const HEAD_BYTES = 16;
 const SEED_LOW = 1;
 const SEED_HIGH = 2;
 
-/** As plain data. */
+/** A digest and its counters as plain data. */
 export interface RowTotals {
   /** Halves of the digest, unsigned 32 bits. */
   readonly low: number;
   readonly high: number;
   readonly rows: number;
-  /** User keys and values. */
+  /** The total size of the user keys and values. */
   readonly bytes: number;
-  /** 0 without a row. */
+  /** The highest version of any row, or 0 if there are none. */
   readonly maxVersion: number;
 }
 
@@ -33,7 +33,7 @@ export class RowDigest implements RowTotals {
   rows: number;
   bytes: number;
   maxVersion: number;
-  /** Head and key of the current row. */
+  /** A scratch buffer for the version, expiry time and key of the current row. */
   #row: Uint8Array;
   #view: DataView;
 
@@ -47,7 +47,7 @@ export class RowDigest implements RowTotals {
     this.#view = viewOf(this.#row);
   }
 
-  /** Takes a row in: an encoded key and a value, both borrowed. `expiresAt`: wall milliseconds, or NO_EXPIRY. */
+  /** Adds a row, given as an encoded key and a value. `expiresAt` is in wall-clock milliseconds, or NO_EXPIRY. */
   add(
     key: Uint8Array,
     keyStart: number,
@@ -79,7 +79,7 @@ export class RowDigest implements RowTotals {
 
 export const NO_ROWS: RowTotals = { low: 0, high: 0, rows: 0, bytes: 0, maxVersion: 0 };
 
-/** Of both together; they have no row in common. */
+/** Adds the totals of two disjoint sets of rows. */
 export function sumOf(a: RowTotals, b: RowTotals): RowTotals {
   return {
     low: (a.low + b.low) >>> 0,

@@ -1,6 +1,6 @@
 /**
- * The trackers of hot keys of an open database, reads and writes apart, as the options ask for them, and what the
- * stats say of them. docs/guides/hot-keys.md
+ * Creates the hot-key trackers of a database, one for reads and one for writes, and reports their stats. See
+ * docs/guides/hot-keys.md.
  */
 import type { Clock } from '../../base/env.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../key.js';
@@ -13,7 +13,7 @@ export interface HotKeyStats {
   /** As text when it is printable ASCII, else 0x and hexadecimal; ends in "..." when it is longer than what is kept. */
   readonly key: string;
   readonly column_family: FamilyName;
-  /** Touches in the window, estimated. */
+  /** The estimated number of accesses in the window. */
   readonly count: number;
   readonly error: number;
   readonly per_second: number;
@@ -65,7 +65,7 @@ export class HotKeys {
     };
   }
 
-  /** Without those whose figure is no more than its error: they are there because a list has to end with something. */
+  /** Lists the hottest keys. It omits those whose count does not exceed its error bound, because they are only noise. */
   #keysOf(ring: HotRing | undefined): HotKeyStats[] {
     if (ring === undefined) return [];
     const seconds = ring.coveredMs() / 1000;

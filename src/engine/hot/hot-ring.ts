@@ -1,47 +1,48 @@
 /**
- * Which keys are touched most, lately, in memory that does not grow with the number of keys: a table of counters in
- * buckets of 8, chosen by the hash of the key, each bucket a Space-Saving sketch. A key without a counter takes over
- * the one with the least weight of its bucket, and inherits that weight as its possible error.
+ * Tracks the most frequently accessed keys of a sliding window in fixed memory. The counters are grouped into buckets of 8, which
+ * are chosen by key hash, and each bucket is a Space-Saving sketch. A key without a counter takes over the lightest counter of
+ * its bucket, and inherits its weight as a possible error. An access to a key is called a touch. Each counter has:
  *
- *   weight   touches of the key, halved every half window, with what was inherited
- *   error    the inherited part of it
- *   slots    touches since the key has its counter, by eighth of the window; `recent` is their sum
+ *   weight   the touches of the key plus the inherited weight, halved every half window
+ *   error    the inherited part of the weight
+ *   slots    the touches since the key got the counter, per eighth of the window; `recent` is their sum
  *
- * What holds, with N the weight of a bucket (its touches, halved in the same way):
- *   - a key whose own weight is above N / 8 has a counter;
- *   - recent <= touches of the key in the window <= recent + 4 * error: what came before the key had its counter
- *     weighs at most `error` together, and a touch of the window has been halved twice at most.
+ * With N the total weight of a bucket, the sketch guarantees:
  *
- * Only one touch in `sampling` is counted, at random distances, so that a rhythm of the caller is not taken for
- * frequency; figures are scaled up by it. Time passes when a touch is counted, or somebody asks: no timer.
- * Keys of the engine's own families are not counted.
+ *   - A key whose own weight is above N / 8 has a counter.
+ *   - recent <= touches of the key in the window <= recent + 4 * error. The touches from before the key got its counter weigh at
+ *     most `error` together, and a touch within the window has been halved at most twice.
  *
- * Owned by one thread.
+ * Only one touch in `sampling` is counted, and the results are scaled up. The sampling intervals are random, so that a periodic
+ * access pattern does not bias the counts. There is no timer: the window advances when a touch is counted or the stats are read.
+ * Keys of the engine's internal families are not counted.
+ *
+ * The class is single-threaded.
  */
 import { copyBytes, equalBytes } from '../../base/bytes.js';
 import type { Clock } from '../../base/env.js';
 import { FAMILY_SYSTEM, type KeyBuffer } from '../key.js';
 
-/** Parts of the window: it moves on by one of them at a time. */
+/** The window is divided into this many slots, and slides by one slot at a time. */
 export const WINDOW_SLOTS = 8;
 const WAYS = 8;
 /** Slots from one halving to the next. */
 const DECAY_SLOTS = WINDOW_SLOTS / 2;
-/** After so many halvings nothing is left. */
+/** After this many halvings, any weight is negligible. */
 const DECAYS_MAX = 64;
-/** Bytes kept of an encoded key. Two longer ones that agree so far, in length and in hash are one key here. */
+/** The number of bytes stored per encoded key. Longer keys with the same prefix, length and hash count as one key. */
 const KEY_BYTES_KEPT = 128;
-/** Highest weight of the missed touches of a window in terms of `error`: two halvings. */
+/** One unit of `error` stands for at most this many missed touches, because a touch in the window is halved at most twice. */
 const MISSED_PER_ERROR = 4;
 
 /** One of the hottest keys. */
 export interface HotCounter {
-  /** The encoded key, or its first KEY_BYTES_KEPT bytes; owned. */
+  /** A copy of the encoded key, or of its first KEY_BYTES_KEPT bytes. */
   readonly key: Uint8Array;
   readonly isCut: boolean;
   /** Touches in the window, estimated. */
   readonly count: number;
-  /** `count` may be off by so much: touches before the key had its counter, and two deviations of the sampling. */
+  /** The error bound of `count`: the touches before the key got its counter, plus two standard deviations of the sampling. */
   readonly error: number;
 }
 
@@ -53,26 +54,26 @@ export interface HotRingFigures {
   readonly load_factor: number;
   readonly bytes: number;
   readonly window_slots: number;
-  /** Milliseconds. */
+  /** The length of a slot in milliseconds. */
   readonly window_slot_duration: number;
   /** Milliseconds from one halving to the next. */
   readonly decay_interval: number;
   readonly decay_shift: number;
-  /** One touch in so many is counted. */
+  /** One touch in this many is counted. */
   readonly sampling: number;
   readonly touches: number;
   /** Touches passed over by the sampling. */
   readonly sample_drops: number;
-  /** Keys that got a counter, and that lost it to another one. */
+  /** How many keys got a counter, and how many lost theirs to another key. */
   readonly inserts: number;
   readonly removes: number;
   readonly decay_runs: number;
 }
 
 export interface HotRingInit {
-  /** Counters at least; rounded up to a power of two. */
+  /** The minimum number of counters. It is rounded up to a power of two. */
   readonly nodes: number;
-  /** 1: every touch. */
+  /** One touch in this many is counted. */
   readonly sampling: number;
   readonly windowMs: number;
 }
@@ -84,29 +85,29 @@ export class HotRing {
   readonly #nodes: number;
   readonly #bucketMask: number;
   readonly #hashes: Uint32Array;
-  /** Of the encoded keys; 0: a free counter. */
+  /** The length of each counter's encoded key, or 0 if the counter is free. */
   readonly #lengths: Uint32Array;
   readonly #weights: Float64Array;
   readonly #errors: Float64Array;
   readonly #recent: Uint32Array;
-  /** WINDOW_SLOTS for each counter, side by side: a touch meets one line of the processor's cache. */
+  /** The WINDOW_SLOTS slots of a counter are adjacent, so that a touch accesses one CPU cache line. */
   readonly #slots: Uint32Array;
   readonly #keys: Uint8Array;
   readonly #startMs: number;
   /** Number of the present slot, since the clock's origin. */
   #slot: number;
-  /** Touches until the next one that counts. */
+  /** The number of touches until the next sampled one. */
   #left: number;
-  /** Of a xorshift generator; never 0. */
+  /** State of the xorshift generator. Never 0. */
   #random: number;
-  /** Touches up to the next one that counts, all distances so far. */
+  /** The sum of all sampling intervals drawn so far, including the current one. */
   #drawn: number;
   #counted: number;
   #used: number;
   #inserts: number;
   #removes: number;
   #decays: number;
-  /** Monotonic milliseconds; 0: never. */
+  /** The monotonic time of the last halving in milliseconds, or 0 if there was none. */
   #lastDecayMs: number;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, init: HotRingInit) {
@@ -138,24 +139,21 @@ export class HotRing {
     this.#draw();
   }
 
-  /** The key is read, or written. */
+  /** Records a read or write of the key. */
   touch(key: KeyBuffer): void {
     if (--this.#left === 0) this.#count(key);
   }
 
-  /**
-   * Are at least `limit` touches of the key in the window known of? When every touch counts there are no more known
-   * of than there were.
-   */
+  /** True if the key has at least `limit` known touches in the window. With `sampling` 1, this never overcounts. */
   hasReached(key: KeyBuffer, limit: number): boolean {
     const node = this.#find(key);
-    // Time only lowers the figure: the clock need not be asked when it is low enough as it stands.
+    // The count only falls with time, so if it is already below the limit there is no need to read the clock.
     if (node < 0 || (this.#recent[node] as number) * this.#sampling < limit) return false;
     this.#advance(this.#clock.monotonicMs());
     return (this.#recent[node] as number) * this.#sampling >= limit;
   }
 
-  /** Milliseconds until the key has not reached `limit`, if nothing touches it meanwhile; 0 when it is so now. */
+  /** Returns the milliseconds until the key's count falls below `limit` without further touches, or 0 if it is already below. */
   msUntilBelow(key: KeyBuffer, limit: number): number {
     const nowMs = this.#clock.monotonicMs();
     this.#advance(nowMs);
@@ -182,7 +180,7 @@ export class HotRing {
     return nodes.slice(0, count).map((node) => this.#counterAt(node));
   }
 
-  /** What part of the window has passed since the tracker began, milliseconds: what counts are divided by for rates. */
+  /** Returns the milliseconds that the window covers, which is less for a new tracker. Rates are counts divided by this. */
   coveredMs(): number {
     const nowMs = this.#clock.monotonicMs();
     const window = (WINDOW_SLOTS - 1) * this.#slotMs + (nowMs % this.#slotMs);
@@ -273,7 +271,7 @@ export class HotRing {
     return -1;
   }
 
-  /** A counter for a key that has none: the lightest of its bucket. Free ones have no weight. */
+  /** Assigns the lightest counter of the key's bucket to the key. Free counters have weight 0. */
   #takeNode(key: KeyBuffer): number {
     const weights = this.#weights;
     const first = (key.hash & this.#bucketMask) * WAYS;
@@ -331,7 +329,7 @@ export class HotRing {
   }
 }
 
-/** Which of a counter's slots has this number. */
+/** Maps a slot number to its index among a counter's slots. */
 function slotIndex(slot: number): number {
   return slot & (WINDOW_SLOTS - 1);
 }

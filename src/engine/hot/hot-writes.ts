@@ -1,7 +1,7 @@
 /**
- * Writes by key: counts them, and with a limit refuses those of a key that has been written too often in the window.
- * With a limit every write is counted. A key is refused only when that many writes of it are known of; one whose
- * share of all writes is so small that it loses its counter (hot-ring.ts) may be let through.
+ * Counts writes per key and, if a limit is set, rejects writes to a key that was written too often in the window. With a limit,
+ * every write is counted instead of a sample. A key is rejected only if it is known to have reached the limit. A key whose share
+ * of all writes is so small that it loses its counter (hot-ring.ts) may exceed it.
  */
 import { BusyError } from '../../base/errors.js';
 import type { BatchOperation } from '../batch.js';
@@ -27,7 +27,7 @@ export class HotWrites {
     return this.#refused;
   }
 
-  /** An entry of the key gets its place; a range delete is no write of a key. */
+  /** Counts an entry that has been added to a write group. A range delete does not count as a write of a key. */
   touch(kind: number, key: KeyBuffer): void {
     if (kind !== KIND_RANGE_DELETE) this.ring.touch(key);
   }
@@ -44,7 +44,7 @@ export class HotWrites {
     });
   }
 
-  /** The same for each operation of a batch, which is refused as a whole; `key` is used to encode them. @throws BusyError */
+  /** Like `admit` for each operation. One hot key rejects the whole batch. `key` is a scratch buffer. @throws BusyError */
   admitAll(operations: readonly BatchOperation[], key: KeyBuffer): void {
     if (this.limit === 0) return;
     for (const operation of operations) {

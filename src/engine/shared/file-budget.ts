@@ -9,13 +9,13 @@ import { lentFilesMax } from '../files/frugal-fs.js';
 
 /** Four for the event loop of the reader's thread, and one for the file that it reads. */
 export const DESCRIPTORS_PER_READER = 5;
-/** Readers together may always have this part of the limit, also when the database uses all of its own part. */
+/** The readers together may always use this fraction of the limit, even if the database uses its whole share. */
 const POOL_PART_MIN = 1 / 16;
 
 /** The other readers of a database. */
 export interface OtherReaders {
   readonly count: number;
-  /** Files that they keep open, together. */
+  /** The total number of files that they keep open. */
   readonly files: number;
 }
 

@@ -1,4 +1,4 @@
-/** The read state of another thread's database, rebuilt in this one from what that thread posts. */
+/** Rebuilds the read state of a database in a reader thread, from the messages that the writer thread posts. */
 import type { Env, ThreadChannel } from '../../base/env.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';
@@ -16,7 +16,7 @@ import { readerFilesMax } from './file-budget.js';
 import type { DbHandle, SharedMemtable, StateMessage } from './messages.js';
 import type { ReadControl } from './read-control.js';
 
-/** Arenas are the writer's. */
+/** The writer owns the arenas, so a reader has nothing to release. */
 const NO_POOL = { release: (): void => undefined };
 const NO_MANIFEST = { fileNumber: 0, path: '', tail: { bytes: 0, chain: 0, tornBytes: 0 } };
 
@@ -27,9 +27,9 @@ export interface FollowerOptions {
 
 export class StateFollower {
   readonly blockCache: BlockCache;
-  /** Of the state that `state` is; 0: none was posted yet. */
+  /** The epoch of `state`, or 0 before the first state is installed. */
   epoch: number;
-  /** Called when something was heard while nothing is read. */
+  /** Called when a message arrives between reads. */
   onHeard: () => void;
   readonly #env: Env;
   readonly #handle: DbHandle;
@@ -37,13 +37,13 @@ export class StateFollower {
   readonly #control: ReadControl;
   readonly #frugal: FrugalFs;
   readonly #manifest: FixedManifest;
-  /** Made with the first state. */
+  /** Created with the first state. */
   #tree: Tree | undefined;
   #state: ReadState | undefined;
   #metas: Map<number, TableMeta>;
-  /** By the number of their log. */
+  /** The attached memtables by WAL segment number. */
   #memtables: Map<number, LoggedMemtable>;
-  /** Heard, and not taken over yet. */
+  /** The newest state that has been received but not installed yet. */
   #next: StateMessage | undefined;
 
   constructor(env: Env, handle: DbHandle, options: FollowerOptions, control: ReadControl) {
@@ -63,7 +63,7 @@ export class StateFollower {
     this.#next = undefined;
   }
 
-  /** Requires that one was taken over. */
+  /** The current state. Requires that `takeOver` has installed one. */
   get state(): ReadState {
     return this.#state as ReadState;
   }
@@ -72,7 +72,7 @@ export class StateFollower {
     return this.#tree as Tree;
   }
 
-  /** Of the channel, in a turn of the loop. */
+  /** Handles a message that the event loop delivers from the channel. */
   hear(message: unknown): void {
     this.#note(message);
     this.onHeard();
@@ -82,7 +82,7 @@ export class StateFollower {
   #note(message: unknown): void {
     const next = message as StateMessage;
     if (typeof next !== 'object' || next.epoch === this.epoch) return;
-    // What went before was for others.
+    // Ignore deltas until the first full state arrives. They were meant for other readers.
     if (!next.isWhole && this.#metas.size === 0 && this.#memtables.size === 0) return;
     this.#noteTables(next);
     this.#noteMemtables(next);
@@ -90,8 +90,8 @@ export class StateFollower {
   }
 
   /**
-   * Makes the newest state that was posted the current one. Requires that the writer keeps it (ReadControl.hold).
-   * @throws CorruptionError, IoError; the state before stays
+   * Installs the newest posted state. The caller must have pinned it with ReadControl.hold.
+   * @throws CorruptionError, IoError. The previous state then stays in use.
    */
   takeOver(channel: ThreadChannel): void {
     for (let message = channel.take(); message !== undefined; message = channel.take()) {
@@ -110,7 +110,7 @@ export class StateFollower {
     this.trimFiles();
   }
 
-  /** Range deletes that came since: to be looked for before each read. */
+  /** Picks up the range tombstones that the writer has added to the memtables. Must be called before each read. */
   refreshRangeTombstones(): void {
     const { active, sealed } = this.state;
     active.memtable.refreshRangeTombstones();

@@ -1,30 +1,30 @@
-/** What the thread that writes and its readers post to each other. */
+/** The messages between the writer thread of a database and its reader threads. */
 import type { MemtableDescriptor } from '../memtable/memtable.js';
 import type { ValueLogState } from '../manifest/version.js';
 import type { PrefixFilter } from '../options.js';
 import type { TableMeta } from '../table-meta.js';
 
-/** Of handles and messages; both sides must be of one kind. */
+/** The format version of handles and messages. The writer and its readers must agree on it. */
 export const SHARED_FORMAT = 1;
 
-/** What another thread needs to read beside this one. Plain data: post it, or put it into workerData. */
+/** What another thread needs to attach to a database. It is plain data: send it with postMessage or in workerData. */
 export interface DbHandle {
   readonly nokv: number;
   readonly workdir: string;
   readonly channel: string;
   readonly control: SharedArrayBuffer;
-  /** The one that writes. */
+  /** The id of the writer thread. */
   readonly thread: number;
   readonly prefixFilters: readonly PrefixFilter[];
 }
 
-/** A reader asks for the state of now. */
+/** The message with which a new reader requests the current state. */
 export const GREETING = 'nokv reader';
 
 export interface SharedMemtable {
   readonly logNumber: number;
   readonly minValueLog: number;
-  /** undefined: posted before. */
+  /** Undefined if an earlier message described this memtable. */
   readonly descriptor: MemtableDescriptor | undefined;
 }
 
@@ -35,7 +35,7 @@ export interface StateMessage {
   readonly memtables: readonly SharedMemtable[];
   /** File numbers of the tables. */
   readonly levels: readonly (readonly number[])[];
-  /** Tables and memtables are all described; else only those that were in no message before. */
+  /** True if all tables and memtables are described. Otherwise, only those that were in no earlier message are. */
   readonly isWhole: boolean;
   readonly metas: readonly TableMeta[];
   readonly valueLog: ReadonlyMap<number, ValueLogState>;

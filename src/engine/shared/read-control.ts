@@ -1,4 +1,4 @@
-/** A reader's side of the words that it shares with the thread that writes (words.ts). */
+/** A reader's side of the memory that it shares with the writer thread (words.ts). */
 import { ClosedError } from '../../base/errors.js';
 import type { IndexGuard } from '../memtable/index-guard.js';
 import type { OtherReaders } from './file-budget.js';
@@ -31,24 +31,24 @@ import {
   WRITES,
 } from './words.js';
 
-/** What is visible, and what was written by then. */
+/** A consistent reading of the visible sequence number and of the counters that invalidate cached rows. */
 export interface Moment {
   seq: number;
   writes: number;
   clears: number;
 }
 
-/** Looks at a change under way before the thread gives its core away. */
+/** How often a reader spins on a change in progress before it sleeps. */
 const SPINS_MAX = 1000;
-/** Between two looks at whether the thread that writes is still there. */
+/** The interval between checks that the writer thread is still alive. */
 const ALIVE_MS = 250;
 
 export class ReadControl implements IndexGuard {
   readonly #words: Int32Array;
   readonly #isWriterAlive: () => boolean;
-  /** This reader's words. */
+  /** The offset of this reader's slot. */
   #own: number;
-  /** For checks. */
+  /** A scratch value for validating reads. */
   readonly #later: Moment;
 
   constructor(memory: SharedArrayBuffer, isWriterAlive: () => boolean) {
@@ -66,13 +66,13 @@ export class ReadControl implements IndexGuard {
     return Atomics.load(this.#words, CLOSED) !== 0;
   }
 
-  /** As `isClosed`, also when the thread that writes has ended without closing the database: nobody else would say so. */
+  /** Like `isClosed`, but also detects a writer thread that exited without closing the database, and then sets the flag itself. */
   lookIfClosed(): boolean {
     if (!this.isClosed && !this.#isWriterAlive()) Atomics.store(this.#words, CLOSED, 1);
     return this.isClosed;
   }
 
-  /** Takes a place for a thread, a number but 0; false when there is none. */
+  /** Claims a reader slot for a thread, whose id must not be 0. Returns false if all slots are taken. */
   enter(thread: number): boolean {
     const words = this.#words;
     for (let at = READERS; at < NOBODY; at += READER_WORDS) {
@@ -83,7 +83,7 @@ export class ReadControl implements IndexGuard {
     return false;
   }
 
-  /** Gives the place back, with all snapshots. Idempotent. */
+  /** Frees the slot and all its snapshots. Idempotent. */
   leave(): void {
     if (this.#own !== NOBODY) freeReader(this.#words, this.#own);
     this.#own = NOBODY;
@@ -94,7 +94,7 @@ export class ReadControl implements IndexGuard {
     Atomics.store(this.#words, this.#own + FILES, count);
   }
 
-  /** An estimate, from plain reads: the others go on meanwhile. */
+  /** Counts the other readers and their files. The result is approximate, because the reads are not atomic. */
   otherReaders(): OtherReaders {
     const words = this.#words;
     const others = { count: 0, files: 0 };
@@ -106,29 +106,32 @@ export class ReadControl implements IndexGuard {
     return others;
   }
 
-  /** Greetings answered so far. */
+  /** The number of greetings that the writer has answered. */
   get answers(): number {
     return Atomics.load(this.#words, ANSWERS);
   }
 
-  /** Blocks the thread until there are others than `answers`, for `timeoutMs` at most. */
+  /** Blocks the thread until the counter differs from `answers`, or for at most `timeoutMs`. */
   waitForAnswer(answers: number, timeoutMs: number): void {
     Atomics.wait(this.#words, ANSWERS, answers, timeoutMs);
   }
 
-  /** Keeps the states from this epoch on, with their files and memory; 0: none. */
+  /** Pins the states from `epoch` on, with their files and memory. 0 pins nothing. */
   hold(epoch: number): void {
     Atomics.store(this.#words, this.#own + HELD, epoch);
   }
 
-  /** @throws ClosedError when the thread that writes has ended in the middle of a change */
+  /**
+   * Begins a seqlock read: waits until no change is in progress, and returns the version.
+   * @throws ClosedError if the writer thread exited in the middle of a change
+   */
   begin(): number {
     const words = this.#words;
     for (let spins = 0; ; spins++) {
       const version = Atomics.load(words, VERSION);
       if ((version & 1) === 0) return version;
       if (spins < SPINS_MAX) continue;
-      // The writer has lost its core in the middle of the change.
+      // The writer was probably descheduled in the middle of the change.
       Atomics.wait(words, VERSION, version, 1);
       if (spins % ALIVE_MS === 0 && this.lookIfClosed()) throw new ClosedError('read');
     }
@@ -136,12 +139,12 @@ export class ReadControl implements IndexGuard {
 
   isStill(version: number): boolean {
     const words = this.#words;
-    // A barrier: what was read before must not be read later.
+    // A memory barrier, so that the preceding reads cannot be reordered after the version check.
     Atomics.store(words, this.#own + SCRATCH, 0);
     return Atomics.load(words, VERSION) === version;
   }
 
-  /** Fills `moment` with the present one. */
+  /** Fills `point` with a consistent reading of the current values. */
   look(moment: Moment): void {
     const words = this.#words;
     let version: number;
@@ -153,28 +156,28 @@ export class ReadControl implements IndexGuard {
     } while (!this.isStill(version));
   }
 
-  /** Passes on the hashes of the keys written between two moments; false when they are not all known any more. */
+  /** Calls `take` with the hash of each key written between two read points. Returns false if they are no longer all known. */
   written(from: Moment, to: Moment, take: (hash: number) => void): boolean {
     if (from.clears !== to.clears) return false;
     if (from.writes === to.writes && from.seq === to.seq) return true;
-    // Each write has a number of its own: so many are certainly in the ring.
+    // Each write has its own sequence number, so within this distance all hashes are certainly still in the ring.
     if (to.seq - from.seq > HASHES / 4) return false;
     const words = this.#words;
     const count = (to.writes - from.writes) >>> 0;
     for (let i = 0; i < count; i++) {
       take((words[RING + ((from.writes + i) & (HASHES - 1))] as number) >>> 0);
     }
-    // The writer may have come round meanwhile.
+    // The writer may have wrapped around the ring in the meantime.
     const later = this.#later;
     this.look(later);
     return later.clears === to.clears && later.seq - from.seq <= HASHES / 4;
   }
 
-  /** Pins the present for a snapshot: returns its place and fills `moment`; undefined when there are too many. */
+  /** Pins the current state for a snapshot. Fills `point` and returns the slot, or undefined if all slots are taken. */
   pin(nowMs: () => number, moment: { seq: number; createdMs: number }): number | undefined {
     const words = this.#words;
     for (let at = SNAPSHOTS; at < RING; at += SNAPSHOT_WORDS) {
-      // Until it is filled it may pin more than it has to.
+      // Until the slot is filled, its old contents may pin more than necessary, which is harmless.
       if (Atomics.compareExchange(words, at + OWNER, 0, this.#own) !== 0) continue;
       let plans: number;
       do {
@@ -184,7 +187,7 @@ export class ReadControl implements IndexGuard {
         moment.createdMs = nowMs();
         putNumber(words, at + SEQ, moment.seq);
         putNumber(words, at + CREATED, moment.createdMs);
-        // A plan made meanwhile may not know of it, and drop what it needs.
+        // If the writer read the pins meanwhile, its flush or compaction may drop what this snapshot needs, so take a newer one.
       } while (Atomics.load(words, PLANS) !== plans);
       return at;
     }

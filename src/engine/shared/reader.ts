@@ -1,9 +1,9 @@
 /**
- * A database that another thread of this process has open, read from this one: without a message, from the same memtables and
- * files, at the newest moment or that of a snapshot. Caches are this reader's own: rows are what the keys held when they were
- * read, and the writer tells which keys it has written since.
+ * Reads a database that another thread of this process has open. It reads the same memtables and files directly, without
+ * exchanging messages, either at the newest state or at a snapshot. Each reader has its own caches. To keep the row cache valid,
+ * the writer publishes the hashes of the keys that it writes.
  *
- * Each call is one moment: it takes the state that is current then, and holds it until it is over. So does a scan until it ends.
+ * Each call reads one consistent state, which it pins until it returns. A scan pins its state until it ends.
  */
 import type { Clock, Env, ThreadChannel, Threads } from '../../base/env.js';
 import { BusyError, ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
@@ -34,13 +34,13 @@ import { READERS_MAX, SNAPSHOTS_MAX } from './words.js';
 
 /** How long the thread of the database may take to answer a new reader. */
 const ANSWER_MS = 30_000;
-/** Meanwhile: between two looks at what others want of this thread. */
+/** While a new reader waits for that answer, it handles its own thread's messages at this interval. */
 const PAUSE_MS = 10;
-/** Between two looks at whether the thread of the database is still there, and calls between two looks at the clock. */
+/** A reader checks that the writer thread is alive every ALIVE_MS, and reads the clock for that once per ALIVE_CALLS calls. */
 const ALIVE_MS = 250;
 const ALIVE_CALLS = 8;
 
-/** What is open keeps the state of its epoch, until the database is closed. */
+/** The hold of an open scan. It pins the state of its epoch, unless the database is closed. */
 class EpochHold extends Hold {
   readonly epoch: number;
   readonly #control: ReadControl;
@@ -74,7 +74,7 @@ class EpochHold extends Hold {
   }
 }
 
-/** Snapshots of a reader: the writer keeps what they see. */
+/** The snapshots of a reader. They are registered in shared memory, so that the writer keeps the versions that they see. */
 class PinnedSnapshots extends SnapshotRegistry {
   readonly #control: ReadControl;
   readonly #places: Map<Snapshot, number>;
@@ -114,19 +114,19 @@ export class Reader {
   readonly #snapshots: PinnedSnapshots;
   readonly #points: PointReader;
   readonly #key: KeyBuffer;
-  /** Rows of all scans. */
+  /** Allocates the rows that scans return. All scans share it. */
   readonly #rowMemory: ValueMemory;
   readonly #holds: Set<EpochHold>;
-  /** Of the last read: the rows in the cache are of then. */
+  /** The read point of the last call. The row cache is valid as of this point. */
   #moment: Moment;
   #nextMoment: Moment;
   readonly #forget: (hash: number) => void;
   #calls: number;
-  /** When the thread of the database was last seen; monotonic. */
+  /** The monotonic time at which the writer thread was last checked. */
   #aliveMs: number;
   #isClosed: boolean;
 
-  /** Use `attach`. */
+  /** Do not call this directly. Use `attach`. */
   constructor(
     env: Env,
     control: ReadControl,
@@ -157,8 +157,8 @@ export class Reader {
   }
 
   /**
-   * The newest value of a key, bytes of the caller's own, or undefined.
-   * @throws CorruptionError, ClosedError, TypeError or RangeError for a bad key
+   * Returns the newest value of a key, or undefined if the key does not exist. The caller owns the returned bytes.
+   * @throws CorruptionError, ClosedError; TypeError or RangeError for a bad key
    */
   get(key: Key, options?: ReadOptions): Uint8Array | undefined {
     const state = this.#begin('get');
@@ -171,7 +171,7 @@ export class Reader {
     }
   }
 
-  /** The values of several keys as of one moment, in their order. */
+  /** Returns the values of several keys, in the order of `keys`, all read from the same snapshot. */
   getMany(keys: readonly Key[], options: ReadOptions = {}): (Uint8Array | undefined)[] {
     const state = this.#begin('getMany');
     try {
@@ -186,7 +186,7 @@ export class Reader {
     }
   }
 
-  /** Is there a value? Reads no value-log file. */
+  /** Returns true if the key exists. Does not read the value log. */
   has(key: Key, options: ReadOptions = {}): boolean {
     const state = this.#begin('has');
     try {
@@ -200,7 +200,7 @@ export class Reader {
     }
   }
 
-  /** Rows of a range as of one moment; see ScanOptions. Close it when it is not read to its end. */
+  /** Returns the rows of a range from a consistent snapshot; see ScanOptions. Close the scan if you do not read it to the end. */
   scan(options: ScanOptions = {}): Scan {
     checkNames(options, NAMES.scan);
     const plan = scanPlanOf(options);
@@ -221,7 +221,7 @@ export class Reader {
     }
   }
 
-  /** Pins the present: reads of this reader with it repeat until it is closed. @throws BusyError when there are too many */
+  /** Takes a snapshot for use with this reader. @throws BusyError if too many snapshots are open */
   snapshot(): Snapshot {
     this.#begin('snapshot');
     try {
@@ -233,7 +233,7 @@ export class Reader {
     }
   }
 
-  /** Lets go of the database, which stays open. Ends what is open here. Idempotent. */
+  /** Detaches from the database, which stays open, and closes this reader's scans and snapshots. Idempotent. */
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -248,18 +248,18 @@ export class Reader {
     this.close();
   }
 
-  /** A state was posted while nothing is read here: what the one before had open can go. */
+  /** Installs a state that was posted between reads, so that the files of the previous state can be closed. */
   #refresh(): void {
     try {
       if (!this.#isClosed) this.#begin('hear');
     } catch {
-      // The next call meets it, and somebody who is told.
+      // The next read hits the same error, and has a caller to report it to.
     } finally {
       this.#end();
     }
   }
 
-  /** Begins a call: makes the present the moment that it reads at. @throws ClosedError */
+  /** Begins a call: pins the current state and takes a new read point. @throws ClosedError */
   #begin(call: string): ReadState {
     const control = this.#control;
     const follower = this.#follower;
@@ -272,7 +272,7 @@ export class Reader {
         control.hold(this.#lowestEpoch(follower.epoch));
         if (control.epoch !== follower.epoch) follower.takeOver(this.#channel);
         control.look(next);
-        // What is visible by now must be in this state.
+        // Retry if the state has changed, because it must contain everything that is visible at the read point.
       } while (control.epoch !== follower.epoch);
     } catch (error) {
       this.#end();
@@ -298,7 +298,7 @@ export class Reader {
     this.#control.hold(this.#holds.size === 0 ? 0 : this.#lowestEpoch(SEQ_MAX));
   }
 
-  /** Of what is open, and of `epoch`. */
+  /** Returns the minimum of `epoch` and the epochs of all open scans. */
   #lowestEpoch(epoch: number): number {
     let lowest = epoch;
     for (const hold of this.#holds) lowest = Math.min(lowest, hold.epoch);
@@ -322,22 +322,22 @@ export class Reader {
 
 const readerClosed = (call: string): Error => new ClosedError(call, 'reader');
 
-/** Files of a database that was closed meanwhile may be gone. */
+/** If the database has been closed, its files may be gone, so report a ClosedError instead of the resulting error. */
 function reasonOf(control: ReadControl, call: string, error: unknown): unknown {
   return control.lookIfClosed() ? new ClosedError(call) : error;
 }
 
 /** Sizes of a reader's own caches. */
 export interface AttachOptions {
-  /** Rows and blocks, bytes. Default 64 MiB. */
+  /** Size of the cache of rows and blocks, in bytes. Default 64 MiB. */
   readonly cacheBytes?: number;
-  /** Indexes and filters of tables, bytes. Default 64 MiB. */
+  /** Size of the cache of table indexes and filters, in bytes. Default 64 MiB. */
   readonly indexCacheBytes?: number;
 }
 
 const ATTACH_NAMES: ReadonlySet<string> = new Set(['cacheBytes', 'indexCacheBytes']);
 
-/** As `attach` of the library, with an environment of the caller's. */
+/** Implements `attach` with an environment of the caller's choice. */
 export function attachWith(env: Env, handle: DbHandle, options: AttachOptions = {}): Reader {
   const { threads } = env;
   checkHandle(handle);
@@ -364,7 +364,7 @@ export function attachWith(env: Env, handle: DbHandle, options: AttachOptions = 
   }
 }
 
-/** Asks for the state of now, and waits for it. @throws ClosedError, NokvError NOKV_TIMEOUT */
+/** Requests the current state from the writer, and blocks until it arrives. @throws ClosedError, NokvError NOKV_TIMEOUT */
 function greet(
   clock: Clock,
   threads: Threads,
@@ -372,7 +372,7 @@ function greet(
   channel: ThreadChannel,
   follower: StateFollower,
 ): void {
-  // Everything that is posted from here on stays until it is taken over.
+  // Pin every state that is posted from now on, until one has been installed.
   control.hold(1);
   let answers = control.answers;
   channel.post(GREETING);
@@ -380,7 +380,7 @@ function greet(
   while (follower.epoch === 0) {
     control.waitForAnswer(answers, PAUSE_MS);
     if (control.lookIfClosed()) throw new ClosedError('attach');
-    // The other thread may be waiting for an answer of a database that this one has open.
+    // Avoid a deadlock: the other thread may itself be attaching to a database that this thread has open.
     threads.hearAll();
     if (clock.monotonicMs() > deadlineMs) {
       throw new TimeoutError('Cannot attach: the thread of the database does not answer', {

@@ -1,8 +1,8 @@
 /**
- * Readers in other threads, seen from the one that writes: it posts them each read state, and keeps a state that was replaced,
- * with its files and memory, until no reader is in it. Costs nothing before the first reader comes, and after the last has gone.
+ * The writer's side of reads from other threads. It posts each new read state to the readers, and keeps a replaced state, with
+ * its files and memory, until no reader uses it. It costs nothing while there are no readers.
  *
- * Owned by the thread of the database.
+ * It must be used from the thread that owns the database.
  */
 import type { ThreadChannel, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -21,7 +21,7 @@ import {
 } from './messages.js';
 import { WriteControl } from './write-control.js';
 
-/** Between two looks at which states are still read, and at readers that have ended without a word. */
+/** The interval between checks for unused states, and for reader threads that exited without closing their reader. */
 const LOOK_MS = 250;
 
 export class SharedReads {
@@ -31,10 +31,10 @@ export class SharedReads {
   readonly #state: () => ReadState | undefined;
   readonly #control: WriteControl;
   readonly #channel: ThreadChannel;
-  /** States that readers may be in, retained, oldest first; the last one is current. Empty: there are no readers. */
+  /** The retained states that readers may be using, oldest first. The last is the current one. Empty if there are no readers. */
   readonly #posted: { readonly epoch: number; readonly state: ReadState }[];
   #epoch: number;
-  /** What readers know by its number: tables, and memtables by that of their log. */
+  /** The tables and memtables that readers already know, by file number and by WAL segment number. */
   #tables: Set<number>;
   #memtables: Set<number>;
   #timer: Timer | undefined;
@@ -66,7 +66,7 @@ export class SharedReads {
     };
   }
 
-  /** Called with each state that takes the place of another. */
+  /** Called with each new read state. */
   publish(state: ReadState): void {
     if (this.#posted.length > 0) this.#post(state, false);
   }
@@ -86,7 +86,7 @@ export class SharedReads {
       this.#begin();
       this.#post(state, true);
     } else {
-      // Others have it.
+      // Other readers already have this epoch, so post it again in full without starting a new one.
       this.#channel.post(this.#describe(this.#epoch, state, true));
     }
     this.#control.answer();
@@ -116,7 +116,7 @@ export class SharedReads {
     state.retain();
     const epoch = ++this.#epoch;
     this.#posted.push({ epoch, state });
-    // The message first: who sees the number looks for it.
+    // Post the message first, because a reader that sees the new epoch expects the message to be there.
     this.#channel.post(this.#describe(epoch, state, isWhole));
     this.#control.epoch = epoch;
     this.#releaseUnread();

@@ -1,20 +1,21 @@
 /**
- * What the thread that writes and those that read beside it tell each other without a message: words in shared memory.
+ * The layout of the shared memory, in 32-bit words, through which the writer thread and its readers communicate without messages.
  *
- *   word 0  version    odd while the index of a memtable changes
- *        1  epoch      number of the read state that is current
- *        2  closed     1: the database is closed
- *        3  answers    greetings answered: readers wait on it
- *        4  plans      times that the writer looked at what readers have pinned
- *        5  visible    sequence number that reads see, low and high half
- *        7  writes     hashes noted so far, modulo 2^32
- *        8  clears     times that all cached rows became stale
- *   from 16 readers    16 words each: thread (0 is free), epoch held (0 is none), scratch, open files
+ *   word 0  version    a seqlock: odd while the index of a memtable or the words below change
+ *        1  epoch      the number of the current read state
+ *        2  closed     1 if the database is closed
+ *        3  answers    the number of greetings answered; new readers wait on it
+ *        4  plans      how often the writer has read the readers' snapshots
+ *        5  visible    the visible sequence number, low and high half
+ *        7  writes     the number of key hashes added to the ring, modulo 2^32
+ *        8  clears     how often all cached rows have been invalidated
+ *   from 16 readers    16 words each: thread (0 is free), pinned epoch (0 is none), scratch, open files
  *           snapshots  8 words each: reader (0 is free), sequence number and wall time, low and high halves
- *           hashes     a ring: the keys of the last writes
+ *           hashes     a ring buffer of the key hashes of the latest writes
  *
- * Memory order. Plain accesses of two threads are ordered by atomic ones only. An atomic store followed by an atomic load is a
- * full barrier on every machine that Node runs on; each alone is not. So a change begins with both, and a check ends with both.
+ * Only atomic accesses order the plain accesses of two threads. An atomic store followed by an atomic load is a full memory
+ * barrier on every platform that Node runs on, but neither is one alone. So the writer does both at the start of a change, and a
+ * reader does both when it validates a read.
  */
 export const VERSION = 0;
 export const EPOCH = 1;
@@ -25,26 +26,26 @@ export const VISIBLE = 5;
 export const WRITES = 7;
 export const CLEARS = 8;
 
-/** Threads that read beside the one that writes, at most. */
+/** The maximum number of reader threads. */
 export const READERS_MAX = 256;
-/** Snapshots that they have open, all together. */
+/** The maximum number of open snapshots of all readers together. */
 export const SNAPSHOTS_MAX = 4096;
-/** Hashes in the ring: a reader that has missed more forgets all of its rows. */
+/** The size of the hash ring. A reader that falls too far behind clears its whole row cache. */
 export const HASHES = 1 << 20;
 
 export const READERS = 16;
 export const READER_WORDS = 16;
-/** Words of a reader. */
+/** Offsets within a reader's slot. */
 export const THREAD = 0;
 export const HELD = 1;
 export const SCRATCH = 2;
 export const FILES = 3;
 
-/** Words for readers that have left, or not come yet: nobody looks at them. */
+/** A dummy slot for readers that have not entered yet or have left. It is never read. */
 export const NOBODY = READERS + READERS_MAX * READER_WORDS;
 export const SNAPSHOTS = NOBODY + READER_WORDS;
 export const SNAPSHOT_WORDS = 8;
-/** Words of a snapshot. */
+/** Offsets within a snapshot's slot. */
 export const OWNER = 0;
 export const SEQ = 1;
 export const CREATED = 3;
@@ -54,7 +55,7 @@ export const WORDS = RING + HASHES;
 
 const TWO_32 = 2 ** 32;
 
-/** A number of up to 53 bits. Of two writes at once it may be made. */
+/** Reads a number of up to 53 bits from two words. During a concurrent write, the halves may be from different values. */
 export function numberAt(words: Int32Array, at: number): number {
   const high = Atomics.load(words, at + 1) >>> 0;
   return high * TWO_32 + (Atomics.load(words, at) >>> 0);
@@ -65,7 +66,7 @@ export function putNumber(words: Int32Array, at: number, value: number): void {
   Atomics.store(words, at + 1, Math.floor(value / TWO_32));
 }
 
-/** Frees the place of a reader, and its snapshots. */
+/** Frees a reader's slot and its snapshots. */
 export function freeReader(words: Int32Array, at: number): void {
   for (let pin = SNAPSHOTS; pin < RING; pin += SNAPSHOT_WORDS) {
     Atomics.compareExchange(words, pin + OWNER, at, 0);

@@ -1,4 +1,4 @@
-/** The side of the thread that writes of the words it shares with readers (words.ts). */
+/** The writer's side of the memory that it shares with reader threads (words.ts). */
 import type { Memtable } from '../memtable/memtable.js';
 import { NO_KEY } from '../memtable/memtable.js';
 import {
@@ -28,7 +28,7 @@ import {
   WRITES,
 } from './words.js';
 
-/** A moment that a reader has pinned. */
+/** A snapshot that a reader has pinned. */
 export interface Pin {
   readonly seq: number;
   readonly createdMs: number;
@@ -37,7 +37,7 @@ export interface Pin {
 export class WriteControl {
   readonly memory: SharedArrayBuffer;
   readonly #words: Int32Array;
-  /** Since the last `show`: hashes noted, and whether more than some rows are stale. */
+  /** The hashes added since the last `show`, and whether all cached rows have become stale since then. */
   #noted: number;
   #isAllStale: boolean;
 
@@ -48,7 +48,7 @@ export class WriteControl {
     this.#isAllStale = false;
   }
 
-  /** The number of the state that readers have to use from now on. Their messages about it come first. */
+  /** Publishes the epoch that readers must use from now on. The message with that state must already have been posted. */
   set epoch(epoch: number) {
     Atomics.store(this.#words, EPOCH, epoch);
   }
@@ -58,30 +58,30 @@ export class WriteControl {
     this.answer();
   }
 
-  /** Wakes those who wait for an answer. */
+  /** Wakes the readers that are waiting for an answer. */
   answer(): void {
     Atomics.add(this.#words, ANSWERS, 1);
     Atomics.notify(this.#words, ANSWERS);
   }
 
-  /** As `memtable.insert`, beside readers. What it adds is seen after the next `show`. */
+  /** Calls `memtable.insert` under the seqlock. Readers see the entry after the next `show`. */
   insert(memtable: Memtable, at: number): number {
     const words = this.#words;
     this.#beginChange();
     const hash = memtable.insert(at);
     this.#endChange();
-    // Readers are going through the other half of the ring.
+    // Never fill more than half of the ring at once, because readers may be reading the other half.
     if (hash === NO_KEY || this.#noted === HASHES / 2) this.#isAllStale = true;
     else words[RING + (((words[WRITES] as number) + this.#noted++) & (HASHES - 1))] = hash;
     return hash;
   }
 
-  /** More than single keys have changed, by other ways than `insert`. */
+  /** Invalidates all cached rows at the next `show`. For changes that do not go through `insert`. */
   clearRows(): void {
     this.#isAllStale = true;
   }
 
-  /** Everything up to `visibleSeq` is seen from now on. */
+  /** Makes all writes up to `visibleSeq` visible to readers. */
   show(visibleSeq: number): void {
     const words = this.#words;
     const noted = this.#noted;
@@ -94,7 +94,7 @@ export class WriteControl {
     this.#isAllStale = false;
   }
 
-  /** The lowest epoch that a reader is in, or `none`. */
+  /** Returns the lowest epoch that a reader has pinned, or `none`. */
   lowestHeld(none: number): number {
     const words = this.#words;
     let lowest = none;
@@ -105,7 +105,7 @@ export class WriteControl {
     return lowest;
   }
 
-  /** The threads that read. */
+  /** Returns the ids of the reader threads. */
   threads(): number[] {
     const threads: number[] = [];
     for (let at = READERS; at < NOBODY; at += READER_WORDS) {
@@ -116,7 +116,7 @@ export class WriteControl {
   }
 
   /**
-   * What readers have pinned. A snapshot that is not among them, because it is being opened, will see at least what was
+   * Returns the readers' snapshots. One that is missing because it is just being opened will see at least everything that was
    * visible before this call.
    */
   pins(): Pin[] {
@@ -130,7 +130,7 @@ export class WriteControl {
     return pins;
   }
 
-  /** Frees what a thread held that has ended. */
+  /** Frees the slots of a thread that has exited. */
   forget(thread: number): void {
     const words = this.#words;
     for (let at = READERS; at < NOBODY; at += READER_WORDS) {
@@ -141,7 +141,7 @@ export class WriteControl {
   #beginChange(): void {
     const words = this.#words;
     Atomics.store(words, VERSION, ((words[VERSION] as number) + 1) | 0);
-    // A barrier: no part of the change may be seen before.
+    // A memory barrier, so that no part of the change is visible before the odd version.
     Atomics.load(words, VERSION);
   }
 

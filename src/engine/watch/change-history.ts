@@ -1,16 +1,17 @@
 /**
- * What watchers may still want to read of the past: log segments whose entries are in tables by now. Instead of being deleted they
- * get a second name in the directory `changes`, and `index.json` there says which ones are whole.
+ * Retains flushed WAL segments, so that watchers can resume from a past position. Before a segment is deleted, it is hard-linked
+ * into the directory `changes`, where `index.json` lists the complete ones.
  *
- * Kept only from the first `watch` on, and no longer than `changeHistoryMs` behind the last watcher; before and after that nothing
- * is done here. Logs go, oldest first, when they are older than that and no watcher is behind, and in any case when they take more than
- * `changeHistoryBytes`, or more than the disk has left. Both settings are stored in the workdir (retention-file.ts).
+ * Retention starts with the first `watch`, and stops `changeHistoryMs` after the last watcher has gone. Outside that period this
+ * class does nothing. Segments are dropped oldest first: when they are older than `changeHistoryMs` and no watcher still needs
+ * them, or unconditionally when they exceed `changeHistoryBytes` or the free disk space. Both settings are stored in the workdir
+ * (retention-file.ts).
  *
- * Always: the logs in the index and those of the manifest, by number, are all that there were since the oldest of them. `next` in the
- * index is the log that follows the last kept one. An open that does not find it among the logs that it recovers (another version of
- * nokv, or one that kept nothing, has been here) begins anew. The index is durable before the manifest lets go of a log.
+ * Invariant: the segments in the index, followed by those in the manifest, form a history without gaps. The index is durable
+ * before the manifest drops a segment. Its field `next` names the segment after the last retained one. If recovery does not find
+ * that segment, a process that kept no history has used the workdir, and the history starts over.
  *
- * An ingest stands at the beginning of a log, before its first record: its tables get a second name, too.
+ * An ingest is positioned at the start of a segment, before its first record. Its tables are hard-linked too.
  */
 import type { Env } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
@@ -37,17 +38,17 @@ import {
   type KeptLog,
 } from './index-file.js';
 
-/** Of a log that recovery has read. */
+/** A WAL segment that recovery has read. */
 export interface RecoveredLog {
   readonly fileNumber: number;
-  /** Of a log without entries: it is removed. */
+  /** Undefined for a segment without entries, which recovery deletes. */
   readonly memtable: unknown;
   readonly bytes: number;
   readonly chain: number;
   readonly isLost: boolean;
 }
 
-/** A memtable that is about to be in a table. */
+/** A memtable whose flush is about to be installed. */
 export interface FlushedLog {
   readonly logNumber: number;
   readonly cursor: number;
@@ -63,12 +64,12 @@ export interface FlushedLog {
     | undefined;
 }
 
-/** All who watch. */
+/** The watchers of a database, as the history sees them. */
 export interface Audience {
-  /** The lowest log that one of them still reads; Infinity: none. */
+  /** The oldest segment that any watcher still needs, or Infinity. */
   readonly neededLog: number;
   endAll(): void;
-  /** An ingest to these ranges is visible from now on. It stands at the beginning of the log. */
+  /** Announces that an ingest into `ranges` has become visible. It is positioned at the start of segment `log`. */
   ingested(log: number, ranges: readonly Ranged[]): void;
 }
 
@@ -77,7 +78,7 @@ export interface HistoryParts {
   readonly workdir: string;
   readonly options: Pick<Options, 'changeHistoryMs' | 'changeHistoryBytes' | 'readOnly'>;
   readonly retention?: LoadedRetention;
-  /** Numbers of the logs that the manifest names, and where those end that recovery has read. */
+  /** Returns the segments that the manifest names, and the end positions of the sealed ones. */
   logs(): {
     readonly wals: ReadonlyMap<number, unknown>;
     readonly sealedWals: ReadonlyMap<number, { readonly bytes: number; readonly chain: number }>;
@@ -87,23 +88,23 @@ export interface HistoryParts {
 export class ChangeHistory {
   readonly #parts: HistoryParts;
   readonly #directory: string;
-  /** By number. */
+  /** The retained segments, in ascending order. */
   #logs: KeptLog[];
   #ingests: KeptIngest[];
-  /** Wall time at which somebody watched last, as far as is known; 0: nobody ever did. */
+  /** The last wall-clock time at which a watcher is known to have been active, or 0 if there never was one. */
   #watchedMs: number;
   #watchers: number;
   /** The limits in force: the options, or cautious ones while the settings of the application are unknown. */
   #limits: RetentionSettings;
   /** True while the options have yet to be stored, which happens before the next index is written. */
   #mustStoreLimits: boolean;
-  /** There is an index on the disk. */
+  /** True if an index file exists. */
   #isNoted: boolean;
-  /** It says that somebody watches. */
+  /** True if the index file says that a watcher is active. */
   #isWatchNoted: boolean;
-  /** Before this place something may be missing, although the logs are there: nobody has noted the ingests. */
+  /** The history is complete only from this position on. Earlier segments may exist, but ingests among them were not recorded. */
   wholeFrom: { readonly log: number; readonly bytes: number };
-  /** undefined while nobody has ever watched in this process. */
+  /** Undefined until the first watch in this process. */
   audience: Audience | undefined;
 
   constructor(parts: HistoryParts) {
@@ -121,7 +122,7 @@ export class ChangeHistory {
     this.audience = undefined;
   }
 
-  /** Takes up what the last process has left. `lastSeq`: the highest sequence number found. */
+  /** Loads the history that the previous process left. `lastSeq` is the highest sequence number that recovery found. */
   begin(recovered: readonly RecoveredLog[], lastSeq: number): void {
     const newest = recovered.reduce((max, { fileNumber }) => Math.max(max, fileNumber), 0);
     this.wholeFrom = { log: newest + 1, bytes: 0 };
@@ -152,7 +153,7 @@ export class ChangeHistory {
     if (!this.isOn) return;
     if (recovered.some(({ fileNumber }) => fileNumber === index.next)) {
       this.wholeFrom = { log: 0, bytes: 0 };
-      // Those that the manifest had not let go of are there as logs.
+      // Segments that the manifest still names were recovered into memtables, so they are not part of the retained list.
       const first = Math.min(...recovered.map(({ fileNumber }) => fileNumber));
       this.#logs = index.logs.filter(({ log }) => log < first);
       this.#ingests = index.ingests.filter(({ seq }) => seq <= lastSeq);
@@ -163,7 +164,7 @@ export class ChangeHistory {
     }
   }
 
-  /** Watching is no reason to fail for who does something else: history begins anew. */
+  /** Runs `step`, and discards the history if it fails. A problem with the history must not fail an unrelated operation. */
   #try(step: () => void): void {
     try {
       step();
@@ -179,7 +180,7 @@ export class ChangeHistory {
   }
 
   #clear(): void {
-    // Logs that are still in memory do not tell of them.
+    // The segments that are still in memory do not record the discarded ingests, so the history is incomplete up to the last one.
     const last = this.#ingests.at(-1)?.log ?? 0;
     if (last >= this.wholeFrom.log) this.wholeFrom = { log: last, bytes: LOG_HEADER_BYTES };
     this.#logs = [];
@@ -188,14 +189,14 @@ export class ChangeHistory {
     this.#isWatchNoted = false;
   }
 
-  /** Are logs kept at all? */
+  /** True if segments are currently being retained. */
   get isOn(): boolean {
     if (this.#watchers > 0) return true;
     const nowMs = this.#parts.env.clock.nowMs();
     return this.#watchedMs + this.#limits.changeHistoryMs > nowMs && this.#watchedMs > 0;
   }
 
-  /** Lowest value-log file that a kept log may point into; Infinity: none. */
+  /** The lowest value-log file that a retained segment may point into, or Infinity. */
   get minValueLog(): number {
     return this.#logs.reduce(
       (min, log) => Math.min(min, log.minValueLog),
@@ -211,12 +212,12 @@ export class ChangeHistory {
     return this.#logs.find((kept) => kept.log === log);
   }
 
-  /** Of those kept, the first behind this one. */
+  /** Returns the first retained segment after `log`. */
   after(log: number): number | undefined {
     return this.#logs.find((kept) => kept.log > log)?.log;
   }
 
-  /** Of those that begin this log. */
+  /** Returns the ingest at the start of segment `log`, if any. */
   ingestAt(log: number): KeptIngest | undefined {
     return this.#ingests.find((ingest) => ingest.log === log);
   }
@@ -241,7 +242,7 @@ export class ChangeHistory {
     this.#watchedMs = this.#parts.env.clock.nowMs();
   }
 
-  /** Before the manifest lets go of a log. What can not be kept is no failure of the flush: history begins anew. */
+  /** Retains a segment before the manifest drops it. If that fails, the history is discarded and the flush still succeeds. */
   async keep(flushed: FlushedLog): Promise<void> {
     const { wal, logNumber: log, minValueLog, separatedBytes: valueBytes } = flushed;
     if (!this.isOn) {
@@ -275,8 +276,9 @@ export class ChangeHistory {
   }
 
   /**
-   * Before the edit of an ingest, while no write can come. `end` is where the last log ends; with `isOn` it has no record, and nobody
-   * stands at its beginning. @throws IoError when neither the ingest could be noted nor the history ended
+   * Records an ingest. It is called before the ingest's edit, while writes are held. `end` is the end of the last segment. If
+   * `isOn`, that segment has no records, and no watcher is positioned at its start.
+   * @throws IoError if the ingest could not be recorded and the history could not be discarded either
    */
   keepIngest(
     end: { readonly log: number; readonly bytes: number },
@@ -301,7 +303,7 @@ export class ChangeHistory {
     this.#forgetAll();
   }
 
-  /** Of an ingest that has failed. */
+  /** Removes the record of an ingest that has failed. */
   dropIngest(seq: number): void {
     if (!this.#ingests.some((ingest) => ingest.seq === seq)) return;
     this.#ingests = this.#ingests.filter((ingest) => ingest.seq !== seq);
@@ -310,7 +312,7 @@ export class ChangeHistory {
     });
   }
 
-  /** Ends the watchers, and notes until when there were some. */
+  /** Ends all watchers, and records the time of the last one. */
   close(): void {
     this.audience?.endAll();
     if (!this.#isNoted || this.#parts.options.readOnly) return;
@@ -320,7 +322,7 @@ export class ChangeHistory {
   }
 
   /**
-   * Lets go of what is too old or too much, and writes down what is left. `flushed` is no log of the manifest any more.
+   * Drops the segments that exceed the limits and saves the index. `flushed` is a segment that is about to leave the manifest.
    * @throws IoError
    */
   #settle(flushed = 0): void {
@@ -349,7 +351,7 @@ export class ChangeHistory {
     }
     const oldest = this.#logs[0]?.log;
     for (const ingest of this.#ingests) {
-      // Whoever stands at the beginning of its log, or before, reads it.
+      // Keep an ingest as long as its segment is available, because a watcher at or before that segment will read it.
       if (oldest === undefined ? this.#isLive(ingest.log) : ingest.log >= oldest) continue;
       for (const { fileNumber } of ingest.tables) gone.push(ingestName(fileNumber));
     }
@@ -387,7 +389,7 @@ export class ChangeHistory {
     this.#isWatchNoted = this.#watchers > 0;
   }
 
-  /** @throws IoError when the index is still there: then so is all that it names */
+  /** Deletes the whole history. @throws IoError if the index cannot be deleted, in which case all files that it names remain */
   #forgetAll(): void {
     this.#clear();
     const { fs } = this.#parts.env;
@@ -439,7 +441,7 @@ function bytesOf(logs: readonly KeptLog[]): number {
   return logs.reduce((sum, { bytes, valueBytes }) => sum + bytes + valueBytes, 0);
 }
 
-/** Who has a token of its beginning goes on behind it. */
+/** An entry for a segment without records, so that a watcher whose token points to its start can still resume. */
 function emptyLog(log: number, chain: number, keptMs: number): KeptLog {
   return { log, bytes: LOG_HEADER_BYTES, chain, minValueLog: Infinity, valueBytes: 0, keptMs };
 }

@@ -1,4 +1,4 @@
-/** An entry of the log as the change that a watcher gets. All bytes are its own. */
+/** Converts a WAL entry into the change event that a watcher receives. The event owns copies of all its bytes. */
 import type { Change, ChangeOrigin } from '../../base/change.js';
 import {
   entryExpiresAt,
@@ -17,7 +17,7 @@ import {
 import { userKeyOf } from '../key.js';
 import type { ValueLogReader } from '../vlog/reader.js';
 
-/** Of the entry at `at`. @throws CorruptionError, IoError of a value in the value log */
+/** Converts the entry at `at`. @throws CorruptionError, IoError if its value cannot be read from the value log */
 export function changeOf(
   bytes: Uint8Array,
   view: DataView,
@@ -43,7 +43,7 @@ export function changeOf(
   return { type: 'put', key: userKeyOf(key), value, ...expiry, ...origin };
 }
 
-/** Of encoded bounds. */
+/** Returns the event for a range delete with the given encoded bounds. */
 export function rangeDeleted(
   lower: Uint8Array,
   upper: Uint8Array,
@@ -60,7 +60,7 @@ export function boundKey(bound: Uint8Array): Uint8Array {
   for (let i = 1; i < bound.length; i++) {
     const byte = bound[i] as number;
     if (byte === 0) {
-      // The terminator; behind it begins what follows the key.
+      // This is the terminator. A bound that continues past it is the key's successor.
       if (i + 1 < bound.length) key.push(0);
       break;
     }

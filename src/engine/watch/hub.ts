@@ -1,8 +1,9 @@
 /**
- * Tells watchers of what becomes visible. There is one for a database while somebody watches; otherwise the write queue has nobody to
- * tell.
+ * Notifies watchers of writes as they become visible. A database has one hub, which is hooked into the write queue only while
+ * there are watchers.
  *
- * The writer looks each key up once, and notes for each watcher whose range has it where the entry lies in the log: nothing is copied.
+ * The writer looks up each key once in an index of the watched ranges, and gives each matching watcher the entry's position in
+ * the log. No data is copied.
  */
 import { assert } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
@@ -26,19 +27,22 @@ import { LogReader, type LogRecord } from './log-reader.js';
 import { behind, type Place } from './place.js';
 import { meets, type Ranged, RangeIndex } from './range-index.js';
 
-/** Who is told. */
+/** A watcher, as the hub sees it. */
 export interface Listener extends Ranged {
-  /** The entry at `at` of a memtable's arena, which is also its offset in the log, is visible as soon as this turn is over. */
+  /**
+   * Announces the entry at `at`, which is its offset in both the memtable's arena and the log. It is visible by the end of this
+   * turn.
+   */
   push(record: LogRecord, at: number): void;
-  /** More has come than `push` tells of: it has to read the log by itself from where it stands. */
+  /** Announces changes that `push` does not cover. The listener must read the log itself from its current position. */
   readOn(): void;
-  /** The lowest log that it still reads. */
+  /** The oldest WAL segment that the listener still needs. */
   readonly neededLog: number;
-  /** Without an error the loop over it just ends. */
+  /** Ends the watch. Without an error, the consumer's loop simply finishes. */
   end(error?: unknown): void;
 }
 
-/** The one of a database. */
+/** Returns the hub of a database, and creates it on first use. */
 export function hubOf(parts: DbParts): WatchHub {
   const { history } = parts.core;
   if (history.audience instanceof WatchHub) return history.audience;
@@ -52,9 +56,9 @@ export class WatchHub implements Audience {
   readonly #listeners: RangeIndex<Listener>;
   readonly #reader: LogReader;
   #queue: ReturnType<DbParts['mustWrite']> | undefined;
-  /** Behind the last record that is visible; undefined while nobody listens. */
+  /** The position after the last visible record. Undefined while there are no listeners. */
   #visible: Place | undefined;
-  /** Of the entry being told of. */
+  /** The record and offset of the entry that is being announced. */
   #record: LogRecord | undefined;
   #at: number;
   readonly #push: (listener: Listener) => void;
@@ -72,7 +76,7 @@ export class WatchHub implements Audience {
     };
   }
 
-  /** Everything before it is visible, and nothing behind it. Requires that somebody listens. */
+  /** The end of the visible part of the log. Valid only while there are listeners. */
   get visible(): Place {
     return this.#visible as Place;
   }
@@ -82,7 +86,7 @@ export class WatchHub implements Audience {
     const { core } = this.#parts;
     const queue = this.#parts.mustWrite('watch');
     if (this.#visible === undefined) {
-      // Of a database that was opened on a full disk.
+      // A database that was opened on a full disk has no WAL segment yet.
       if (queue.active.logNumber === 0) queue.rotate();
       this.#visible = visibleEnd(this.#parts, this.#reader);
       this.#queue = queue;
@@ -127,7 +131,10 @@ export class WatchHub implements Audience {
     }
   }
 
-  /** In the path of the writer: what goes wrong here is for the watchers. */
+  /**
+   * Announces a group that has become visible. This runs on the write path, so an error ends the watches instead of failing the
+   * write.
+   */
   #shown(group: WriteGroup): void {
     if (group.entries === 0) return;
     const { view, logNumber: log } = group.memtable;
@@ -175,7 +182,7 @@ export function rangeAt(bytes: Uint8Array, view: DataView, at: number): Ranged {
   };
 }
 
-/** Where the visible part of the log ends, when nobody has kept count. */
+/** Computes the end of the visible part of the log, for the first listener. */
 function visibleEnd(parts: DbParts, reader: LogReader): Place {
   const state = parts.state();
   const memtables = state === undefined ? [] : [...state.sealed].reverse().concat(state.active);
@@ -190,7 +197,7 @@ function visibleEnd(parts: DbParts, reader: LogReader): Place {
   return seenPart(last, parts.visibleSeq(), reader);
 }
 
-/** Up to the first record that nobody sees. */
+/** Returns the position of a memtable's first record that is not visible yet. */
 function seenPart(memtable: LoggedMemtable, visibleSeq: number, reader: LogReader): Place {
   const { view, logNumber } = memtable;
   const end = memtable.wal?.bytes ?? memtable.cursor;

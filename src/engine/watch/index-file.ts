@@ -1,6 +1,7 @@
 /**
- * `changes/index.json`: which logs are kept for watchers (change-history.ts). One line of JSON, a space, the CRC-32 of the line as
- * eight hexadecimal digits, a newline. What is not exactly so counts as not there: then history begins anew.
+ * The format of `changes/index.json`, which lists the WAL segments that are retained for watchers (change-history.ts). The file
+ * has one line: JSON, a space, and the CRC-32 of the JSON as eight hexadecimal digits. A malformed file is treated as missing,
+ * and the history then starts over.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
 import { crc32 } from '../../base/crc32.js';
@@ -12,22 +13,22 @@ import type { TableMeta } from '../table-meta.js';
 
 export const INDEX_NAME = 'index.json';
 
-/** A log segment whose entries are in tables by now. */
+/** A retained WAL segment, whose memtable has been flushed. */
 export interface KeptLog {
   readonly log: number;
-  /** Its end; 128: it has no entry, and perhaps no file. */
+  /** The length of the segment. At 128, the header size, it has no entries and may have no file. */
   readonly bytes: number;
-  /** Chain value there. */
+  /** The value of the checksum chain at the end of the segment. */
   readonly chain: number;
   /** Lowest value-log file that its entries may point into; 0: any, Infinity: none. */
   readonly minValueLog: number;
-  /** Of the values there. */
+  /** The size of the segment's values in the value log. */
   readonly valueBytes: number;
-  /** Wall time at which all of it had been written. */
+  /** The wall-clock time at which the segment was flushed. */
   readonly keptMs: number;
 }
 
-/** Tables that came before the first record of a log. */
+/** An ingest, which is positioned before the first record of segment `log`. */
 export interface KeptIngest {
   readonly log: number;
   /** Highest sequence number of their rows. */
@@ -38,7 +39,7 @@ export interface KeptIngest {
 export interface ChangeIndex {
   /** The first log that is not kept, or 0. */
   readonly next: number;
-  /** Somebody watched when this was written, and until nobody knows when. */
+  /** True if a watcher was active when the index was written. How long it stayed active is unknown. */
   readonly isWatched: boolean;
   readonly watchedMs: number;
   readonly logs: readonly KeptLog[];
@@ -60,7 +61,7 @@ export function encodeIndex({ next, isWatched, watchedMs, logs, ingests }: Chang
   return `${line} ${sumOf(line)}\n`;
 }
 
-/** undefined: it is not exactly what `encodeIndex` makes. */
+/** Returns undefined unless the bytes are exactly what `encodeIndex` produces. */
 export function decodeIndex(bytes: Uint8Array): ChangeIndex | undefined {
   const text = new TextDecoder().decode(bytes);
   const line = text.slice(0, -10);

@@ -1,6 +1,6 @@
 /**
- * What an ingest has changed, from the tables that it brought: range deletes first, then the rows by key, of each key the oldest version
- * first. What a range delete of the same table covers is left out.
+ * Produces the change events of an ingest from its tables. For each table, the range deletes come first, and then the rows in key
+ * order, with the oldest version of a key first. Rows that a range delete of the same table covers are omitted.
  */
 import type { Change } from '../../base/change.js';
 import { compareBytes, equalBytes } from '../../base/bytes.js';
@@ -15,7 +15,7 @@ import { ingestName } from './change-history.js';
 import { rangeDeleted } from './change-of.js';
 import { meets, type Ranged } from './range-index.js';
 
-/** Of all changes of the ingest: the caller knows which one is the last. */
+/** Placeholders. The caller fills in the token and marks the last change. */
 const UNPLACED = { token: '', isWhole: false };
 
 /** @throws CorruptionError, IoError */

@@ -1,8 +1,9 @@
 /**
- * Reads the log behind a place: of a memtable its arena, which holds the log byte for byte, and of what was flushed the file that
- * change-history.ts has kept. One for each watcher; while all it reads is in memory it holds nothing.
+ * Reads the WAL for one watcher. An unflushed segment is read from its memtable's arena, which holds the same bytes as the file.
+ * A flushed segment is read from the file that change-history.ts has retained. The reader holds no resources while it reads only
+ * from memory.
  *
- * In memory nothing is checked: it is what the log was written from. Of a file every record is.
+ * Records from a file are verified against their checksums. Records in memory are not, because the file was written from them.
  */
 import { checksum } from '../../base/checksum.js';
 import { viewOf } from '../../base/codec.js';
@@ -25,17 +26,20 @@ import { historyGone, type Place, startOf } from './place.js';
 
 const WINDOW_BYTES = 256 * KIB;
 
-/** A record, from its first byte. */
+/** The position of a record in a WAL segment. */
 export interface LogRecord {
   readonly log: number;
   readonly start: number;
-  /** Chain values before and behind it. */
+  /** The values of the checksum chain before and after the record. */
   readonly before: number;
   readonly after: number;
   readonly end: number;
 }
 
-/** Where bytes of a log lie: those at `offset` of the log at `offset - from`. Until the next call. */
+/**
+ * A window onto a segment: the byte at segment offset `offset` is `bytes[offset - from]`. It is valid until the reader's next
+ * call.
+ */
 export interface LogBytes {
   readonly bytes: Uint8Array;
   readonly view: DataView;
@@ -44,7 +48,7 @@ export interface LogBytes {
 
 export class LogReader {
   readonly #parts: DbParts;
-  /** Of a file. */
+  /** The cached window of a retained file. */
   #window: (LogBytes & { readonly log: number; readonly length: number }) | undefined;
   #header: LogHeader | undefined;
 
@@ -54,15 +58,15 @@ export class LogReader {
     this.#header = undefined;
   }
 
-  /** Lets go of what was read from files. */
+  /** Drops the cached window. */
   free(): void {
     this.#window = undefined;
   }
 
-  /** The beginning of a log. @throws NokvError NOKV_HISTORY_GONE, CorruptionError, IoError */
+  /** Returns the start position of a segment. @throws NokvError NOKV_HISTORY_GONE, CorruptionError, IoError */
   start(log: number): Place {
     const kept = this.#parts.core.history.find(log);
-    // It had no record, and is gone.
+    // The segment had no records, and its file has been deleted.
     if (kept?.bytes === LOG_HEADER_BYTES) return startOf(log, kept.chain);
     return startOf(log, this.#headerOf(log).chain);
   }
@@ -81,7 +85,10 @@ export class LogReader {
     return { log, start, before, after, end };
   }
 
-  /** Is there a record that follows all that the place stands for? Of a log that is kept. @throws as recordAt */
+  /**
+   * True if a retained segment has a record at `place` that continues the place's checksum chain. @throws the errors of
+   * `recordAt`
+   */
   isRecordAt({ log, bytes: start, chain }: Place): boolean {
     const { view, from } = this.bytesAt(log, start, RECORD_HEADER_BYTES);
     return isHeader(view, start - from, chain, this.#headerOf(log));
@@ -111,7 +118,7 @@ export class LogReader {
     }
   }
 
-  /** At least `length` bytes of the log from `offset` on, as far as it reaches. */
+  /** Returns a window with at least `length` bytes of a segment from `offset` on. */
   bytesAt(log: number, offset: number, length: number): LogBytes {
     const memtable = memtableOf(this.#parts, log);
     if (memtable !== undefined) return { bytes: memtable.data, view: memtable.view, from: 0 };
@@ -122,7 +129,7 @@ export class LogReader {
     return this.#load(log, offset, length);
   }
 
-  /** The entry at `offset`, all of it. */
+  /** Returns a window that contains the whole entry at `offset`. */
   entryAt(log: number, offset: number): LogBytes {
     const head = this.bytesAt(log, offset, ENTRY_HEADER_BYTES);
     return this.bytesAt(log, offset, entryBytes(head.view, offset - head.from));
@@ -179,7 +186,7 @@ function isHeader(view: DataView, at: number, chain: number, header: LogHeader):
 
 export const GONE = 'changes since then are not all kept any more';
 
-/** The memtable that has the log in memory; undefined: it was flushed. */
+/** Returns the memtable of a WAL segment, or undefined if it has been flushed. */
 export function memtableOf(
   { state }: Pick<DbParts, 'state'>,
   log: number,
@@ -190,7 +197,7 @@ export function memtableOf(
   return now.sealed.find(({ logNumber }) => logNumber === log);
 }
 
-/** The log behind this one; undefined: there is none. */
+/** Returns the next segment after `log`, or undefined if there is none. */
 export function logAfter(
   { state, core }: Pick<DbParts, 'state' | 'core'>,
   log: number,
@@ -203,7 +210,7 @@ export function logAfter(
   return Number.isFinite(next) ? next : undefined;
 }
 
-/** Where a log ends; of one that is still written to, where its last record ends. undefined: it is not kept. */
+/** Returns the current end offset of a segment, or undefined if the segment is no longer available. */
 export function endOf(parts: Pick<DbParts, 'state' | 'core'>, log: number): number | undefined {
   const memtable = memtableOf(parts, log);
   if (memtable !== undefined) return memtable.wal?.bytes ?? memtable.cursor;

@@ -1,10 +1,11 @@
 /**
- * A place in the order of all changes, which is that of the write-ahead log, and the token that stands for it.
+ * A position in the stream of changes, which is ordered like the write-ahead log, and the resume token that encodes it.
  *
- *   token = log . bytes . chain . skip        integers, base 36: "5.1jk.1b2c3d4.0"
+ *   token = log . bytes . chain . skip        integers in base 36: "5.1jk.1b2c3d4.0"
  *
- * `chain` is the log's checksum over everything before the place (log/record-log.ts): so a token fits the database that made it, its
- * copies as far as they share their past, and nothing else. What a power loss took from a log is missed by it, too.
+ * `chain` is the log's running checksum over everything before the position (log/record-log.ts). A token therefore matches only
+ * the database that issued it, and copies that share its history up to that point. A token for records that a power loss dropped
+ * does not match either.
  */
 import { NokvError } from '../../base/errors.js';
 import { LOG_BYTES_MAX, LOG_HEADER_BYTES } from '../../log/record-log.js';
@@ -13,11 +14,14 @@ import { FILE_NUMBER_MAX } from '../../base/limits.js';
 export interface Place {
   /** Number of the log segment. */
   readonly log: number;
-  /** Where a record begins in it, or its last one ends; 0: before the tables of an ingest, which come before all records. */
+  /**
+   * The offset of a record in the segment, or of the segment's end. 0 means before the ingest that precedes the segment's
+   * records.
+   */
   readonly bytes: number;
-  /** Chain value there; at the beginning of a log it is that of its header. */
+  /** The value of the checksum chain at that offset. At the start of a segment, this is the header's value. */
   readonly chain: number;
-  /** So many bytes of what comes there were passed, header included; 0: nothing. */
+  /** How many bytes of the record, including its header, have already been delivered. 0 means none. */
   readonly skip: number;
 }
 
@@ -25,7 +29,7 @@ export function startOf(log: number, headerChain: number): Place {
   return { log, bytes: LOG_HEADER_BYTES, chain: headerChain, skip: 0 };
 }
 
-/** Of a record, what comes next. */
+/** Returns the position after a record. */
 export function behind({
   log,
   end: bytes,
@@ -38,7 +42,7 @@ export function behind({
   return { log, bytes, chain, skip: 0 };
 }
 
-/** Does `a` lie before `b`? Requires that `b` is a place between records. */
+/** True if `a` is before `b`. `b` must be a position between records. */
 export function isBefore(
   a: Pick<Place, 'log' | 'bytes'>,
   b: Pick<Place, 'log' | 'bytes'>,
@@ -52,7 +56,7 @@ export function tokenOf({ log, bytes, chain, skip }: Place): string {
 
 const TOKEN = /^([0-9a-z]{1,11})\.([0-9a-z]{1,7})\.([0-9a-z]{1,7})\.([0-9a-z]{1,7})$/;
 
-/** @throws TypeError unless it is text; NokvError NOKV_INVALID when it is no token */
+/** Parses a token. @throws TypeError unless it is a string; NokvError NOKV_INVALID if it is malformed */
 export function placeOf(token: string): Place {
   if (typeof token !== 'string') throw new TypeError('Cannot watch: a token is text');
   const numbers = (TOKEN.exec(token) ?? []).slice(1).map((digits) => parseInt(digits, 36));
@@ -63,14 +67,14 @@ export function placeOf(token: string): Place {
   throw foreignToken('it is none of a change');
 }
 
-/** Of another database, or of nobody. */
+/** Returns the error for a token that is malformed or belongs to another database. */
 export function foreignToken(why: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot watch behind this token: ${why}`, {
     hint: 'Give the token as it came with a change of this database',
   });
 }
 
-/** What comes behind a place is not all there any more. */
+/** Returns the error for a position whose subsequent changes are no longer all available. */
 export function historyGone(place: Place, why: string): NokvError {
   return new NokvError('NOKV_HISTORY_GONE', `Cannot go on behind this token: ${why}`, {
     details: { token: tokenOf(place) },

@@ -1,12 +1,12 @@
 /**
- * Whose range holds a key: a segment tree over the pieces into which the bounds of all ranges cut the keys. A lookup costs the
- * logarithm of their number, and each hit; so a write pays for those who want it, and not for all who watch.
+ * Finds the watched ranges that contain a key. The bounds of all ranges cut the key space into pieces, and a segment tree is
+ * built over those. A lookup costs O(log n) plus one step per match, so a write pays only for the watchers that want it.
  *
- * Ranges that are new wait in a short list, which is asked one by one, until the tree is built anew.
+ * New ranges wait in a short list, which is searched linearly, until the tree is rebuilt.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 
-/** Half-open, of encoded keys. */
+/** A half-open range of encoded keys. */
 export interface Ranged {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
@@ -18,12 +18,12 @@ export class RangeIndex<T extends Ranged> {
   readonly #all: Set<T>;
   /** Not in the tree yet. */
   #recent: T[];
-  /** Of those in the tree, ascending, each once: piece i is from #bounds[i] to #bounds[i + 1]. */
+  /** The distinct bounds of the ranges in the tree, ascending. Piece i is [#bounds[i], #bounds[i + 1]). */
   #bounds: Uint8Array[];
-  /** By node, of a tree in an array whose leaves are the pieces. */
+  /** The ranges stored at each node of the array-based tree, whose leaves are the pieces. */
   #nodes: (T[] | undefined)[];
   #leaves: number;
-  /** Ranges in the tree that are gone. */
+  /** The number of deleted ranges that are still in the tree. */
   #stale: number;
 
   constructor() {
@@ -68,7 +68,7 @@ export class RangeIndex<T extends Ranged> {
     }
   }
 
-  /** The last bound at or below the key; -1: none. */
+  /** Returns the index of the last bound at or below the key, or -1. */
   #pieceOf(bytes: Uint8Array, start: number, length: number): number {
     let low = 0;
     let high = this.#bounds.length;
@@ -95,7 +95,7 @@ export class RangeIndex<T extends Ranged> {
     this.#stale = 0;
   }
 
-  /** Into the fewest nodes that together are its pieces. */
+  /** Stores a range at the fewest nodes that together cover its pieces. */
   #insert(range: T): void {
     const { lower, upper } = range;
     let from = this.#leaves + this.#pieceOf(lower, 0, lower.length);
@@ -125,7 +125,7 @@ export function holds(
   );
 }
 
-/** Does [lower, upper) share a key with the range? */
+/** True if [lower, upper) overlaps the range. */
 export function meets(range: Ranged, lower: Uint8Array, upper: Uint8Array): boolean {
   return compareArrays(range.lower, upper) < 0 && compareArrays(lower, range.upper) < 0;
 }

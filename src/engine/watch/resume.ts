@@ -1,4 +1,4 @@
-/** Where to go on for who has a token: checked against the log, so that nothing is passed over. */
+/** Turns a resume token into a position, and verifies it against the log so that no change is skipped. */
 import type { DbParts } from '../parts.js';
 import { endOf, GONE, type LogReader, memtableOf } from './log-reader.js';
 import { behind, foreignToken, historyGone, isBefore, type Place, placeOf } from './place.js';
@@ -15,7 +15,7 @@ export function placeAfter(parts: DbParts, reader: LogReader, token: string): Pl
   return place;
 }
 
-/** Is the log up to the place the one that the token was made of? */
+/** True if the log up to `place` is the one that the token was issued from. */
 function isIn(parts: DbParts, reader: LogReader, place: Place, end: number): boolean {
   if (place.bytes === 0) {
     const isThere = parts.core.history.ingestAt(place.log) !== undefined;
@@ -34,7 +34,7 @@ function isInMemory(reader: LogReader, place: Place, end: number): boolean {
   return at.bytes === end ? place.skip === 0 : isEntry(reader, place);
 }
 
-/** Does an entry end where the token says? */
+/** True if the token's `skip` falls on an entry boundary. */
 function isEntry(reader: LogReader, place: Place): boolean {
   if (place.skip === 0) return true;
   let isFound = false;

@@ -1,4 +1,4 @@
-/** `db.watch()`: the changes of a range of keys, as they come or behind a token. */
+/** Implements `db.watch()`, which streams the changes to a key range from now on or after a token. */
 import type { Watch, WatchOptions } from '../../base/change.js';
 import type { FamilyName } from '../options.js';
 import type { DbParts } from '../parts.js';

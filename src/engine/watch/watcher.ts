@@ -1,8 +1,8 @@
 /**
- * One who watches. While it keeps up, the hub notes for it where its entries lie in the log. When it falls behind by more than
- * QUEUED_MAX, and when it begins behind a token, it reads the log by itself up to what is visible, and is told again from there on.
- * Either way a change is made when it is asked for: a slow one costs some numbers in memory, and its logs on the disk
- * (change-history.ts).
+ * One watcher. While it keeps up, the hub pushes the log positions of its entries to it. When it falls more than QUEUED_MAX
+ * entries behind, or starts from a token, it reads the log itself until it has caught up, and then receives pushes again. Either
+ * way, a change event is built only when the consumer asks for it. A slow consumer therefore costs a few offsets in memory, plus
+ * the retained segments on disk (change-history.ts).
  */
 import type { Change, Watch } from '../../base/change.js';
 import { KIB } from '../../base/limits.js';
@@ -34,9 +34,9 @@ import { behind, historyGone, isBefore, type Place, tokenOf } from './place.js';
 import { holds, meets, type Ranged } from './range-index.js';
 import { placeAfter } from './resume.js';
 
-/** Entries that are noted for one watcher. */
+/** The maximum number of pushed entries that are queued for one watcher. */
 const QUEUED_MAX = 1024;
-/** Read before others get a turn. */
+/** The watcher yields to the event loop after reading this many bytes. */
 const TURN_BYTES = 256 * KIB;
 
 /** Entries of one record, by their offsets in the log. */
@@ -45,7 +45,7 @@ interface Found {
   readonly at: number[];
 }
 
-/** The next thing is an ingest. */
+/** The next item to deliver is an ingest. */
 interface FoundIngest {
   readonly ingest: KeptIngest;
 }
@@ -62,22 +62,25 @@ export class Watcher implements Watch, Listener {
   readonly #loop: AsyncGenerator<Change, undefined, undefined>;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort: () => void;
-  /** Up to here everything was handed out, or is not in the range. An idle one stands at the end of what is visible. */
+  /**
+   * Everything before this position has been delivered or is outside the range. While the watcher is idle, `hub.visible` applies
+   * instead.
+   */
   #place: Place | undefined;
-  /** The hub tells it of what becomes visible. */
+  /** True if the hub pushes entries to this watcher, false while it reads the log itself. */
   #isTold: boolean;
   #queue: Found[];
   #queued: number;
-  /** Entries that were taken from the queue, or the log, are being handed out. */
+  /** True while entries from the queue or the log are being delivered. */
   #isHanding: boolean;
-  /** Since others had a turn. */
+  /** The bytes read since the watcher last yielded to the event loop. */
   #readBytes: number;
   #isEnded: boolean;
   #error: unknown;
-  /** Ends the wait for news. */
+  /** Wakes the loop when it is waiting for new changes. */
   #wake: () => void;
 
-  /** From the present on, or behind a token: what is wrong with that, `next` says. @throws ClosedError, ReadOnlyError, IoError */
+  /** Starts now, or after the token `after`. A bad token is reported by `next`. @throws ClosedError, ReadOnlyError, IoError */
   constructor(
     parts: DbParts,
     hub: WatchHub,
@@ -123,7 +126,7 @@ export class Watcher implements Watch, Listener {
     return this.#isIdle ? Number.POSITIVE_INFINITY : (this.#place?.log ?? 0);
   }
 
-  /** Everything visible was handed out, or is not in its range. */
+  /** True if every visible change in the range has been delivered. */
   get #isIdle(): boolean {
     return this.#isTold && !this.#isEnded && this.#queue.length === 0 && !this.#isHanding;
   }
@@ -223,7 +226,7 @@ export class Watcher implements Watch, Listener {
     }
   }
 
-  /** Until all of it was handed out, a token leads to its beginning. */
+  /** Delivers an ingest. All its changes except the last carry the token of its start, so a resume repeats the whole ingest. */
   async *#handOutIngest({ log, tables }: KeptIngest): AsyncGenerator<Change, void, undefined> {
     this.#isHanding = true;
     const token = tokenOf(this.#place as Place);
@@ -240,7 +243,7 @@ export class Watcher implements Watch, Listener {
     if (last !== undefined) yield { ...last, token: tokenOf(this.#place), isWhole: true };
   }
 
-  /** Others get a turn now and then, however fast the loop asks. */
+  /** Yields to the event loop regularly, however fast the consumer is. */
   async #pause(): Promise<void> {
     if (this.#readBytes <= TURN_BYTES) return;
     this.#readBytes = 0;
@@ -256,14 +259,14 @@ export class Watcher implements Watch, Listener {
       const isThere = this.#parts.tree.current.version.valueLog.has(
         pointerFileNumber(bytes, pointerAt),
       );
-      // A version of nokv that knows nothing of watchers may have removed it.
+      // An older build that does not support watches may have deleted the value-log segment.
       if (!isThere && memtableOf(this.#parts, log) === undefined)
         throw historyGone(this.#place as Place, GONE);
     }
     return changeOf(bytes, view, at, this.#parts.valueLog, token, isWhole);
   }
 
-  /** Reads the log up to the next entries in the range; undefined: others want a turn, or there is nothing more. */
+  /** Reads the log up to the next entries in the range. Returns undefined when it has caught up, or must yield to the event loop. */
   #readLog(): Found | FoundIngest | undefined {
     for (let place = this.#place as Place; isBefore(place, this.#hub.visible);) {
       if (this.#readBytes > TURN_BYTES) return undefined;
@@ -293,7 +296,7 @@ export class Watcher implements Watch, Listener {
     return undefined;
   }
 
-  /** The entries in the range, but for those in the first `skip` bytes of the record. */
+  /** Returns the offsets of a record's entries that are in the range, omitting the record's first `skip` bytes. */
   #ownOf(record: LogRecord, skip: number): number[] {
     const found: number[] = [];
     this.#reader.entriesOf(record, ({ bytes, view, from }, at) => {
