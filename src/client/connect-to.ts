@@ -1,4 +1,4 @@
-/** Connects to a cluster as the flags of a command say it: secrets and certificates come from files. */
+/** Turns the connection flags of a command into addresses, credentials and a client. Secrets and certificates are read from files. */
 import { NokvError } from '../base/errors.js';
 import { ClusterClient } from '../client/cluster-client.js';
 import { type ConnectOptions, reachCluster } from '../client/routing/reach-cluster.js';
@@ -7,12 +7,12 @@ import { createNodeEnv } from '../env/node-env.js';
 import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import { readSecretFile } from '../config/secret-file.js';
 
-/** Which cluster, as the flags of a command say it. */
+/** The flags that name a cluster and the credentials for it. */
 export interface ClusterPlace {
-  /** Addresses of nodes, with commas between them. */
+  /** Node addresses, separated by commas. */
   readonly cluster: string | undefined;
   readonly secret: string | Uint8Array | undefined;
-  /** Files, as the nodes ask for them. */
+  /** This flag and the following ones are file paths. */
   readonly 'secret-file': string | undefined;
   readonly 'tls-ca': string | undefined;
   readonly 'tls-cert': string | undefined;
@@ -25,22 +25,22 @@ export type Credentials = Pick<ConnectOptions, 'secret' | 'tls'>;
 
 /** @throws what `connect` throws; IoError for a file that cannot be read */
 export async function connectTo(place: ClusterPlace): Promise<ClusterClient> {
-  // Not by `connect`: a command starts faster without the encodings.
+  // This avoids `connect`, whose module loads the encodings and would slow the start of a command.
   const env = createNodeEnv();
   const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
   return new ClusterClient(env, calls, nodes);
 }
 
-/** Their addresses. @throws NokvError NOKV_INVALID when there are none */
+/** Returns the addresses in --cluster. @throws NokvError NOKV_INVALID if there are none */
 export function nodesOf({ cluster }: ClusterPlace): string[] {
   const addresses = (cluster ?? '').split(',').map((address) => address.trim());
   if (addresses.some((address) => address !== '')) return addresses.filter((one) => one !== '');
-  throw new NokvError('NOKV_INVALID', 'Cannot ask a cluster: there is no address', {
+  throw new NokvError('NOKV_INVALID', 'Cannot connect to a cluster: there is no address', {
     hint: 'Give --cluster HOST:PORT, or set NOKV_CLUSTER',
   });
 }
 
-/** What the nodes may ask for. @throws IoError for a file that cannot be read; NokvError NOKV_INVALID */
+/** Reads the secret and the TLS files. @throws IoError for an unreadable file; NokvError NOKV_INVALID for incomplete TLS flags */
 export function credentialsOf(place: Omit<ClusterPlace, 'cluster'>): Credentials {
   const { fs } = createNodeEnv();
   const read = (path: string): Uint8Array => readInputFile(fs, path);
@@ -59,7 +59,7 @@ function tlsOf(
     const own = cert === undefined || key === undefined ? {} : { cert: read(cert), key: read(key) };
     return { tls: { ca: read(ca), ...own } };
   }
-  throw new NokvError('NOKV_INVALID', 'Cannot connect with TLS: something is missing', {
-    hint: 'Give --tls-ca; and --tls-cert and --tls-key together, if the nodes ask for them',
+  throw new NokvError('NOKV_INVALID', 'Cannot connect with TLS: a flag is missing', {
+    hint: 'Give --tls-ca. If the nodes require a client certificate, also give both --tls-cert and --tls-key',
   });
 }

@@ -1,4 +1,4 @@
-/** `nokv migrate init` and `rollback`: on the real disk, with what the command line was given. */
+/** The entry points of `nokv migrate init` and `rollback`. They fill in defaults, check the workdir, and run on the real machine. */
 import { type Env, SILENT_LOG } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
@@ -14,34 +14,34 @@ import { planWorkdir } from './status.js';
 
 export interface Begin {
   readonly workdir: string;
-  /** Undefined: as it was begun, or a default. */
+  /** An id that is undefined is taken from an interrupted migration, or else gets a default. */
   readonly clusterId: string | undefined;
   readonly storeId: number | undefined;
   readonly regionId: number | undefined;
   readonly peerId: number | undefined;
-  /** Cuts the torn end of a log, as every open of the application does. */
+  /** Allows truncating the torn tail of a log, as every normal open of the database does. */
   readonly recovers: boolean;
   readonly optionsFile: string | undefined;
-  /** Undefined: when there are versions of the application, as far as the metadata show them. */
+  /** Whether the region keeps all old versions. Default: true if the metadata shows versions that the application chose. */
   readonly keepsHistory?: boolean | undefined;
 }
 
 export interface Begun extends NewMember {
   readonly workdir: string;
   readonly mode: string;
-  /** False: it was done before. */
+  /** False if the workdir had been initialized before. */
   readonly isNew: boolean;
 }
 
-/** What replicas and databases say of themselves is not for who waits here. */
+/** The log lines of the engine and the store would only clutter the command's output. */
 const quietEnv = (): Env => ({ ...createNodeEnv(), log: SILENT_LOG });
 
-/** @throws NokvError NOKV_REFUSED with all that stands in the way, NOKV_INVALID for a region that nobody would find; as initMember */
+/** @throws NokvError NOKV_REFUSED with the list of blockers; NOKV_INVALID for a region id other than 1; as `initMember` */
 export async function beginMigration(begin: Begin): Promise<Begun> {
   const env = createNodeEnv();
   const workdir = settledPath(env.fs, begin.workdir);
   const found = readMode(env.fs, workdir);
-  // initMember says of a replica what it is.
+  // For a workdir that is already a replica, initMember gives the more precise answer.
   if (!MEMBER_MODES.includes(found.mode)) mustBeEligible(workdir, begin.recovers);
   const member = {
     clusterId: begin.clusterId ?? found.clusterId ?? newClusterId(env.random),
@@ -55,7 +55,7 @@ export async function beginMigration(begin: Begin): Promise<Begun> {
   return { ...member, workdir, mode: readMode(env.fs, workdir).mode, isNew };
 }
 
-/** Clients and new nodes look for this one. */
+/** Clients and joining stores assume this id for the first region. */
 const FIRST_REGION = 1;
 
 function otherRegion(regionId: number): NokvError {
@@ -64,7 +64,7 @@ function otherRegion(regionId: number): NokvError {
   });
 }
 
-/** `recovers`: a torn log is no reason. @throws NokvError NOKV_REFUSED with all that stands in the way */
+/** With `recovers`, a torn log is no blocker. @throws NokvError NOKV_REFUSED with the list of blockers */
 export function mustBeEligible(workdir: string, recovers: boolean): void {
   const blockers = planWorkdir(workdir).blockers.filter(
     (blocker) => !(recovers && blocker.startsWith(TORN_LOG)),
@@ -76,7 +76,7 @@ export function mustBeEligible(workdir: string, recovers: boolean): void {
   });
 }
 
-/** As rollBack. */
+/** Runs `rollBack` on the real machine. */
 export function endMigration(
   workdir: string,
   onTimeOffset: (offsetMs: number) => void,

@@ -1,6 +1,7 @@
 /**
- * What programs of ours keep in the system family of a database, where a replica is alone with it. Positions of imports and the value
- * of Redis' empty key go to the family of notes, which every replica has; counts and indexes of the gateway are made anew.
+ * Moves NoKV's own bookkeeping rows during a migration. An embedded database keeps them in the system family, which is not
+ * replicated. Import positions and the value of Redis' empty key move to the notes family, which is. The gateway's key count and
+ * expiry index are deleted, because the gateway rebuilds them.
  */
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
@@ -16,7 +17,7 @@ import {
 } from '../redis/backend/embedded/layout.js';
 import { deleteOf, rangeDeleteOf } from '../redis/backend/embedded/operations.js';
 
-/** For a database that becomes a replica. */
+/** Returns the operations for a database that becomes a replica. */
 export function toNotes(db: ClusterDb): BatchOperation[] {
   return [
     deleteOf(FAMILY_SYSTEM, COUNT_KEY),
@@ -25,7 +26,7 @@ export function toNotes(db: ClusterDb): BatchOperation[] {
   ];
 }
 
-/** For a replica that becomes a database of its own. */
+/** Returns the operations for a replica that becomes an embedded database again. */
 export function fromNotes(db: ClusterDb): BatchOperation[] {
   return moved(db, FAMILY_NOTES, FAMILY_SYSTEM);
 }

@@ -1,6 +1,7 @@
 /**
- * Makes a standalone workdir the first replica of a cluster, in place: a mode and a few rows, whatever its size. Its rows are the oldest
- * versions from then on. Killed anywhere, it is run again, and goes on.
+ * Makes a standalone workdir the first replica of a cluster, in place. Only the mode file and a few metadata rows are written,
+ * whatever the size of the data, and the existing rows become the region's oldest versions. After a crash at any point, a second
+ * run continues.
  */
 import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -30,7 +31,7 @@ import { recordPut, storePut } from '../raftstore/lifecycle/initial-metadata.js'
 import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-record.js';
 import { type Progress, writeProgress } from './progress-file.js';
 
-/** Who the workdir becomes. */
+/** The ids that the workdir gets in the cluster. */
 export interface NewMember {
   readonly clusterId: string;
   readonly storeId: number;
@@ -40,18 +41,18 @@ export interface NewMember {
 
 export interface InitOptions {
   readonly engine?: OpenOptions | undefined;
-  /** No version goes before an operator agrees. Default: when versions of the application's own are found. */
+  /** Keeps all old versions until an operator drops them. Default: true if the application has chosen versions itself. */
   readonly keepsHistory?: boolean | undefined;
-  /** Of programs that keep rows of the system family: what changes for them. */
+  /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
-  /** Starts the replica and stops it: it must be able to. */
+  /** Starts and stops the store once, which creates its Raft log and proves that it can start. */
   tryOut(member: NewMember): Promise<void>;
 }
 
 /**
- * Returns false when it was done before. `newEnv`: each open takes one of its own.
- * @throws NokvError NOKV_REFUSED when the workdir became another member, NOKV_INVALID for versions ahead of the clock; ModeError,
- * LockedError, CorruptionError, FormatError, IoError
+ * Returns false if the workdir had been initialized before. `newEnv` is called for each open of the database.
+ * @throws NokvError NOKV_REFUSED if the workdir was initialized with other ids, NOKV_INVALID for versions ahead of the clock;
+ * ModeError, LockedError, CorruptionError, FormatError, IoError
  */
 export async function initMember(
   newEnv: () => Env,
@@ -83,14 +84,14 @@ export async function initMember(
     mustBePast(db.highestVersion, env.clock.nowMs());
     const isNew = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined;
     const keepsHistory = isNew && (options.keepsHistory ?? hasHistory(db));
-    // Nobody else has it open: from here on nobody else will.
+    // This process holds the directory lock now, and the new mode keeps the application from opening the workdir afterwards.
     writeMode(env.fs, workdir, { mode: PREPARING, ...member });
     note('mode-preparing-written');
     if (isNew) {
-      // Of a member that was rolled back.
+      // An earlier rollback may have left Raft log files behind.
       clearDirectory(env.fs, env.fs.join(workdir, RAFT_DIRECTORY));
       const moved = options.bookkeeping(db);
-      // What is moved gets the next sequence numbers, and reads of the region have to see it.
+      // The moved rows get the next sequence numbers, and the region's reads must see them.
       const maxVersion = db.highestVersion + moved.length;
       const row = firstRow(member, maxVersion, env.clock.nowMs(), keepsHistory);
       const record = newClusterRecord(drawIdentity(env.random));
@@ -120,19 +121,19 @@ function mustBeSame(workdir: string, found: Mode, member: NewMember): void {
       wanted: String(member[other]),
       was: String(found[other]),
     },
-    hint: 'Leave out the ids, or give the same ones; or begin anew with "nokv migrate rollback"',
+    hint: 'Leave out the ids, or give the same ones; or start over with "nokv migrate rollback"',
   });
 }
 
-/** Versions of the cluster come from the clock, and must be above all that are there. @throws NokvError NOKV_INVALID */
+/** The cluster's timestamps come from the clock, and must exceed all existing versions. @throws NokvError NOKV_INVALID */
 export function mustBePast(version: number, nowMs: number): void {
   if (version < timestampOf(nowMs)) return;
   throw new NokvError('NOKV_INVALID', `Cannot migrate: version ${version} is ahead of the clock`, {
-    hint: 'A cluster numbers versions by time: "nokv migrate plan" tells more',
+    hint: 'A cluster uses timestamps as versions. Run "nokv migrate plan" for details',
   });
 }
 
-/** @throws CorruptionError */
+/** True if the database holds versions that the application chose itself. @throws CorruptionError */
 function hasHistory({ highestVersion, reader }: ClusterDb): boolean {
   if (highestVersion > reader.visibleSeq) return true;
   if (reader.get(FAMILY_SYSTEM, KEPT_HISTORY_KEY, 1) !== undefined) return true;
@@ -152,7 +153,8 @@ function firstRow(
     start: undefined,
     end: undefined,
     rangeVersion: 1,
-    // Not 1: whoever starts with it has to be added.
+    // A confVersion of 1 marks a region that its stores bootstrap from an empty state. Other stores must get this one by a Raft
+    // snapshot.
     memberVersion: 2,
     stores: new Map([[peerId, storeId]]),
     addresses: new Map(),

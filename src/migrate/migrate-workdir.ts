@@ -1,4 +1,4 @@
-/** Into a cluster and back, for the command line: `nokv migrate init` and `rollback`. */
+/** Supplies init.ts and rollback.ts with the steps that need a running store. That store runs alone, without a network. */
 import { NokvError } from '../base/errors.js';
 import type { Env } from '../base/env.js';
 import { PREPARING } from '../engine/files/mode-file.js';
@@ -10,13 +10,16 @@ import { type OpenedStore, openStore } from '../raftstore/lifecycle/open-store.j
 import { silentTransport } from '../rpc/net/silent-transport.js';
 import { fromNotes, toNotes } from './bookkeeping.js';
 
-/** Nobody else could win the election, so that it need not wait for long. */
-const QUICK = { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 };
-const LOOK_MS = 5;
-/** A replica that has not applied what it acknowledged by then has a problem that it names. */
-const SETTLE_MS = 600_000;
+/** A single voter always wins its election, so the timeouts can be very short. */
+const FAST_ELECTION = { tickMs: 10, electionTicks: 3, heartbeatTicks: 1 };
+const POLL_MS = 5;
+/** The time limit for applying the Raft log. A replica that exceeds it is considered broken. */
+const APPLY_TIMEOUT_MS = 600_000;
 
-/** As initMember. `keepsHistory` as in InitOptions. */
+/**
+ * Makes the workdir the first replica of a cluster. See `initMember` for the result and errors, and InitOptions for
+ * `keepsHistory`.
+ */
 export function initWorkdir(
   newEnv: () => Env,
   workdir: string,
@@ -32,7 +35,7 @@ export function initWorkdir(
   return initMember(newEnv, path, member, { engine, keepsHistory, bookkeeping: toNotes, tryOut });
 }
 
-/** As rollBack. */
+/** Makes the workdir an embedded database again. See `rollBack` for the result and errors. */
 export function rollBackWorkdir(
   newEnv: () => Env,
   workdir: string,
@@ -66,26 +69,29 @@ function openAlone(
   return openStore(
     env,
     workdir,
-    { ...options, times: QUICK, isFirstStart: false },
+    { ...options, times: FAST_ELECTION, isFirstStart: false },
     silentTransport(),
   );
 }
 
-/** What was acknowledged is in the log, and maybe nowhere else. @throws NokvError NOKV_UNHEALTHY when it cannot be applied */
+/**
+ * Waits until every region has applied its whole Raft log, which may be the only durable copy of acknowledged writes.
+ * @throws NokvError NOKV_UNHEALTHY if the log cannot be applied
+ */
 async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store'] }): Promise<void> {
-  const endMs = clock.monotonicMs() + SETTLE_MS;
+  const endMs = clock.monotonicMs() + APPLY_TIMEOUT_MS;
   for (;;) {
     const peers = [...store.peers];
-    // With other members nothing could be applied: who called refuses that.
+    // A region with other replicas has no quorum here. The caller refuses such a workdir.
     const isAlone = peers.every(({ row }) => row.stores.size <= 1);
     if (!isAlone) return;
     if (peers.every((peer) => peer.isLeader && peer.row.applied === peer.log.lastIndex())) return;
     const problem = store.failure || peers.find((peer) => peer.problem !== '')?.problem;
     if (problem !== undefined || clock.monotonicMs() > endMs) {
-      throw new NokvError('NOKV_UNHEALTHY', `Cannot apply what was written: ${problem ?? ''}`, {
-        hint: 'Nothing was changed. "nokv check" tells more',
+      throw new NokvError('NOKV_UNHEALTHY', `Cannot apply the Raft log: ${problem ?? ''}`, {
+        hint: 'Nothing was changed. Run "nokv check" for details',
       });
     }
-    await clock.sleep(LOOK_MS);
+    await clock.sleep(POLL_MS);
   }
 }

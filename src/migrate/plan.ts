@@ -1,4 +1,4 @@
-/** Can a workdir become a replica as it is, and what stands in the way? Reads its metadata and writes nothing. */
+/** Checks whether a workdir can be migrated, and lists the blockers and warnings. It reads the metadata and writes nothing. */
 import type { Env } from '../base/env.js';
 import { CorruptionError, IoError, NokvError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -13,36 +13,36 @@ import { timestampOf } from '../raftstore/region/timestamp.js';
 
 export interface Plan {
   readonly workdir: string;
-  /** '' when it cannot be read. */
+  /** Empty if MODE.json is unreadable. */
   readonly mode: string;
   readonly eligible: boolean;
-  /** Each with what mends it. */
+  /** Each blocker says how to fix it. */
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
-  /** The command that goes on from here; '' while something blocks. */
+  /** The next command to run, or '' if there is a blocker. */
   readonly next: string;
 }
 
-/** What only the machine can say of a workdir. */
+/** Facts about a workdir that need the real operating system, and so cannot come through Env. */
 export interface PlanFacts {
-  /** The process that has it open, if one has. */
+  /** The process that has the workdir open, if any. */
   readonly holder: string | undefined;
-  /** Why this process cannot write there. */
+  /** Why this process cannot write to the workdir, if it cannot. */
   readonly obstacle: IoError | undefined;
-  /** Id of the user that it belongs to, when new files would belong to another one. */
+  /** The user id of the workdir's owner, if new files would get a different owner. */
   readonly owner: number | undefined;
-  /** Of a check of all files; undefined: those that the metadata show. */
+  /** The results of a full check of the files. If undefined, only the findings in the metadata are used. */
   readonly findings: readonly Finding[] | undefined;
 }
 
-/** How the blocker begins that a start of the application removes. */
+/** The prefix of the blocker for a torn log, which a normal open of the database repairs. */
 export const TORN_LOG = 'a torn log:';
-/** Of damaged files. */
+/** The most corrupt files that one blocker names. */
 const NAMED_MAX = 5;
-/** What an open writes beside the tables that it makes of logs. */
-const ROOM_BYTES = MIB;
-/** A copy for another node lies here part by part: engine/region-export.ts. */
-const COPY_BYTES = 256 * MIB;
+/** The space that an open needs beyond the tables that it flushes from the logs. */
+const OPEN_BYTES = MIB;
+/** The space for the parts of a Raft snapshot while it is sent to another store; see engine/region/region-export.ts. */
+const SNAPSHOT_BYTES = 256 * MIB;
 
 /** @throws IoError when the directory cannot be read */
 export function planMigration(env: Env, workdir: string, facts: PlanFacts): Plan {
@@ -53,8 +53,8 @@ class Planning {
   readonly #env: Env;
   readonly #workdir: string;
   readonly #facts: PlanFacts;
-  /** `--workdir DIR`, for commands. */
-  readonly #place: string;
+  /** The text `--workdir DIR`, for suggested commands. */
+  readonly #workdirFlag: string;
   readonly #blockers: string[];
   readonly #warnings: string[];
 
@@ -62,7 +62,7 @@ class Planning {
     this.#env = env;
     this.#workdir = workdir;
     this.#facts = facts;
-    this.#place = `--workdir ${shellWord(workdir)}`;
+    this.#workdirFlag = `--workdir ${shellWord(workdir)}`;
     this.#blockers = [];
     this.#warnings = [];
   }
@@ -72,10 +72,10 @@ class Planning {
     const mode = this.#readMode();
     const isMember = mode !== undefined && mode !== STANDALONE && mode !== PREPARING;
     if (isMember) {
-      const status = `nokv migrate status ${this.#place}`;
+      const status = `nokv migrate status ${this.#workdirFlag}`;
       this.#blockers.push(`it is in mode "${mode}": it is a replica already; see "${status}"`);
     }
-    // The node that serves a replica shall go on.
+    // A replica is held by its own store, which the operator should not be told to stop.
     if (holder !== undefined && !isMember) {
       this.#blockers.push(`held by ${holder}: stop that process, and run this again`);
     }
@@ -93,7 +93,7 @@ class Planning {
       eligible: isEligible,
       blockers: this.#blockers,
       warnings: this.#warnings,
-      next: isEligible ? `nokv migrate init ${this.#place}` : '',
+      next: isEligible ? `nokv migrate init ${this.#workdirFlag}` : '',
     };
   }
 
@@ -113,45 +113,45 @@ class Planning {
       inspection = openInspection(this.#env, this.#workdir);
     } catch (error) {
       if (!(error instanceof NokvError) || error instanceof IoError) throw error;
-      const mend = error instanceof CorruptionError ? this.#repair : error.hint;
-      this.#blockers.push(`${error.message}: ${mend}`);
+      const fix = error instanceof CorruptionError ? this.#repair : error.hint;
+      this.#blockers.push(`${error.message}: ${fix}`);
       return;
     }
     try {
       this.#addFindings(this.#facts.findings ?? inspection.findings.all);
-      this.#addVersions(inspection);
-      this.#addRoom(inspection);
+      this.#checkVersions(inspection);
+      this.#checkFreeSpace(inspection);
     } finally {
       inspection.close();
     }
   }
 
   get #repair(): string {
-    return `"nokv check ${this.#place}" shows all of it, "nokv repair ${this.#place} --out NEW" saves the rest`;
+    return `"nokv check ${this.#workdirFlag}" shows all of it, "nokv repair ${this.#workdirFlag} --out NEW" saves the rest`;
   }
 
   #addFindings(findings: readonly Finding[]): void {
-    const named = (kinds: readonly string[], what: string, mend: string): void => {
+    const named = (kinds: readonly string[], what: string, fix: string): void => {
       const found = findings.filter(({ kind }) => kinds.includes(kind));
       if (found.length === 0) return;
       const files = found.slice(0, NAMED_MAX).map(({ file, offset, what: why }) => {
         return `${file} at ${offset} (${why})`;
       });
       const more = found.length > NAMED_MAX ? `, and ${found.length - NAMED_MAX} more` : '';
-      this.#blockers.push(`${what} ${files.join(', ')}${more}: ${mend}`);
+      this.#blockers.push(`${what} ${files.join(', ')}${more}: ${fix}`);
     };
     named(['damage', 'missing'], 'damage in', this.#repair);
     const newer = 'use the version of nokv that wrote it, or a later one';
     named(['format'], 'a newer format in', newer);
-    // A writer at work leaves such an end, too.
+    // The log of a running writer also looks torn.
     if (this.#facts.holder !== undefined) return;
-    const mend =
+    const fix =
       'start and stop the application once, or give --recover; what is torn was never whole on disk';
-    named(['tail'], TORN_LOG, mend);
+    named(['tail'], TORN_LOG, fix);
   }
 
-  /** The rows become the oldest versions of the cluster, whose next ones come from the clock. */
-  #addVersions({ version, wals }: Inspection): void {
+  /** The existing rows become the cluster's oldest versions, so they must be below its timestamps, which come from the clock. */
+  #checkVersions({ version, wals }: Inspection): void {
     const tables = version.levels.flat();
     let highest = tables.reduce((max, meta) => Math.max(max, meta.maxVersion), 0);
     let lastSeq = version.lastSeq;
@@ -164,14 +164,14 @@ class Planning {
       'rows have versions of the application: the cluster keeps all of them, and all later ones, until "nokv regions drop-history"',
     );
     if (highest < timestampOf(this.#env.clock.nowMs())) return;
-    this.#blockers.push(versionAhead(highest, this.#env.clock.nowMs(), this.#place));
+    this.#blockers.push(versionAhead(highest, this.#env.clock.nowMs(), this.#workdirFlag));
   }
 
-  #addRoom({ wals, version }: Inspection): void {
-    const needed = wals.reduce((sum, { length }) => sum + length, ROOM_BYTES);
+  #checkFreeSpace({ wals, version }: Inspection): void {
+    const needed = wals.reduce((sum, { length }) => sum + length, OPEN_BYTES);
     const free = freeBytes(this.#env, this.#workdir);
     const inMib = (bytes: number): string => (bytes / MIB).toFixed(1);
-    const copy = needed + Math.min(COPY_BYTES, storedBytes(version));
+    const copy = needed + Math.min(SNAPSHOT_BYTES, storedBytes(version));
     if (free >= needed && free < copy) {
       this.#warnings.push(
         `its disk has ${inMib(free)} MiB left: while another node gets its copy, up to ${inMib(copy)} MiB are needed here`,
@@ -190,11 +190,11 @@ function describeObstacle({ path, errno }: IoError): string {
   return `this process may not change ${path} (${errno}): run it as the user that the application runs as`;
 }
 
-/** Ends a sentence about what stands in the way, with what mends it. `place`: as a flag. */
-function versionAhead(version: number, nowMs: number, place: string): string {
+/** Returns the blocker for a version that is ahead of the clock. `workdirFlag` is the text `--workdir DIR`. */
+function versionAhead(version: number, nowMs: number, workdirFlag: string): string {
   return (
     `version ${version} is not below ${timestampOf(nowMs)}, the first one that a cluster would give now: correct the clock if it is ` +
-    `behind; else write the newest values anew, with versions of nokv: "nokv export ${place} --out rows.jsonl", ` +
+    `behind; else write the newest values anew, with versions of nokv: "nokv export ${workdirFlag} --out rows.jsonl", ` +
     '"nokv import rows.jsonl --workdir NEW"'
   );
 }

@@ -1,13 +1,14 @@
 /**
- * MIGRATION_PROGRESS.json in the workdir: how far a migration came, for people and for `nokv migrate status`. What decides is MODE.json and
- * the rows themselves: every step can be run again, whatever stands here.
+ * MIGRATION_PROGRESS.json records the last stage that a migration reached, for operators and for `nokv migrate status`. The file
+ * is only informative. Each step decides what to do from MODE.json and the stored rows, and can be repeated whatever this file
+ * says.
  */
 import { TextDecoder } from 'node:util';
 import type { Env, Fs } from '../base/env.js';
 import { PROGRESS_NAME } from '../engine/files/file-names.js';
 import { replaceText } from '../engine/files/mode-file.js';
 
-/** What to do when a command ended behind this stage, by stage. */
+/** For each stage, the advice for a migration that stopped there. */
 const RESUME_HINTS = {
   'mode-preparing-written':
     'run the same "nokv migrate init" again: it goes on behind the mode gate',
@@ -58,7 +59,7 @@ export function writeProgress(
   replaceText(fs, workdir, PROGRESS_NAME, `${JSON.stringify(stored)}\n`);
 }
 
-/** undefined: there is none, or none that this build knows. @throws IoError */
+/** Returns undefined if the file is missing, malformed, or names an unknown stage. @throws IoError */
 export function readProgress(
   fs: Pick<Fs, 'join' | 'stat' | 'readFile'>,
   workdir: string,
@@ -74,7 +75,7 @@ export function readProgress(
   }
 }
 
-/** What an operator does who finds this. */
+/** Returns the advice for a migration that stopped at this point. */
 export function resumeHint({
   stage,
   completed_targets: done,

@@ -1,4 +1,7 @@
-/** Further replicas of a migrated directory, one after the other: `nokv migrate expand`, `transfer-leader` and `remove-peer`. */
+/**
+ * Changes the replicas of a migrated database, for `nokv migrate expand`, `transfer-leader` and `remove-peer`. The work is done
+ * by ClusterAdmin; this file adds the progress file.
+ */
 import { hasCode, IoError, NokvError } from '../base/errors.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -9,19 +12,19 @@ import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
 
 export interface Target {
   readonly storeId: number;
-  /** 0: whichever its store has drawn. */
+  /** The expected peer id, or 0 for whichever id the store chooses. */
   readonly peerId: number;
-  /** '': as the nodes know it. */
+  /** If empty, the address that the cluster knows is used. */
   readonly address: string;
 }
 
 export interface MembersOptions extends ClusterPlace {
   readonly region: number;
-  /** 0: does not wait until it is so. */
+  /** How long to wait for a change to complete. With 0, the change is only started. */
   readonly waitMs: number;
-  /** Where to note how far it came; undefined: nowhere. */
+  /** The workdir whose progress file is updated, if any. */
   readonly workdir: string | undefined;
-  /** Ends the waiting. */
+  /** Stops the waiting, but not the change. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -35,11 +38,11 @@ export interface ExpandedTarget {
   readonly waited: boolean;
 }
 
-/** An election takes so long, at most. */
-const LEADER_MS = 5000;
+/** The shortest time to wait for an election. */
+const ELECTION_TIMEOUT_MS = 5000;
 const PAUSE_MS = 200;
 
-/** "2@10.0.0.2:20160", "2:201@10.0.0.2:20160", "2". @throws NokvError NOKV_INVALID */
+/** Parses STORE[:PEER][@HOST:PORT], such as "2", "2@10.0.0.2:20160" or "2:201@10.0.0.2:20160". @throws NokvError NOKV_INVALID */
 export function parseTarget(text: string): Target {
   const trimmed = text.trim();
   if (trimmed === '') throw new NokvError('NOKV_INVALID', 'empty peer target');
@@ -52,12 +55,12 @@ export function parseTarget(text: string): Target {
   );
 }
 
-/** What became of a target. */
+/** The outcome for one target. */
 export type TargetEnd = ExpandedTarget | { readonly store_id: number; readonly failure: unknown };
 
 /**
- * `onEnd` hears of each as it ends. One that gets no copy does not stop the others.
- * @throws as changeMembers, when all others have theirs
+ * Adds a replica on each target in turn, and calls `onEnd` with each outcome. A failed target does not stop the others.
+ * @throws the first failure, after all targets have been tried
  */
 export async function expandTo(
   options: MembersOptions,
@@ -67,7 +70,7 @@ export async function expandTo(
   const done: ExpandedTarget[] = [];
   const failures: unknown[] = [];
   const note = (stage: Stage, target?: Target): void => {
-    noteStage(options, {
+    recordStage(options, {
       stage,
       target_store_id: target?.storeId,
       target_peer_id: target?.peerId,
@@ -80,7 +83,7 @@ export async function expandTo(
     note('expand-target-pending', target);
     try {
       await add(options, target);
-      const hosted = await look(options, target);
+      const hosted = await describeTarget(options, target);
       done.push(hosted);
       note('expand-target-hosted', { ...target, peerId: hosted.peer_id });
       onEnd(hosted);
@@ -97,22 +100,22 @@ export async function expandTo(
 async function add(options: MembersOptions, { storeId, address, peerId }: Target): Promise<void> {
   const { region, waitMs: wait, signal } = options;
   const addr = address === '' ? undefined : address;
-  const found = await memberOn(options, storeId);
+  const found = await peerOnStore(options, storeId);
   if (peerId !== 0 && peerId !== found?.peerId) {
     throw new NokvError('NOKV_INVALID', `Store ${storeId} has no peer ${peerId}`, {
-      hint: `Write --store ${storeId}@${address || 'HOST:PORT'}: each store draws the id of its replica, so that none is used twice`,
+      hint: `Write --store ${storeId}@${address || 'HOST:PORT'}: each store chooses its own peer id, so that none is used twice`,
     });
   }
   if (found?.role === 'voter') return;
   const { clock } = createNodeEnv();
-  const endMs = clock.monotonicMs() + Math.max(wait, LEADER_MS);
+  const endMs = clock.monotonicMs() + Math.max(wait, ELECTION_TIMEOUT_MS);
   for (;;) {
     signal?.throwIfAborted();
     try {
       await ClusterAdmin.fromFlags(options).addPeer({ region, store: storeId, addr, wait, signal });
       return;
     } catch (error) {
-      // It was asked for; nobody wants to know more.
+      // The caller did not want to wait for the completion.
       if (wait === 0 && hasCode(error, 'NOKV_TIMEOUT')) return;
       const isElecting = hasCode(error, 'NOKV_NOT_LEADER') && clock.monotonicMs() < endMs;
       if (!isElecting) throw error;
@@ -121,26 +124,26 @@ async function add(options: MembersOptions, { storeId, address, peerId }: Target
   }
 }
 
-async function memberOn(options: MembersOptions, storeId: number) {
+async function peerOnStore(options: MembersOptions, storeId: number) {
   const leader = await leaderOf(options);
   return leader.members.find((member) => member.storeId === storeId);
 }
 
-/** Of the region, as its leader sees it; waits for one. @throws NokvError NOKV_NOT_LEADER; as askCluster */
+/** Waits for a leader, and returns the region as it reports it. @throws NokvError NOKV_NOT_LEADER */
 async function leaderOf(options: MembersOptions): Promise<RegionStatus> {
   const wait = {
-    waitMs: Math.max(options.waitMs, LEADER_MS),
+    waitMs: Math.max(options.waitMs, ELECTION_TIMEOUT_MS),
     isUnconfirmed: true,
     signal: options.signal,
   };
   const leader = await ClusterAdmin.fromFlags(options).leader(options.region, wait);
   if (leader !== undefined) return leader;
   throw new NokvError('NOKV_NOT_LEADER', `No node leads region ${options.region}`, {
-    hint: 'Look with "nokv regions --cluster HOST:PORT"',
+    hint: 'Check with "nokv regions --cluster HOST:PORT"',
   });
 }
 
-async function look(options: MembersOptions, target: Target): Promise<ExpandedTarget> {
+async function describeTarget(options: MembersOptions, target: Target): Promise<ExpandedTarget> {
   const statuses = await ClusterAdmin.fromFlags(options).statuses();
   const [address, status] = [...statuses].find(([, one]) => one?.storeId === target.storeId) ?? [
     target.address,
@@ -158,31 +161,34 @@ async function look(options: MembersOptions, target: Target): Promise<ExpandedTa
   };
 }
 
-/** Who is meant: by store, or by the id of the replica. */
+/** Names a replica by its store id or by its peer id. */
 export interface Member {
   readonly store: number | undefined;
   readonly peer: number | undefined;
 }
 
-/** Returns the store that led before, and the one that leads now. @throws as moveLeader */
+/** Returns the previous and the new leader's store. @throws as `ClusterAdmin.transferLeader` */
 export async function leadElsewhere(
   options: MembersOptions,
   member: Member,
 ): Promise<{ from: number; to: number }> {
   const to = await storeOf(options, member);
-  noteStage(options, { stage: 'transfer-leader-started', target_store_id: to });
+  recordStage(options, { stage: 'transfer-leader-started', target_store_id: to });
   const from = await ClusterAdmin.fromFlags(options).transferLeader(options.region, to);
-  noteStage(options, { stage: 'transfer-leader-finished', target_store_id: to });
+  recordStage(options, { stage: 'transfer-leader-finished', target_store_id: to });
   return { from, to };
 }
 
-/** Returns the store that was removed, and those that are left. One that leads makes way first. @throws as changeMembers */
+/**
+ * Removes a replica, after transferring the leadership away if it leads. Returns its store and the remaining voters.
+ * @throws as `ClusterAdmin.removePeer`
+ */
 export async function removeMember(
   options: MembersOptions,
   member: Member,
 ): Promise<{ store: number; voters: readonly number[] }> {
   const store = await storeOf(options, member);
-  noteStage(options, { stage: 'remove-peer-started', target_store_id: store });
+  recordStage(options, { stage: 'remove-peer-started', target_store_id: store });
   const admin = ClusterAdmin.fromFlags(options);
   const leader = await leaderOf(options);
   if (leader.leaderStore === store) {
@@ -191,7 +197,7 @@ export async function removeMember(
   }
   const { region, waitMs: wait, signal } = options;
   const { voters } = await admin.removePeer({ region, store, wait, signal });
-  noteStage(options, { stage: 'remove-peer-finished', target_store_id: store });
+  recordStage(options, { stage: 'remove-peer-finished', target_store_id: store });
   return { store, voters };
 }
 
@@ -202,19 +208,19 @@ async function storeOf(options: MembersOptions, { store, peer }: Member): Promis
   if (found !== undefined) return found.storeId;
   const known = members.map(({ peerId, storeId }) => `${peerId} on store ${storeId}`).join(', ');
   throw new NokvError('NOKV_INVALID', `There is no peer ${peer ?? 0} in region ${options.region}`, {
-    hint: `Its peers are ${known}; --store names one, too`,
+    hint: `Its peers are ${known}; you can also name a replica with --store`,
   });
 }
 
-function noteStage({ workdir, region }: MembersOptions, progress: Progress): void {
+function recordStage({ workdir, region }: MembersOptions, progress: Progress): void {
   if (workdir === undefined) return;
   const env = createNodeEnv();
   writeProgress(env, settledPath(env.fs, workdir), { region_id: region, ...progress });
 }
 
 /**
- * The store at an address that waits for its first copy, or belongs to the cluster `clusterId` already.
- * @throws NokvError NOKV_REFUSED for one of another cluster, NOKV_INVALID when nobody answers
+ * Checks that the store at `address` is waiting to join, or already belongs to the cluster `clusterId`.
+ * @throws NokvError NOKV_REFUSED if it belongs to another cluster, NOKV_INVALID if it does not answer
  */
 export async function waitingNode(
   address: string,
@@ -225,7 +231,7 @@ export async function waitingNode(
   const status = await admin.nodeStatus(address).catch((cause: unknown) => {
     const reason = cause instanceof Error ? cause.message : String(cause);
     const start = `Start one there: nokv serve --workdir DIR --store 2 --addr ${address} --join`;
-    // One that runs says what it wants.
+    // If a node is listening, the hint of its error is more useful than the advice to start one.
     const isAbsent = cause instanceof IoError && cause.errno === 'ECONNREFUSED';
     const isThere = cause instanceof NokvError && !isAbsent && cause.hint !== '';
     throw new NokvError('NOKV_INVALID', `No node waits at ${address}: ${reason}`, {
@@ -233,7 +239,7 @@ export async function waitingNode(
       cause,
     });
   });
-  // One that was removed, too: it knows no other cluster. A new node belongs to none.
+  // A new store has no cluster id. A store that was removed from another cluster keeps that cluster's id, and is refused too.
   if (status.clusterId !== '' && status.clusterId !== clusterId) {
     throw new NokvError('NOKV_REFUSED', `The node at ${address} belongs to a cluster already`, {
       details: { address, clusterId: status.clusterId, storeId: status.storeId },

@@ -1,6 +1,7 @@
 /**
- * Makes a workdir standalone again that was migrated and has no other replica: with the rows that it has now, those included that were
- * written while it was a cluster. Killed anywhere, it is run again, and goes on.
+ * Turns a migrated workdir back into an embedded database. The workdir must hold the only replica of every region. It keeps its
+ * current rows, including those written while it was part of a cluster. After a crash at any point, a second run continues the
+ * rollback.
  */
 import { compareArrays } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
@@ -38,17 +39,17 @@ import { writeProgress } from './progress-file.js';
 const FIRST_KEY = new Uint8Array(0);
 
 export interface RollbackOptions {
-  /** Of programs that keep rows of the system family: what changes for them. */
+  /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
-  /** Starts the replica, lets it apply all that it has acknowledged, calls `then`, and stops it. */
+  /** Starts the store, waits until it has applied its Raft log, calls `then`, and stops the store. */
   settle(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
   /** Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. */
   onTimeOffset(offsetMs: number): void;
 }
 
 /**
- * Returns false when it is standalone already.
- * @throws NokvError NOKV_REFUSED with other replicas, or without all regions; as initMember
+ * Returns false if the workdir is already standalone.
+ * @throws NokvError NOKV_REFUSED if other replicas exist or a region is missing; as `initMember`
  */
 export async function rollBack(
   newEnv: () => Env,
@@ -67,9 +68,9 @@ export async function rollBack(
     await options.settle(found, async (db) => {
       mustBeAlone(db);
       mustHaveAllKeys(db);
-      // Who goes on from there does not look into the raft log, which may be the only place of what was written last.
+      // The later steps ignore the Raft log, which until this sync may be the only durable copy of the last writes.
       await db.db.sync();
-      // From here on nobody serves it.
+      // No store opens a workdir in this mode.
       writeMode(env.fs, workdir, { ...found, mode: PREPARING });
     });
   } else if (found.mode !== PREPARING) throw wrongMode(workdir, found, [STANDALONE]);
@@ -97,8 +98,8 @@ export async function rollBack(
 }
 
 /**
- * A database of its own never drops a version that somebody chose, and those of a cluster are such: what was overwritten there would take
- * space for good. A full disk leaves them.
+ * Compacts away the old MVCC versions. An embedded database never drops an explicitly chosen version, and the cluster's
+ * timestamps count as such, so overwritten values would take space forever. If the disk is full, they stay.
  */
 async function dropOldVersions(db: ClusterDb, nowMs: number): Promise<void> {
   const rows = regionRows(db);
@@ -111,13 +112,13 @@ async function dropOldVersions(db: ClusterDb, nowMs: number): Promise<void> {
 /** @throws NokvError NOKV_REFUSED */
 function mustBeAlone(db: ClusterDb): void {
   for (const { regionId, state, stores } of regionRows(db)) {
-    if (state !== 'live') throw notItsOwn(db.db.workdir, regionId);
+    if (state !== 'live') throw staleReplicaError(db.db.workdir, regionId);
     if (stores.size <= 1) continue;
     const others = [...new Set(stores.values())].sort((a, b) => a - b).join(', ');
     throw new NokvError('NOKV_REFUSED', 'Cannot roll back: other stores have replicas, too', {
       details: { workdir: db.db.workdir, region: regionId, stores: others },
       hint:
-        `Members are stores ${others} in region ${regionId}: remove the others first with ` +
+        `Region ${regionId} has replicas on stores ${others}: remove the others first with ` +
         `"nokv migrate remove-peer --region ${regionId}", and repeat that for each region`,
     });
   }
@@ -142,8 +143,8 @@ function mustHaveAllKeys(db: ClusterDb): void {
   });
 }
 
-/** Of a replica that was removed, or never got its copy: what the others wrote since would be missing without a word. */
-function notItsOwn(workdir: string, region: number): NokvError {
+/** The error for a replica that was removed or never initialized. Rolling it back would silently lose the region's later writes. */
+function staleReplicaError(workdir: string, region: number): NokvError {
   const message = `Cannot roll back: in region ${region}, the store is no member any more`;
   return new NokvError('NOKV_REFUSED', message, {
     details: { workdir, region },
@@ -163,7 +164,7 @@ function regionRows(db: ClusterDb): RegionRow[] {
   });
 }
 
-/** Deletes what says that the workdir is a replica; nothing when nothing does. */
+/** Returns the operations that delete the store's and the regions' metadata, or none if an earlier run has deleted it. */
 function clusterRows(db: ClusterDb): BatchOperation[] {
   if (db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1) === undefined) return [];
   const rows = regionRows(db);

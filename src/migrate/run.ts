@@ -1,6 +1,7 @@
 /**
- * `nokv migrate run`: the whole path of a directory into a cluster, each step as its own command would do it. Interrupted anywhere, it is
- * run again: what is done is found, and passed over.
+ * `nokv migrate run`: migrates an embedded database into a cluster, using the same steps as the individual commands. The workdir
+ * becomes the first replica, is served, and is copied to the other stores. After an interruption, a second run skips the finished
+ * steps.
  */
 import type { TlsMaterial } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -21,10 +22,10 @@ import { expandTo, type MembersOptions, type Target, waitingNode } from './repli
 export interface RunOptions extends Omit<ClusterPlace, 'cluster'> {
   readonly workdir: string;
   readonly recovers: boolean;
-  /** For each store to have its copy. */
+  /** How long to wait for each store to receive its replica. */
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** A step begins, or has come to this. */
+  /** Called with a progress message when a step begins or fails. */
   readonly onStep: (step: string) => void;
 }
 
@@ -33,14 +34,14 @@ export interface RunStep {
   readonly elapsed_ms: number;
 }
 
-/** What came of it. */
+/** The result of a migration, as the command prints it in JSON. */
 export interface Migrated {
   readonly workdir: string;
   readonly cluster_id: string;
-  /** Store ids with their addresses. */
+  /** The stores of the cluster. */
   readonly stores: readonly { readonly store_id: number; readonly addr: string }[];
   readonly steps: readonly RunStep[];
-  /** Stores that got no copy. */
+  /** The stores that did not receive a replica. */
   readonly missing: readonly MissingCopy[];
 }
 
@@ -51,7 +52,7 @@ export interface MissingCopy {
 
 const { clock } = createNodeEnv();
 
-/** Steps with the time they take. */
+/** Runs the steps of a migration, and records the duration of each. */
 class Steps {
   readonly done: RunStep[] = [];
   readonly #options: Pick<RunOptions, 'signal' | 'onStep'>;
@@ -69,7 +70,10 @@ class Steps {
     return result;
   }
 
-  /** One after the other. Returns those that got none; an order that makes no sense is one, too. @throws the reason of the signal */
+  /**
+   * Adds a replica on each target in turn. Returns the targets that failed, even for an invalid request. @throws the reason of
+   * the signal
+   */
   async expand(place: MembersOptions, targets: readonly Target[]): Promise<MissingCopy[]> {
     const { signal, onStep } = this.#options;
     const left = targets.map(({ storeId }) => `copy it to store ${storeId}`);
@@ -94,7 +98,7 @@ class Steps {
   }
 }
 
-/** What would be done, after every check that changes nothing. @throws as runHere, runOnto */
+/** Runs all read-only checks, and returns the steps that a real run would take. @throws as `runHere` and `runOnto` */
 export async function dryRun(
   options: RunOptions,
   addr: string,
@@ -120,9 +124,9 @@ export async function dryRun(
 }
 
 /**
- * Into a cluster on this machine, whose other nodes are in the folder `home`. `pd`: processes of the control plane, which gives regions to
- * those beyond the third.
- * @throws as beginMigration, changeMembers
+ * Migrates into a playground cluster on this machine, in the folder `home`. `pd` is the number of PD members. With PD, only the
+ * first three stores get a replica here, and PD fills the others later.
+ * @throws as `beginMigration` and `ClusterAdmin.addPeer`
  */
 export async function runHere(
   options: RunOptions,
@@ -143,9 +147,9 @@ export async function runHere(
   if (first === undefined) throw new NokvError('NOKV_INVALID', 'The cluster has no node');
   await steps.run('start the nodes', async () => {
     await cluster.start();
-    // The others answer that they wait to be added.
+    // Each node is checked alone, because all but the first still wait to be added.
     for (const { name } of cluster.nodes()) {
-      const problem = await cluster.untilHealthy(START_MS, name, options.signal);
+      const problem = await cluster.untilHealthy(START_TIMEOUT_MS, name, options.signal);
       if (problem !== '') throw cluster.unhealthy(problem);
     }
   });
@@ -153,7 +157,7 @@ export async function runHere(
   const copied = pd === 0 ? others : others.slice(0, REPLICAS - 1);
   const targets = copied.map(({ storeId }) => ({ storeId, peerId: 0, address: '' }));
   const missing = await steps.expand(place, targets);
-  const problem = await cluster.untilHealthy(START_MS, undefined, options.signal);
+  const problem = await cluster.untilHealthy(START_TIMEOUT_MS, undefined, options.signal);
   if (problem !== '') throw cluster.unhealthy(problem);
   const stores = cluster.stores.map(({ storeId, address }) => ({
     store_id: storeId,
@@ -164,8 +168,9 @@ export async function runHere(
 }
 
 /**
- * Onto nodes that wait elsewhere (`nokv serve --join`). The first replica is served by this process, at `addr`, where the others reach it.
- * @throws as runHere; then it serves no more
+ * Migrates onto stores that were started elsewhere with `nokv serve --join`. This process serves the first replica at `addr`,
+ * which the other stores must be able to reach.
+ * @throws as `runHere`, after it has stopped serving
  */
 export async function runOnto(
   options: RunOptions,
@@ -199,7 +204,7 @@ export async function runOnto(
       allowEverybody,
     }),
   );
-  // Clients are there by now: the node goes on also when another one gets no copy.
+  // Clients may be connected by now, so the node keeps running even if a store does not receive its replica.
   const place = { ...options, cluster: addr, region: found.regionId ?? 1, workdir };
   const missing = await steps.expand(place, targets).catch(async (error: unknown) => {
     await node.stop();
@@ -212,7 +217,10 @@ export async function runOnto(
   return { node, migrated: { workdir, cluster_id: clusterId, stores, steps: steps.done, missing } };
 }
 
-/** Before anything is changed. @throws NokvError NOKV_INVALID when everybody could get in, IoError when the address is taken */
+/**
+ * Checks `addr` before the workdir is changed. @throws NokvError NOKV_INVALID if it would be public and unprotected; IoError if
+ * it is in use
+ */
 async function mustBeAbleToServe(
   options: RunOptions,
   addr: string,
@@ -229,10 +237,10 @@ async function mustBeAbleToServe(
   await listener?.close();
 }
 
-/** For a leader, and for nodes to answer. */
-const START_MS = 30_000;
+/** How long to wait for the nodes to answer and to elect a leader. */
+const START_TIMEOUT_MS = 30_000;
 
-/** Nothing when it was done before. */
+/** Makes the workdir the first replica, unless an earlier run has done so. */
 async function begin(
   { workdir, recovers }: RunOptions,
   clusterId: string,
@@ -244,7 +252,10 @@ async function begin(
   await beginMigration({ workdir, ...ids, recovers, optionsFile: undefined });
 }
 
-/** All that are named can take a copy, so that nothing is begun that cannot be finished. @throws NokvError NOKV_INVALID, as waitingNode */
+/**
+ * Checks that every target can take a replica, so that no migration begins that cannot finish.
+ * @throws NokvError NOKV_INVALID; as `probeJoiningStore`
+ */
 async function findTargets(
   options: RunOptions,
   own: Target,
@@ -255,16 +266,16 @@ async function findTargets(
   for (const address of addresses) {
     if (isEverywhere(own.address) || (isLocal(own.address) && !isLocal(address))) {
       throw new NokvError('NOKV_INVALID', `The node at ${address} cannot reach ${own.address}`, {
-        hint: 'Give --addr HOST:PORT as other machines reach this one',
+        hint: 'Give --addr HOST:PORT with the address at which other machines reach this one',
       });
     }
     const target = await waitingNode(address, { ...options, cluster: address }, clusterId);
-    const twin = [own, ...targets].find((one) => one.storeId === target.storeId);
-    if (twin !== undefined) {
+    const duplicate = [own, ...targets].find((one) => one.storeId === target.storeId);
+    if (duplicate !== undefined) {
       throw new NokvError(
         'NOKV_INVALID',
-        `The nodes at ${twin.address} and ${address} are both store ${target.storeId}`,
-        { hint: 'Start each with another --store' },
+        `The nodes at ${duplicate.address} and ${address} are both store ${target.storeId}`,
+        { hint: 'Start each with a different --store' },
       );
     }
     targets.push(target);

@@ -1,4 +1,7 @@
-/** How far the migration of a workdir is: from its files, and from a node that is asked. `nokv migrate plan`, `status` and `report`. */
+/**
+ * Reports the state of a migration, from the workdir's files and optionally from a running node: `nokv migrate plan`, `status`
+ * and `report`.
+ */
 import { NokvError } from '../base/errors.js';
 import { shellWord } from '../base/shell-word.js';
 import {
@@ -21,10 +24,10 @@ import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { readRegions } from '../tools/inspect/stored-regions.js';
 import type { Credentials } from '../client/connect-to.js';
 
-/** Which node to ask, if any. */
+/** The running node to query. If `address` is undefined, only the files are read. */
 export interface AskedNode {
   readonly address: string | undefined;
-  /** 0: the one of the workdir. */
+  /** The region id, or 0 for the one that the workdir records. */
   readonly region: number;
   readonly timeoutMs: number;
   readonly credentials: Credentials;
@@ -33,9 +36,9 @@ export interface AskedNode {
 export interface Runtime {
   readonly addr: string;
   readonly region_id: number;
-  /** The node has heard of the region. */
+  /** True if the node reports the region at all. */
   readonly known: boolean;
-  /** It has a replica that takes part. */
+  /** True if the node's peer is in the region's configuration. */
   readonly hosted: boolean;
   readonly leader: boolean;
   readonly local_peer_id: number;
@@ -61,7 +64,7 @@ export interface MigrationStatus {
   readonly warnings: readonly string[];
   readonly checkpoint: StoredProgress | null;
   readonly runtime: Runtime | null;
-  /** Why there is no `runtime`, when one was asked for. */
+  /** Why the queried node gave no `runtime`. */
   readonly runtime_error: string | null;
 }
 
@@ -86,7 +89,7 @@ export interface MigrationReport {
   readonly status: MigrationStatus;
 }
 
-/** `findings`: of a check of all files, if there was one. @throws IoError when the directory cannot be read */
+/** `findings` are the results of a full check of the files, if one was run. @throws IoError if the directory is unreadable */
 export function planWorkdir(workdir: string, findings?: readonly Finding[]): Plan {
   const env = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(env.fs, workdir);
@@ -95,8 +98,8 @@ export function planWorkdir(workdir: string, findings?: readonly Finding[]): Pla
   return planMigration(env, path, { holder, obstacle, owner, findings });
 }
 
-/** A node that does not answer is no error: the files say what there is. @throws CorruptionError, IoError */
-export async function statusOf(workdir: string, asked: AskedNode): Promise<MigrationStatus> {
+/** A node that does not answer is reported in `runtime_error`, and is no error. @throws CorruptionError, IoError */
+export async function statusOf(workdir: string, node: AskedNode): Promise<MigrationStatus> {
   const { fs } = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(fs, workdir);
   const mode = readMode(fs, path);
@@ -104,8 +107,8 @@ export async function statusOf(workdir: string, asked: AskedNode): Promise<Migra
   const isMember = mode.mode === SEEDED || mode.mode === CLUSTER;
   const warnings: string[] = [];
   const regions = isMember ? await countRegions(path, warnings) : 0;
-  const region = asked.region === 0 ? (mode.regionId ?? 1) : asked.region;
-  const { runtime, runtime_error } = await askRuntime(asked, region);
+  const region = node.region === 0 ? (mode.regionId ?? 1) : node.region;
+  const { runtime, runtime_error } = await queryRuntime(node, region);
   return {
     workdir: path,
     mode: mode.mode,
@@ -137,7 +140,7 @@ async function countRegions(workdir: string, warnings: string[]): Promise<number
   }
 }
 
-async function askRuntime(
+async function queryRuntime(
   { address, timeoutMs, credentials }: AskedNode,
   region: number,
 ): Promise<Pick<MigrationStatus, 'runtime' | 'runtime_error'>> {
@@ -175,16 +178,21 @@ function runtimeOf(address: string, { regions }: NodeStatus, regionId: number): 
   };
 }
 
-/** Commands, the first one now. */
+/** Returns the remaining commands of the migration, in order. */
 function nextSteps(workdir: string, { mode, storeId }: Mode, runtime: Runtime | null): string[] {
-  const place = `--workdir ${shellWord(workdir)}`;
-  const serve = `nokv serve ${place} --store ${storeId ?? 1} --addr HOST:PORT`;
-  const expand = `nokv migrate expand --cluster ${runtime?.addr ?? 'HOST:PORT'} --store STORE@HOST:PORT ${place}`;
+  const workdirFlag = `--workdir ${shellWord(workdir)}`;
+  const serve = `nokv serve ${workdirFlag} --store ${storeId ?? 1} --addr HOST:PORT`;
+  const expand = `nokv migrate expand --cluster ${runtime?.addr ?? 'HOST:PORT'} --store STORE@HOST:PORT ${workdirFlag}`;
   switch (mode) {
     case STANDALONE:
-      return [`nokv migrate plan ${place}`, `nokv migrate init ${place}`, serve, expand];
+      return [
+        `nokv migrate plan ${workdirFlag}`,
+        `nokv migrate init ${workdirFlag}`,
+        serve,
+        expand,
+      ];
     case PREPARING:
-      return [`nokv migrate init ${place}`, serve, expand];
+      return [`nokv migrate init ${workdirFlag}`, serve, expand];
     case SEEDED:
       return [serve, expand];
     case CLUSTER: {
@@ -207,8 +215,8 @@ const SUMMARIES: Readonly<Record<ReportStage, string>> = {
 };
 
 /** @throws as statusOf */
-export async function reportOf(workdir: string, asked: AskedNode): Promise<MigrationReport> {
-  const status = await statusOf(workdir, asked);
+export async function reportOf(workdir: string, node: AskedNode): Promise<MigrationReport> {
+  const status = await statusOf(workdir, node);
   const { fs } = createNodeEnv({ keepAccessTimes: true });
   const isBegun = status.mode !== STANDALONE && status.mode !== PREPARING;
   const plan = isBegun ? null : planWorkdir(workdir);

@@ -116,7 +116,7 @@ describe('nokv cluster up', () => {
     const server = await listen(Number(node?.address.split(':')[1]));
     const { status, stderr } = await nokv('cluster', 'start', '--home', path);
     server.close();
-    expect([status, stderr]).toEqual([4, expect.stringContaining('Another program has the port')]);
+    expect([status, stderr]).toEqual([4, expect.stringContaining('Another program uses the port')]);
     expect((await nokv('cluster', 'start', '--home', path)).status).toBe(0);
     expect((await nodesOf(path))[0]?.address).toBe(node?.address);
   });

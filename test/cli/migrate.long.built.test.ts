@@ -70,7 +70,7 @@ describe('nokv migrate', () => {
     done('cluster', 'stop', '--home', home);
     const early = nokv(['migrate', 'rollback', '-w', workdir]);
     expect(early.status).toBe(10);
-    expect(early.stderr).toContain('Members are stores 1, 2 in region 1');
+    expect(early.stderr).toContain('Region 1 has replicas on stores 1, 2');
     done('cluster', 'start', '--home', home);
     // One that was removed misses what was written since.
     done('migrate', 'remove-peer', '--addr', first, '--store', '1');

@@ -112,7 +112,7 @@ export class AdminSession {
     return new Promise((resolve, reject) => {
       const timer = this.env.clock.setTimer(request.leftMs, () => {
         connection.cancel(id);
-        reject(new NokvError('NOKV_TIMEOUT', `Cannot ask ${address}: it does not answer`));
+        reject(new NokvError('NOKV_TIMEOUT', `Cannot reach ${address}: it does not answer`));
       });
       const id = connection.ask({
         request: () => request,
@@ -249,10 +249,14 @@ export async function retryOnStaleRoute<T>(
 /** @throws NokvError NOKV_REFUSED, with the node's version in `details.protocol` */
 function checkProtocol(address: string, { caller }: ClientConnection, call: Call): void {
   if (caller.node.version >= (MIN_PROTOCOL[call.kind] ?? 0)) return;
-  throw new NokvError('NOKV_REFUSED', `Cannot ask ${address}: its version is too old`, {
-    hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
-    details: { protocol: caller.node.version },
-  });
+  throw new NokvError(
+    'NOKV_REFUSED',
+    `Cannot send this request to ${address}: its version is too old`,
+    {
+      hint: 'Upgrade that node to this release first; see docs/operations/upgrading.md',
+      details: { protocol: caller.node.version },
+    },
+  );
 }
 
 /** True for the read-only requests that operations send repeatedly while they wait. */

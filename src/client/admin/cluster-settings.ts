@@ -18,17 +18,17 @@ import { callPd, LIST_STORES, pdMembers } from './stores.js';
 const IDENTITY_TIMEOUT_MS = 10_000;
 const POLL_MS = 200;
 
-/** A store or a PD member, and its answer. */
+/** The version and cluster record that one store or PD member reports. */
 export interface NodeVersion extends StoreAddress {
   /** Such as "store 3" or "pd 1". */
   readonly name: string;
-  /** The newest cluster version that the node supports; 0 if it could not be asked. */
+  /** The newest cluster version that the node supports, or 0 if it is unreachable. */
   readonly versionMax: number;
-  /** The release that the node runs. Undefined if the node could not be asked, or is older than 0.5.0. */
+  /** The release that the node runs. Undefined if the node is unreachable or older than 0.5.0. */
   readonly nokvVersion?: string;
-  /** Undefined if the node could not be asked, or is too old to have one. */
+  /** Undefined if the node is unreachable, or too old to have a record. */
   readonly record: ClusterRecord | undefined;
-  /** Why the node could not be asked, or ''. */
+  /** Why the node is unreachable, or ''. */
   readonly problem: string;
 }
 
@@ -55,7 +55,7 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
   const pd = await nodesKnownToPd(relays, session);
   const addressOfStore = new Map<number, string>();
   for (const [, { regions, stores }] of answered) {
-    // A member counts even if no store knows its address.
+    // A store that holds a replica is listed even if no node knows its address.
     for (const { storeId } of regions.flatMap(({ members }) => members)) {
       if (!addressOfStore.has(storeId)) addressOfStore.set(storeId, '');
     }
@@ -73,7 +73,7 @@ export async function readSettings(session: AdminSession): Promise<ClusterSettin
 
 /**
  * Raises the cluster version to the newest one of this build. Returns the settings from before and after.
- * @throws NokvError NOKV_REFUSED while a known node is older or cannot be asked; as readSettings
+ * @throws NokvError NOKV_REFUSED while a known node is older or unreachable
  */
 export async function raiseVersion(session: AdminSession): Promise<VersionChange> {
   const what = 'raise the cluster version';
@@ -92,8 +92,8 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
 }
 
 /**
- * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The other nodes
- * learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is older; as readSettings
+ * Changes the default isolation. A majority of the stores must answer, so that each change sees the one before it. The other
+ * nodes learn of it when they return. @throws NokvError NOKV_REFUSED without that majority, or while a node is older
  */
 export async function setIsolation(
   session: AdminSession,
@@ -129,7 +129,7 @@ async function readWithIdentity(
       // A store that waits to be added to its first region gets the record when it is added.
       if (settings.record.identity !== 0) return settings;
       throw new NokvError('NOKV_TIMEOUT', 'Cannot change the cluster: it has no identity yet', {
-        hint: 'All members of the region with the first key must run, and reach each other',
+        hint: 'All replicas of the region with the first key must run and reach each other',
       });
     }
     await pause.sleep();
@@ -195,7 +195,7 @@ async function exchangeRecord(
   }
 }
 
-/** The members of PD and the stores that it knows. A cluster without PD has none, and that is no problem. */
+/** Lists PD's members and the stores that PD knows. For a cluster without PD, the list and the problem are empty. */
 async function nodesKnownToPd(
   relays: readonly string[],
   session: AdminSession,
@@ -210,7 +210,7 @@ async function nodesKnownToPd(
       const { stores } = await callPd(session, [relay], LIST_STORES, 0);
       return { nodes: [...members, ...stores], problem: '' };
     } catch (error) {
-      // A store without PD answers NOKV_INVALID. A store that is down is reported by its own name.
+      // A store without PD answers NOKV_INVALID. A store that is down is reported under its own name, not as a problem of PD.
       const isAboutPd = !hasCode(error, 'NOKV_INVALID') && !hasCode(error, 'NOKV_IO');
       if (isAboutPd && error instanceof NokvError && error.retryable) problem = error.message;
     }

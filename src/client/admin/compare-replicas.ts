@@ -1,6 +1,7 @@
 /**
- * Do the replicas of a region have the same rows at one moment? Each computes the digest of its own; here they are compared page by page.
- * The first replica that answers says where a page ends, and the others sum up to there, so that a difference shows where it lies.
+ * Checks whether the replicas of a region hold the same rows at one snapshot. Each replica hashes its own rows, page by page. The
+ * first reachable replica determines where a page ends, and the others hash the same key range, so a mismatch is confined to one
+ * page. That page is then searched for the first row that differs.
  */
 import { NokvError } from '../../base/errors.js';
 import { digestText, NO_ROWS, type RowTotals, sumOf } from '../../engine/digest/row-digest.js';
@@ -8,7 +9,7 @@ import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { FAMILIES, type FamilyTotals, NOTHING } from '../../engine/digest/family-totals.js';
 
-/** User keys: the first one, and the first one behind. undefined: no bound. */
+/** A range of user keys. `start` is inclusive, `end` is exclusive, and undefined means unbounded. */
 export interface KeySpan {
   readonly family: FamilyName;
   readonly start: Uint8Array | undefined;
@@ -17,23 +18,26 @@ export interface KeySpan {
 
 export interface DigestPage {
   readonly totals: RowTotals;
-  /** Where to go on; undefined: that was all. */
+  /** The start of the next page, or undefined after the last one. */
   readonly next: Uint8Array | undefined;
 }
 
-/** Rows of a replica from `start` on, `rowsMax` at most. @throws (rejects) NokvError when it cannot be asked any more */
+/**
+ * Fetches the digest of at most `rowsMax` rows from one replica. @throws (rejects) NokvError if the replica has become
+ * unreachable
+ */
 export type AskPage = (family: number, span: KeySpan, rowsMax: number) => Promise<DigestPage>;
 
 export interface ReplicaDigest {
   readonly families: FamilyTotals;
-  /** The first rows that most others do not have like this, or that are missing here. */
+  /** The first key range in which this replica differs from the majority. */
   readonly difference: KeySpan | undefined;
-  /** Why it could not be read to its end; '' when it was. */
+  /** Why the replica could not be read to the end, or ''. */
   readonly problem: string;
 }
 
 interface Replica {
-  readonly ask: AskPage;
+  readonly read: AskPage;
   readonly families: Record<FamilyName, RowTotals>;
   difference: KeySpan | undefined;
   problem: string;
@@ -41,19 +45,19 @@ interface Replica {
 
 const FAMILY_BYTES = { default: FAMILY_DEFAULT, lock: FAMILY_LOCK, write: FAMILY_WRITE } as const;
 const ANY_ROWS = Number.MAX_SAFE_INTEGER;
-/** A page that differs is looked through in pages of so many rows, and the first of these that differs in smaller ones. */
-const NARROWER = [1024, 32, 1] as const;
+/** The page sizes, in rows, by which a mismatch is narrowed down step by step. */
+const NARROWING_PAGE_ROWS = [1024, 32, 1] as const;
 
 /**
- * In the order of `replicas`. `onPage` is awaited before each page, with the bytes so far.
- * @throws NokvError NOKV_CHANGED when it takes longer than old versions are kept
+ * Returns one digest for each of `replicas`, in order. `onPage` is awaited before each page, with the bytes hashed so far.
+ * @throws NokvError NOKV_CHANGED if the snapshot has become older than the versions that the stores keep
  */
 export async function compareReplicas(
   replicas: readonly AskPage[],
   onPage: (bytes: number) => Promise<void>,
 ): Promise<readonly ReplicaDigest[]> {
-  const all = replicas.map((ask): Replica => {
-    return { ask, families: { ...NOTHING }, difference: undefined, problem: '' };
+  const all = replicas.map((read): Replica => {
+    return { read, families: { ...NOTHING }, difference: undefined, problem: '' };
   });
   let bytes = 0;
   for (const family of FAMILIES) {
@@ -69,21 +73,21 @@ export async function compareReplicas(
   return all;
 }
 
-/** Returns the page that the others were compared with; undefined when no replica answers any more. */
+/** Compares one page. Returns the reference page, or undefined if no replica is reachable any more. */
 async function comparePage(
   all: readonly Replica[],
   span: KeySpan,
 ): Promise<DigestPage | undefined> {
   const first = all.find(({ problem }) => problem === '');
   if (first === undefined) return undefined;
-  const page = await attempt(first, () => askPage(first, span, ANY_ROWS));
+  const page = await tryReplica(first, () => readPage(first, span, ANY_ROWS));
   if (page === undefined) return comparePage(all, span);
   const whole = { ...span, end: page.next };
   const found = new Map<Replica, RowTotals>([[first, page.totals]]);
   await Promise.all(
     all.map(async (replica) => {
       if (replica === first || replica.problem !== '') return;
-      const totals = await attempt(replica, () => askAll(replica, whole));
+      const totals = await tryReplica(replica, () => readRange(replica, whole));
       if (totals !== undefined) found.set(replica, totals);
     }),
   );
@@ -92,12 +96,12 @@ async function comparePage(
     replica.families[span.family] = sumOf(replica.families[span.family], totals);
   }
   for (const replica of others) {
-    replica.difference ??= await narrowed(good, replica, whole);
+    replica.difference ??= await narrowDifference(good, replica, whole);
   }
   return page;
 }
 
-/** One of those that most agree with, the first one when as many say something else; and those that do not agree. */
+/** Returns a replica of the largest agreeing group, which in a tie is the earliest group, and all replicas outside that group. */
 function majorityOf(found: ReadonlyMap<Replica, RowTotals>): [Replica, readonly Replica[]] {
   const groups = new Map<string, Replica[]>();
   for (const [replica, totals] of found) {
@@ -108,13 +112,14 @@ function majorityOf(found: ReadonlyMap<Replica, RowTotals>): [Replica, readonly 
   return [most[0] as Replica, [...found.keys()].filter((replica) => !most.includes(replica))];
 }
 
-/** The first row of `good` that `other` has not like this, or the gap behind it in which `other` has more. */
-async function narrowed(good: Replica, other: Replica, whole: KeySpan): Promise<KeySpan> {
+/** Narrows a mismatch to one row of `good` that differs in `other`, or to the gap after that row in which `other` has extra rows. */
+async function narrowDifference(good: Replica, other: Replica, whole: KeySpan): Promise<KeySpan> {
   let span = whole;
   try {
-    for (const rowsMax of NARROWER) span = await firstDifference(good, other, span, rowsMax);
+    for (const rowsMax of NARROWING_PAGE_ROWS)
+      span = await firstDifference(good, other, span, rowsMax);
   } catch (error) {
-    // So far is enough.
+    // A replica has become unreachable. The range found so far is still correct, only wider.
     if (!(error instanceof NokvError)) throw error;
   }
   return span;
@@ -127,40 +132,40 @@ async function firstDifference(
   rowsMax: number,
 ): Promise<KeySpan> {
   for (let { start } = span; ;) {
-    const { totals, next } = await askPage(good, { ...span, start }, rowsMax);
+    const { totals, next } = await readPage(good, { ...span, start }, rowsMax);
     const part = { ...span, start, end: next ?? span.end };
-    const isEqual = digestText(totals) === digestText(await askAll(other, part));
+    const isEqual = digestText(totals) === digestText(await readRange(other, part));
     if (!isEqual || next === undefined) return part;
     start = next;
   }
 }
 
-async function askAll(replica: Replica, span: KeySpan): Promise<RowTotals> {
+async function readRange(replica: Replica, span: KeySpan): Promise<RowTotals> {
   let sum = NO_ROWS;
   for (let { start } = span; ;) {
-    const { totals, next } = await askPage(replica, { ...span, start }, ANY_ROWS);
+    const { totals, next } = await readPage(replica, { ...span, start }, ANY_ROWS);
     sum = sumOf(sum, totals);
     if (next === undefined) return sum;
     start = next;
   }
 }
 
-function askPage({ ask }: Replica, span: KeySpan, rowsMax: number): Promise<DigestPage> {
-  return ask(FAMILY_BYTES[span.family], span, rowsMax);
+function readPage({ read }: Replica, span: KeySpan, rowsMax: number): Promise<DigestPage> {
+  return read(FAMILY_BYTES[span.family], span, rowsMax);
 }
 
-/** undefined: the replica has a problem from now on. */
-async function attempt<T>(replica: Replica, run: () => Promise<T>): Promise<T | undefined> {
+/** Runs a request to a replica. If the replica fails, this records its problem and returns undefined. */
+async function tryReplica<T>(replica: Replica, run: () => Promise<T>): Promise<T | undefined> {
   try {
     return await run();
   } catch (error) {
-    if (!isLoss(error)) throw error;
+    if (!isReplicaFailure(error)) throw error;
     replica.problem = error.message;
     return undefined;
   }
 }
 
-/** Of one replica. When the moment is too long ago, or the region has another range, it is so for all of them. */
-function isLoss(error: unknown): error is NokvError {
+/** True if an error concerns one replica. An expired snapshot or a changed epoch concerns all of them. */
+function isReplicaFailure(error: unknown): error is NokvError {
   return error instanceof NokvError && !['NOKV_CHANGED', 'NOKV_EPOCH'].includes(error.code);
 }

@@ -48,7 +48,7 @@ export async function changePeers(
   const { region: regionId, store, replaces, wait: waitMs, signal } = change;
   const completion = session.poll(waitMs, POLL_MS);
   const submission = session.poll(Math.max(waitMs, SUBMIT_TIMEOUT_MS), POLL_MS);
-  let failure = 'no store leads';
+  let failure = 'the region has no leader';
   for (let submitted: Submitted = 'no'; ;) {
     signal?.throwIfAborted();
     const cluster = await session.clusterStatus(regionId);
@@ -77,7 +77,7 @@ export async function changePeers(
     const pause = submitted === 'yes' ? completion : submission;
     if (pause.isOver) {
       const why = submitted === 'yes' ? replicaProblem(cluster, change) : failure;
-      throw new NokvError('NOKV_TIMEOUT', `Cannot say that the members have changed: ${why}`, {
+      throw new NokvError('NOKV_TIMEOUT', `The configuration change has not completed: ${why}`, {
         hint: 'Check the region with nokv regions',
       });
     }
@@ -102,7 +102,7 @@ export function nextStep(
 /** Returns the problem that the store reports for its own replica, if there is one. */
 function replicaProblem(cluster: ClusterStatus, { region, store }: PeerChange): string {
   const problem = cluster.replica(region, store)?.status.problem ?? '';
-  return problem === '' ? 'it is not done yet' : `store ${store}: ${problem}`;
+  return problem === '' ? 'it is still in progress' : `store ${store}: ${problem}`;
 }
 
 function resultOf({ regionId: region, members }: RegionStatus, store: number): PeerChangeResult {

@@ -51,13 +51,17 @@ export async function mergeRegions(
     const outcome = outcomeOf(await session.clusterStatus(), pair);
     if (outcome === 'committed') return { region, into: targetId };
     if (outcome === 'rolled-back') {
-      throw new NokvError('NOKV_BUSY', `Cannot merge region ${region} now: the stores gave it up`, {
-        retryable: true,
-        hint: 'All stores of both regions must answer within seconds: check them with nokv regions',
-      });
+      throw new NokvError(
+        'NOKV_BUSY',
+        `Cannot merge region ${region} now: the stores rolled the merge back`,
+        {
+          retryable: true,
+          hint: 'All stores of both regions must answer within seconds: check them with nokv regions',
+        },
+      );
     }
     if (pause.isOver) {
-      const message = `Cannot say yet whether region ${region} is part of region ${targetId}`;
+      const message = `The merge of region ${region} into region ${targetId} has not completed yet`;
       throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
     }
     await pause.sleep();
@@ -114,7 +118,7 @@ function choosePair(cluster: ClusterStatus, region: number, into: number): Merge
 function requireLeader(cluster: ClusterStatus, regionId: number): SeenReplica {
   const leader = cluster.leader(regionId);
   if (leader !== undefined) return leader;
-  throw new NokvError('NOKV_NOT_LEADER', `Cannot merge: nobody leads region ${regionId}`, {
+  throw new NokvError('NOKV_NOT_LEADER', `Cannot merge: region ${regionId} has no leader`, {
     retryable: true,
   });
 }

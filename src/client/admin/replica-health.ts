@@ -1,34 +1,43 @@
-/** How the members of a region are doing, as far as the nodes that answer can tell. Pure. */
+/** Classifies the health of each replica of a region, from the statuses of the nodes that answer. Pure. */
 import type { Member, RegionStatus } from '../../rpc/messages/calls.js';
 import type { SeenRegion, SeenReplica, Statuses } from './cluster-status.js';
 
-/** Entries that a member may be behind while others write. */
+/** How many entries a replica may lag under write load before it counts as behind. */
 export const LAG_MAX = 100;
 
 /**
- * `silent`: its node does not answer, or nobody knows where it is; `absent`: that has no such replica, so a disk was lost; `failed`: the
- * replica takes no part; `copying`: it is new, and does not vote yet; `behind`: by more than LAG_MAX.
+ * The health of a replica:
+ *
+ *   well      none of the following
+ *   silent    its store does not answer, or has no known address
+ *   absent    its store answers but has no such replica, which means that a disk was lost
+ *   failed    it reports a problem and takes no part in Raft
+ *   copying   it is a learner that is still catching up
+ *   behind    it lags by more than LAG_MAX entries
  */
 export type MemberCondition = 'well' | 'silent' | 'absent' | 'failed' | 'copying' | 'behind';
 
 export interface MemberState {
   readonly storeId: number;
-  /** '': nobody knows it. */
+  /** Empty if no node knows the address. */
   readonly address: string;
   readonly isVoter: boolean;
   readonly condition: MemberCondition;
-  /** Entries. */
+  /** How many entries it has applied fewer than the most advanced replica. */
   readonly behind: number;
   readonly problem: string;
 }
 
-/** By store id. */
+/** Returns the address of each store by its id. An address at which the store has answered wins over an advertised one. */
 export function addressesOf(statuses: Statuses): ReadonlyMap<number, string> {
-  const told = [...statuses.values()].flatMap((status) => status?.stores ?? []);
-  const asked = [...statuses].flatMap(([address, status]) =>
+  const advertised = [...statuses.values()].flatMap((status) => status?.stores ?? []);
+  const answered = [...statuses].flatMap(([address, status]) =>
     status === undefined ? [] : [[status.storeId, address] as const],
   );
-  return new Map([...told.map(({ storeId, address }) => [storeId, address] as const), ...asked]);
+  return new Map([
+    ...advertised.map(({ storeId, address }) => [storeId, address] as const),
+    ...answered,
+  ]);
 }
 
 export function memberStates(
@@ -40,23 +49,26 @@ export function memberStates(
   const members = [...best.status.members].sort((a, b) => a.storeId - b.storeId);
   return members.map((member) => {
     const { storeId, role } = member;
-    const own = replicas.find((replica) => isOf(replica, member));
+    const own = replicas.find((replica) => isPeerOf(replica, member));
     return {
       storeId,
       address: addresses.get(storeId) ?? '',
       isVoter: role === 'voter',
-      condition: own === undefined ? missing(storeId, answering) : conditionOf(own.status, applied),
+      condition:
+        own === undefined
+          ? conditionIfMissing(storeId, answering)
+          : conditionOf(own.status, applied),
       behind: own === undefined ? 0 : applied - own.status.applied,
       problem: own?.status.problem ?? '',
     };
   });
 }
 
-/** One that waits, or was removed, is not the member that the others mean. */
-const isOf = ({ storeId, status }: SeenReplica, member: Member): boolean =>
+/** An uninitialized or removed peer on the same store is not the peer that the configuration names. */
+const isPeerOf = ({ storeId, status }: SeenReplica, member: Member): boolean =>
   storeId === member.storeId && status.role !== 'waiting' && status.role !== 'removed';
 
-const missing = (storeId: number, answering: ReadonlySet<number>): MemberCondition =>
+const conditionIfMissing = (storeId: number, answering: ReadonlySet<number>): MemberCondition =>
   answering.has(storeId) ? 'absent' : 'silent';
 
 function conditionOf({ role, problem, applied }: RegionStatus, furthest: number): MemberCondition {

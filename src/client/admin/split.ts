@@ -28,7 +28,7 @@ export async function splitRegion(session: AdminSession, key: Uint8Array): Promi
   const split = await retryOnStaleRoute(pause, () => submitSplit(session, key));
   while ((await session.clusterStatus()).leader(split.newRegion) === undefined) {
     if (pause.isOver) {
-      const message = 'Cannot say that the region is split: nobody leads the new one';
+      const message = 'The split has not completed: the new region has no leader';
       throw new NokvError('NOKV_TIMEOUT', message, { hint: 'Check the regions with nokv regions' });
     }
     await pause.sleep();
@@ -41,7 +41,7 @@ async function submitSplit(session: AdminSession, key: Uint8Array): Promise<Spli
   const cluster = await session.clusterStatus();
   const leader = cluster.leaderOfKey(key);
   if (leader === undefined) {
-    throw new NokvError('NOKV_NOT_LEADER', 'Cannot split: nobody leads the region of the key', {
+    throw new NokvError('NOKV_NOT_LEADER', 'Cannot split: the region of the key has no leader', {
       retryable: true,
     });
   }

@@ -51,9 +51,13 @@ export async function transferLeader(
     firstLeader ??= leader?.storeId;
     if (leader?.storeId === storeId) return firstLeader ?? storeId;
     if (pause.isOver) {
-      throw new NokvError('NOKV_TIMEOUT', `Cannot move the lead: store ${storeId} does not lead`, {
-        hint: 'Check the store with nokv regions: it may be down, or far behind',
-      });
+      throw new NokvError(
+        'NOKV_TIMEOUT',
+        `Cannot transfer the leadership: store ${storeId} has not become the leader`,
+        {
+          hint: 'Check the store with nokv regions: it may be down, or far behind',
+        },
+      );
     }
     if (leader !== undefined) {
       await session.command(leader.node, { kind: 'lead', storeId }, { regionId });

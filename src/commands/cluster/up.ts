@@ -60,7 +60,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     const startMs = performance.now();
     const [{ Playground }, { attend }] = await Promise.all([
       import('../../tools/playground/playground.js'),
-      import('../../tools/playground/attend.js'),
+      import('../../tools/playground/watch-nodes.js'),
     ]);
     if (process.env['NOKV_SECRET'] || process.env['NOKV_SECRET_FILE']) {
       this.note('NOKV_SECRET and NOKV_SECRET_FILE are ignored: a local cluster has no secret');

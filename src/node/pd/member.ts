@@ -1,4 +1,4 @@
-/** A member of the control plane: a store with the one region that holds what it knows, and the port at which it is asked. */
+/** Assembles a PD member: a store whose single region replicates PD's state, the PD service on top of it, and the RPC server. */
 import type { ClientTls, Env, ListenAddress, SharedSecret, TlsMaterial } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
@@ -17,16 +17,16 @@ import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../st
 
 export interface PdMemberOptions {
   readonly workdir: string;
-  /** Of the cluster that it serves. */
+  /** The id of the cluster that this PD serves. */
   readonly clusterId: string;
-  /** From 1. */
+  /** The member id, starting at 1. */
   readonly member: number;
   readonly listen: ListenAddress;
-  /** Of all members, this one included, by their numbers. */
+  /** The addresses of all members, including this one, by member id. */
   readonly addresses: ReadonlyMap<number, string>;
-  /** An empty workdir becomes a member: once, never by itself. */
+  /** Allows bootstrapping an empty workdir. This must be explicit, because an empty workdir may also be a lost disk. */
   readonly isFirstStart: boolean;
-  /** It does, and waits until the others take it in. */
+  /** Starts with an empty workdir, and waits to be added to a running PD. */
   readonly isJoining?: boolean | undefined;
   readonly tls?: TlsMaterial | undefined;
   readonly peerTls?: ClientTls | undefined;
@@ -34,13 +34,13 @@ export interface PdMemberOptions {
   readonly allowEverybody?: boolean | undefined;
   readonly times?: RaftTimes | undefined;
   readonly engine?: OpenOptions | undefined;
-  /** Timestamps and ids are given out without waiting for the reports of stores. */
+  /** PD allocates timestamps and ids without waiting for the first reports of the stores. */
   readonly servesWithoutReports?: boolean | undefined;
-  /** Regions are moved, as these want it. Absent: they stay where they are. */
+  /** Options of the scheduler. If absent, PD moves no regions. */
   readonly schedule?: Partial<ScheduleOptions> | undefined;
 }
 
-/** What it knows is a few megabytes, and changes a few times a second. */
+/** PD's state is a few megabytes and changes a few times a second, so small buffers suffice. */
 const ENGINE: OpenOptions = {
   memtableBytes: 4 * MIB,
   memtableCount: 3,
@@ -56,7 +56,7 @@ export interface PdMember extends ClusterNode {
   readonly service: PdService;
 }
 
-/** @throws what openStore and serveRpc throw; then nothing is left open */
+/** @throws as `openStore` and `serveRpc`, after closing everything that was opened */
 export async function startPdMember(env: Env, options: PdMemberOptions): Promise<PdMember> {
   const { clusterId, secret, tls, peerTls, allowEverybody = false } = options;
   checkReach(options.listen, { tls, secret, allowEverybody });

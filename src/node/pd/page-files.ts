@@ -1,11 +1,11 @@
 /**
- * The files of the page of the control plane, as texts: the build puts them in place of this module. From source, those of the last build
- * are read.
+ * The static files of PD's cluster page. The build replaces this module with one that embeds them. When the code runs from
+ * source, this module reads the files of the last build.
  */
 import { createNodeEnv } from '../../env/node-env.js';
 import { fileURLToPath } from 'node:url';
 
-/** src/pd/ui, built. */
+/** The build output of src/pd/ui. */
 export interface PageFiles {
   readonly html: string;
   readonly style: string;

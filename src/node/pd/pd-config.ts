@@ -1,4 +1,4 @@
-/** What a topology file says of one member of the control plane. */
+/** Reads the settings of one PD member from a topology file. */
 import { NokvError } from '../../base/errors.js';
 import { resolvePd, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
@@ -9,7 +9,10 @@ export type PdPlace = Pick<
   'workdir' | 'clusterId' | 'listen' | 'addresses' | 'http'
 >;
 
-/** `workdir` goes before the one of the file. @throws NokvError NOKV_INVALID for another member, or without a directory */
+/**
+ * `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown member, or if there is no
+ * directory
+ */
 export function pdInTopology(
   config: string,
   id: number,
@@ -24,8 +27,8 @@ export function pdInTopology(
     throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} has no member ${id} of "pd"`, {
       hint:
         ids === ''
-          ? 'It has no "pd" at all: see docs/operations/control-plane.md'
-          : `It has ${ids}`,
+          ? 'The file has no "pd" section: see docs/operations/control-plane.md'
+          : `Its members are ${ids}`,
     });
   }
   const directory = workdir ?? own.workdir;

@@ -1,13 +1,13 @@
 /**
- * The page of the control plane, at "/" of its HTTP endpoint: three files and what they ask for.
+ * Serves the cluster page on PD's HTTP endpoint.
  *
- *   /                   the page; page.js and page.css beside it
- *   /api/cluster        stores, regions and what is under way, as JSON (pd/view-types.ts)
- *   /api/MEASURE        traffic over keys and time
+ *   /                   the page, with page.js and page.css beside it
+ *   /api/cluster        stores, regions and running operators, as JSON (pd/view-types.ts)
+ *   /api/MEASURE        traffic by key range and time
  *
- * Who reaches the port of the member has to know its secret; so has who reads this: it is the password, with any name. TLS asks for
- * certificates before that. Without a secret a page of somebody else must not read it through a browser of this machine, under a name that
- * leads here: only names of this machine are answered at a loopback address.
+ * If the cluster has a secret, the page requires it as the password of HTTP basic authentication, with any user name. With TLS,
+ * the client certificate is checked before that. Without a secret, an endpoint on a loopback address accepts only local host
+ * names. That prevents DNS rebinding, in which a foreign web page reads the endpoint through a browser on this machine.
  */
 import { MEASURES } from '../../pd/dashboard/traffic-history.js';
 import { CLUSTER_VIEW } from '../../pd/dashboard/views.js';
@@ -19,13 +19,13 @@ import type { PageFiles } from './page-files.js';
 export interface PdSiteHost {
   readonly files: PageFiles;
   readonly secret: string | undefined;
-  /** Does it listen for this machine only? */
+  /** True if the endpoint listens on a loopback address. */
   readonly isNear: boolean;
-  /** A view, by the member that leads. @throws (rejects) NokvError */
+  /** Fetches a view as JSON from PD's leader. @throws (rejects) NokvError */
   readonly view: (name: string) => Promise<string>;
 }
 
-/** Nothing comes from elsewhere, and nothing that is in a key or a name is run. */
+/** The Content Security Policy. The page loads nothing from other origins, and text in a key or a name cannot run as a script. */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -55,7 +55,7 @@ export class PdSite implements Site {
     this.#host = host;
   }
 
-  /** undefined: there is no such page here. @throws (rejects) NokvError when nobody leads */
+  /** Returns undefined for an unknown path. @throws (rejects) NokvError if PD has no leader */
   async answer(path: string, headers: SiteHeaders): Promise<SiteAnswer | undefined> {
     const { files, view } = this.#host;
     const file = new Map([

@@ -1,4 +1,4 @@
-/** `nokv pd`: a member of the control plane with its files, and its HTTP endpoint. */
+/** The process behind `nokv pd`: a PD member on the real machine, and its HTTP endpoint. */
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
@@ -21,17 +21,17 @@ export interface ServePdOptions extends TlsFiles {
   readonly clusterId: string;
   readonly member: number;
   readonly listen: string;
-  /** Of all members, this one included, by their numbers. */
+  /** The addresses of all members, including this one, by member id. */
   readonly addresses: ReadonlyMap<number, string>;
   readonly isFirstStart: boolean;
   readonly isJoining: boolean;
   readonly servesWithoutReports?: boolean | undefined;
-  /** Of the HTTP endpoint. */
+  /** The address of the HTTP endpoint. */
   readonly http?: string | undefined;
   readonly secret?: string | undefined;
   readonly allowEverybody: boolean;
   readonly tickMs?: number | undefined;
-  /** What is wanted of regions and stores. */
+  /** Overrides of the scheduler's defaults. */
   readonly schedule: Partial<ScheduleOptions>;
 }
 
@@ -41,7 +41,7 @@ export interface ServedPd {
   stop(): Promise<void>;
 }
 
-/** An HTTP client waits for an election. */
+/** How long an HTTP request for timestamps waits, which is long enough for an election. */
 const HTTP_TIMESTAMP_MS = 3_000;
 
 /** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
@@ -57,7 +57,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     secret,
     times: { ...DEFAULT_TIMES, tickMs },
   });
-  // Whichever member is asked by HTTP, the one that leads answers.
+  // The endpoint is a client of PD, so that the leader answers whichever member gets the HTTP request.
   const identity = () => ({ clusterId, storeId: 0, tls: tls.peerTls, secret });
   const link =
     options.http === undefined
@@ -122,5 +122,8 @@ function siteOf(
 function countOf(batch: string | null): number {
   if (batch === null) return 1;
   if (/^[1-9]\d{0,6}$/.test(batch)) return Number(batch);
-  throw new NokvError('NOKV_INVALID', 'Cannot give timestamps: batch is from 1 to 1000000');
+  throw new NokvError(
+    'NOKV_INVALID',
+    'Cannot allocate timestamps: batch must be from 1 to 1000000',
+  );
 }

@@ -1,6 +1,6 @@
 /**
- * `nokv redis`: a store, the gateway on it, and listeners in front. Owns all of them: they open in this order, and close in the
- * reverse one.
+ * The process behind `nokv redis`: a backend (an embedded database or a cluster client), the Redis gateway on top of it, and the
+ * listeners. They open in this order and close in the reverse order.
  */
 import type {
   Connection,
@@ -46,50 +46,53 @@ export interface HostPort {
 }
 
 export interface RedisNodeOptions {
-  /** Of a database; or `cluster`. */
+  /** The directory of an embedded database. Set either this or `cluster`. */
   readonly workdir: string | undefined;
   readonly cluster?: ClusterPlace | undefined;
-  /** TOML file with options of the database. */
+  /** A TOML file with the options of the embedded database. */
   readonly optionsFile?: string | undefined;
-  /** Without TLS; port 0: any free one. Absent: none. */
+  /** The plain TCP listener, if there is one. Port 0 picks a free port. */
   readonly address?: HostPort | undefined;
   readonly unixSocket?: string | undefined;
-  /** Beside or instead of `address`. Files in PEM. */
+  /** The TLS listener, which may exist beside the plain one. The files are in PEM format. */
   readonly tls?: (HostPort & TlsFiles) | undefined;
   readonly metrics?: HostPort | undefined;
-  /** Empty or absent: nobody is asked. */
+  /** If empty or absent, clients need no password. */
   readonly password?: string | undefined;
   readonly appendFsync: AppendFsync;
   readonly clientsMax: number;
-  /** Without a password only clients of this machine are let in. */
+  /** Redis' protected mode: without a password, only local clients are accepted. */
   readonly isProtected: boolean;
   readonly timeoutSeconds: number;
   readonly slowlogMicroseconds: number;
-  /** The letters of notify-keyspace-events. */
+  /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
-  /** Longest run of a script, milliseconds. */
+  /** The time limit of a script, in milliseconds. */
   readonly scriptMsMax?: number;
   readonly nokvVersion: string;
-  /** Begin a database also in a directory that holds other files. */
+  /** Allows creating the database in a directory that holds other files. */
   readonly amongFiles: boolean;
 }
 
 export interface TlsFiles {
   readonly certFile: string;
   readonly keyFile: string;
-  /** With it, clients need a certificate that it signed. */
+  /** If set, clients must present a certificate that this authority has signed. */
   readonly caFile?: string | undefined;
 }
 
-/** Of the files that the process may open, half are kept for the database, but not more or less than this. */
-const DESCRIPTORS_OWN_MAX = 256;
-const DESCRIPTORS_OWN_MIN = 64;
-/** How long clients get at the end to take their replies, milliseconds. */
+/** Half of the process's file descriptors are reserved for the database, within these bounds. */
+const RESERVED_DESCRIPTORS_MAX = 256;
+const RESERVED_DESCRIPTORS_MIN = 64;
+/** How long clients may take to read their last replies at shutdown. */
 const GRACE_MS = 3000;
 
-/** Opens and listens. @throws what opening throws; IoError for an address; NokvError NOKV_NOT_FOUND for a file of TLS */
+/**
+ * Opens the backend and starts listening.
+ * @throws the backend's error; IoError if an address is in use; NokvError NOKV_NOT_FOUND for a missing TLS file
+ */
 export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNode> {
-  // Before a workdir is made.
+  // Validate the flags before a workdir is created.
   eventFlagsOf(options);
   const env = createNodeEnv({ logLevel: 'warn' });
   const tls = options.tls === undefined ? undefined : readTls(env.fs, options.tls);
@@ -110,7 +113,7 @@ function eventFlagsOf({ keyspaceEvents = '' }: RedisNodeOptions): number {
   if (flags !== undefined) return flags;
   throw new NokvError(
     'NOKV_INVALID',
-    `Cannot serve: "${keyspaceEvents}" names no keyspace events`,
+    `Cannot serve: "${keyspaceEvents}" is not a valid list of keyspace events`,
     {
       hint: 'Give --notify-keyspace-events letters of Ag$lshzxeKEtmdn, such as Ex or KEA',
     },
@@ -126,13 +129,13 @@ async function openStoreOf(
   if (cluster !== undefined) return openClusterStore(env, cluster);
   if (workdir === undefined) throw new TypeError('redis node: neither a workdir nor a cluster');
   const given = await optionsOf(options.optionsFile);
-  // A workdir that is not there is not made for a server that could not listen.
+  // Check the addresses first, so that a server that cannot listen leaves no new workdir behind.
   if (env.fs.stat(workdir) === undefined) await tryListening(env.net as Net, options, tls);
   if (!amongFiles) mustHaveRoom(env.fs, workdir);
   return openDatabaseStore(env, workdir, given);
 }
 
-/** Listens, and no more. @throws as listening for good does */
+/** Binds all addresses and releases them again. @throws IoError if an address is unavailable */
 async function tryListening(
   net: Net,
   { address, unixSocket, tls, metrics }: RedisNodeOptions,
@@ -140,7 +143,7 @@ async function tryListening(
 ): Promise<void> {
   const listeners: Listener[] = [];
   const listen = async (where: ListenAddress, secret?: TlsMaterial): Promise<void> => {
-    listeners.push(await net.listen(where, secret, turnedAway));
+    listeners.push(await net.listen(where, secret, rejectConnection));
   };
   try {
     if (address !== undefined) await listen(address);
@@ -152,8 +155,8 @@ async function tryListening(
   }
 }
 
-/** Of a client that is too early. */
-function turnedAway(connection: Connection): ConnectionHandler {
+/** Closes the connection of a client that connects during that check. */
+function rejectConnection(connection: Connection): ConnectionHandler {
   connection.destroy();
   const nothing = (): void => undefined;
   return { onData: nothing, onDrain: nothing, onEnd: nothing, onClose: nothing };
@@ -175,7 +178,7 @@ export class RedisNode {
   #metrics: MetricsServer | undefined;
   #stopping: Promise<void> | undefined;
   #onShutdown: () => void;
-  /** SHUTDOWN was called by a client. */
+  /** Resolves when a client has sent SHUTDOWN. */
   readonly shutdownAsked: Promise<void>;
 
   /** Use `startRedisNode`. */
@@ -214,7 +217,7 @@ export class RedisNode {
       this.#secure = await listen({ host: secure.host, port: secure.port }, tls);
     }
     if (metrics !== undefined) {
-      // HTTP is loaded for those who ask for it.
+      // The HTTP module is loaded only if it is needed, to keep the start fast.
       const { startMetricsServer } = await import('../../metrics/metrics-server.js');
       const source = { stats: () => this.stats(), credentials: () => this.#credentials() };
       this.#metrics = await startMetricsServer(source, metrics);
@@ -289,17 +292,17 @@ export class RedisNode {
     };
   }
 
-  /** Where clients connect, as "127.0.0.1:6380", or the path of a socket. */
+  /** The listening addresses, each like "127.0.0.1:6380" or the path of a Unix socket. */
   get addresses(): readonly string[] {
     return this.#listeners.map(({ address }) => address);
   }
 
-  /** Without TLS; 0 when there is none. */
+  /** The plain TCP port, or 0 if there is none. */
   get port(): number {
     return this.#plain?.port ?? 0;
   }
 
-  /** With TLS; 0 when there is none. */
+  /** The TLS port, or 0 if there is none. */
   get tlsPort(): number {
     return this.#secure?.port ?? 0;
   }
@@ -308,7 +311,7 @@ export class RedisNode {
     return this.#metrics?.url;
   }
 
-  /** Live keys; of a large cluster about. */
+  /** The number of live keys. For a large cluster it is an estimate. */
   keyCount(): Promise<number> {
     return this.#store.keyCount();
   }
@@ -318,12 +321,15 @@ export class RedisNode {
     return { ...this.#store.stats(), redis: this.#gateway?.stats() };
   }
 
-  /** Commands that were executed. */
+  /** The number of commands executed so far. */
   get commands(): number {
     return this.#gateway?.counters.commands ?? 0;
   }
 
-  /** Answers what was received, ends every client, makes everything durable and closes. Bounded in time. Idempotent. */
+  /**
+   * Answers the commands already received, disconnects the clients, syncs and closes the backend. Idempotent, and bounded in
+   * time.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -337,9 +343,12 @@ export class RedisNode {
   }
 }
 
-/** Clients beside which the database still has the files that it needs. */
+/** Returns how many clients fit into the descriptor limit after the database's share. */
 function clientsRoom(descriptors: number): number {
-  const own = Math.min(DESCRIPTORS_OWN_MAX, Math.max(DESCRIPTORS_OWN_MIN, descriptors / 2));
+  const own = Math.min(
+    RESERVED_DESCRIPTORS_MAX,
+    Math.max(RESERVED_DESCRIPTORS_MIN, descriptors / 2),
+  );
   return Math.max(1, Math.floor(descriptors - own));
 }
 

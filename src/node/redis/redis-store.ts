@@ -1,4 +1,4 @@
-/** What `nokv redis` serves: a database in its own process, or a cluster. Opened with what belongs to it, and closed as a whole. */
+/** Opens the storage behind `nokv redis`, an embedded database or a cluster, together with its gateway backend. */
 import { NokvError } from '../../base/errors.js';
 import { reachCluster } from '../../client/routing/reach-cluster.js';
 import { type Db, openDb } from '../../engine/db.js';
@@ -13,26 +13,26 @@ import { loadOptions } from '../../api/open-workdir.js';
 
 export interface RedisStore {
   readonly backend: Backend;
-  /** For INFO, by name: what an operator looks for first. */
+  /** The main storage metrics, for the INFO command. */
   figures(): ReadonlyMap<string, string | number>;
-  /** For /debug/vars. */
+  /** All storage metrics, for /debug/vars. */
   stats(): object;
-  /** Live keys, about. */
+  /** The approximate number of live keys. */
   keyCount(): Promise<number>;
-  /** Makes everything durable first. */
+  /** Makes all writes durable, and then closes the storage. */
   close(): Promise<void>;
 }
 
-/** How long the end waits for commands that are under way in a cluster. */
+/** How long `close` waits for commands that are still running in the cluster. */
 const CLOSE_MS = 3000;
 
 type NodeEnv = ReturnType<typeof createNodeEnv>;
 
-/** @throws NokvError NOKV_INVALID for options that do not go with a server */
+/** Loads the options file. @throws NokvError NOKV_INVALID for an option that the gateway cannot work with */
 export async function optionsOf(file: string | undefined): Promise<OpenOptions> {
   const given: OpenOptions = file === undefined ? {} : await loadOptions(file);
   if ((given.hotKeyWriteLimit ?? 0) === 0) return given;
-  // The engine refuses a batch as a whole, and a batch has the writes of many clients.
+  // The engine rejects a batch as a whole, and the gateway batches the writes of many clients.
   throw new NokvError('NOKV_INVALID', 'Cannot serve with hotKeyWriteLimit', {
     hint: 'Leave the option out: the writes of one key would be refused together with those of other clients',
   });
@@ -77,7 +77,7 @@ export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promi
     stats: () => ({}),
     keyCount: () => totalKeysOf(backend),
     close: async () => {
-      // Without a majority of nodes nobody is answered any more.
+      // Without a quorum the running commands would never finish, so the wait is bounded.
       const isOver = new Promise<void>((resolve) => env.clock.setTimer(CLOSE_MS, resolve));
       await Promise.race([backend.close().then(() => cluster.calls.close()), isOver]);
       cluster.nodes.close();

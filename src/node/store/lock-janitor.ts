@@ -1,53 +1,56 @@
 /**
- * Settles locks that nobody else would: of a client that has died, on rows that nobody asks for. While one is left, no history may go.
- * A store looks at the regions that it leads, and is a client of its cluster when it has found something.
+ * Resolves the locks of crashed transactions on keys that no client reads. A reader resolves the locks that it meets, but any
+ * other lock would stay forever and hold back the safe point of garbage collection.
+ *
+ * Each store scans the regions that it leads. It resolves locks as an ordinary client of its cluster, and connects only when it
+ * first finds one.
  */
 import type { Env, Timer } from '../../base/env.js';
 import type { ReachedCluster } from '../../client/routing/reach-cluster.js';
 import type { HeldLock } from '../../raftstore/txn/lock-table.js';
 import type { Store } from '../../raftstore/store.js';
 
-/** A lock that is there at two looks is overdue, unless its client is alive: then it stays. */
-const LOOK_MS = 10_000;
-/** At one look. */
+/** The scan interval. A transaction that holds locks in two consecutive scans is checked. Its locks stay if its client is alive. */
+const SCAN_INTERVAL_MS = 10_000;
+/** The most locks that one scan collects. */
 const LOCKS_MAX = 1_000;
 
 export interface LockJanitorHost {
   readonly env: Env;
   readonly store: Store;
-  /** @throws (rejects) as `connect` of a client */
+  /** Connects a client to the cluster. @throws (rejects) as `connect` */
   connect(): Promise<ReachedCluster>;
 }
 
 export class LockJanitor {
   readonly #host: LockJanitorHost;
   #timer: Timer | undefined;
-  /** Starts of transactions that had locks at the last look. */
-  #seen: ReadonlySet<number>;
+  /** The startTs of each transaction that held locks in the previous scan. */
+  #seenStartTs: ReadonlySet<number>;
   #cluster: ReachedCluster | undefined;
   #isClosed: boolean;
 
-  /** Looks now and then, until `close`. */
+  /** Scans periodically until `close`. */
   constructor(host: LockJanitorHost) {
     this.#host = host;
-    this.#seen = new Set();
+    this.#seenStartTs = new Set();
     this.#cluster = undefined;
     this.#isClosed = false;
-    this.#lookSoon();
+    this.#scheduleScan();
   }
 
-  #lookSoon(): void {
-    this.#timer = this.#host.env.clock.setTimer(LOOK_MS, () => {
-      void this.#look().finally(() => {
-        if (!this.#isClosed) this.#lookSoon();
+  #scheduleScan(): void {
+    this.#timer = this.#host.env.clock.setTimer(SCAN_INTERVAL_MS, () => {
+      void this.#scan().finally(() => {
+        if (!this.#isClosed) this.#scheduleScan();
       });
     });
   }
 
-  async #look(): Promise<void> {
-    const locks = this.#locks();
-    const due = locks.filter(({ start }) => this.#seen.has(start));
-    this.#seen = new Set(locks.map(({ start }) => start));
+  async #scan(): Promise<void> {
+    const locks = this.#collectLocks();
+    const due = locks.filter(({ start }) => this.#seenStartTs.has(start));
+    this.#seenStartTs = new Set(locks.map(({ start }) => start));
     if (due.length === 0) return;
     try {
       this.#cluster ??= await this.#host.connect();
@@ -58,12 +61,14 @@ export class LockJanitor {
         await calls.settleLock({ transaction, key, isOverdue: true });
       }
     } catch (error) {
-      this.#host.env.log.write('warn', 'locks stay for now', { message: String(error) });
+      this.#host.env.log.write('warn', 'resolving orphaned locks failed and will be retried', {
+        message: String(error),
+      });
     }
-    if (this.#isClosed) this.#end();
+    if (this.#isClosed) this.#disconnect();
   }
 
-  #locks(): HeldLock[] {
+  #collectLocks(): HeldLock[] {
     const locks: HeldLock[] = [];
     for (const peer of this.#host.store.peers) {
       if (!peer.isLeader || peer.locks.isEmpty) continue;
@@ -78,11 +83,11 @@ export class LockJanitor {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    this.#end();
+    this.#disconnect();
   }
 
-  /** What is left the next leader finds. */
-  #end(): void {
+  /** The next leader of each region finds the locks that are left. */
+  #disconnect(): void {
     this.#cluster?.nodes.close();
     this.#cluster = undefined;
   }

@@ -1,4 +1,4 @@
-/** The HTTP endpoint of a node of a cluster, and what its page /health says. */
+/** The HTTP endpoint of a store or a PD member, and its health check. */
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { problemOf } from '../../raftstore/status/store-status.js';
@@ -11,7 +11,10 @@ import {
 } from '../../metrics/metrics-server.js';
 import type { ClusterNode } from './node.js';
 
-/** `address` undefined: there is none. @throws as startMetricsServer; NokvError NOKV_INVALID for an address that everybody reaches */
+/**
+ * Starts nothing if `address` is undefined.
+ * @throws NokvError NOKV_INVALID for a public address without TLS, unless `allowEverybody` is set; as `startMetricsServer`
+ */
 export function startEndpoint(
   source: StatsSource,
   address: string | undefined,
@@ -24,13 +27,13 @@ export function startEndpoint(
   // The shared secret guards only profiles, and crosses the network in clear text without TLS.
   if (tls === undefined && !allowEverybody && !isLoopback(at.host)) {
     throw new NokvError('NOKV_INVALID', `Cannot serve metrics at ${address} to everybody`, {
-      hint: 'Choose a loopback address, use TLS, or say --let-everybody-in',
+      hint: 'Choose a loopback address, use TLS, or pass --let-everybody-in',
     });
   }
   return startMetricsServer(source, at, tls);
 }
 
-/** '' when requests can be answered. */
+/** Returns the reason why the node is unhealthy, or '' if it can serve requests. This is the answer of /health. */
 export function healthOf({ store }: ClusterNode): string {
   if (store.failure !== '') return store.failure;
   if (store.trouble !== '') return store.trouble;

@@ -1,4 +1,4 @@
-/** The figures of a node: those of its engine, and how raft is doing. */
+/** The metrics of a node: those of its engine, and those of Raft and the RPC server. */
 import type { Peer } from '../../raftstore/peer.js';
 import { membersOf } from '../../raftstore/status/store-status.js';
 import type { ClusterNode } from './node.js';
@@ -21,7 +21,7 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
       regions: regions.length,
       leaders: regions.filter((region) => region.is_leader).length,
       regions_without_leader: peers.filter((peer) => peer.leader === 0).length,
-      regions_missing_member: peers.filter((peer) => isShort(peer, store)).length,
+      regions_missing_member: peers.filter((peer) => isMissingReplica(peer, store)).length,
       log_segments: log.segmentCount,
       log_bytes: log.bytes,
       is_failed: store.failure !== '',
@@ -37,9 +37,12 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
   };
 }
 
-/** Does the replica lead, without hearing of each of the others? */
-function isShort({ isLeader, row }: Peer, { options, book }: ClusterNode['store']): boolean {
-  const isAway = (storeId: number): boolean =>
+/** True if the peer leads, and some store of its region is not connected. */
+function isMissingReplica(
+  { isLeader, row }: Peer,
+  { options, book }: ClusterNode['store'],
+): boolean {
+  const isDisconnected = (storeId: number): boolean =>
     storeId !== options.storeId && !book.isConnected(storeId);
-  return isLeader && membersOf(row).some(({ storeId }) => isAway(storeId));
+  return isLeader && membersOf(row).some(({ storeId }) => isDisconnected(storeId));
 }

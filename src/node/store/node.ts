@@ -1,4 +1,4 @@
-/** A node of a cluster: a store, the port at which clients and other stores find it, and its way to them. */
+/** Assembles a store node: the store, its RPC server, its connections to other stores and to PD, and its background tasks. */
 import type { ClientTls, Env, ListenAddress, SharedSecret, TlsMaterial } from '../../base/env.js';
 import { runAll } from '../../base/run-all.js';
 import type { OpenOptions } from '../../engine/options.js';
@@ -28,20 +28,20 @@ export interface NodeOptions {
   readonly clusterId: string;
   readonly storeId: number;
   readonly listen: ListenAddress;
-  /** As StoreOptions has it. */
+  /** The name of the machine. PD keeps the replicas of a region on different machines. */
   readonly host?: string | undefined;
   /** All stores of the cluster, this one included. */
   readonly stores: readonly StoreAddress[];
-  /** Store ids of the members of the region; default: all stores. */
+  /** The stores that hold the first region. Default: all stores. */
   readonly members?: readonly number[] | undefined;
-  /** An empty workdir becomes a member: once, never by itself. */
+  /** Allows bootstrapping an empty workdir. This must be explicit, because an empty workdir may also be a lost disk. */
   readonly isFirstStart: boolean;
-  /** As openStore takes them. */
+  /** Starts with an empty workdir, and waits to be added to a region of a running cluster. */
   readonly isJoining?: boolean | undefined;
   readonly regions?: readonly FirstRegion[] | undefined;
-  /** Of the port. */
+  /** TLS of the RPC server. */
   readonly tls?: TlsMaterial | undefined;
-  /** For the way to other stores. */
+  /** TLS of the connections to other nodes. */
   readonly peerTls?: ClientTls | undefined;
   readonly secret?: SharedSecret | undefined;
   readonly allowEverybody?: boolean | undefined;
@@ -49,15 +49,15 @@ export interface NodeOptions {
   readonly engine?: OpenOptions | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
   readonly limits?: LogLimits | undefined;
-  /** Addresses of the members of the control plane; absent: there is none. */
+  /** The addresses of PD's members. Absent in a cluster without PD. */
   readonly pd?: readonly string[] | undefined;
-  /** With a control plane: a region that is larger is split. Default 96 MiB. */
+  /** A region that exceeds this size is split, if there is a PD. Default 96 MiB. */
   readonly regionBytes?: number | undefined;
-  /** Likewise one with more traffic, in rows a second. Default 20,000. */
+  /** A region whose traffic exceeds this many rows a second is split, if there is a PD. Default 20,000. */
   readonly regionRows?: number | undefined;
 }
 
-/** A leader that is gone is replaced after 0.6 to 1.2 s; heartbeats come every 0.2 s. */
+/** Leaders send a heartbeat every 0.2 s, and a lost leader is replaced after 0.6 to 1.2 s. */
 export const DEFAULT_TIMES: RaftTimes = {
   tickMs: 100,
   electionTicks: 6,
@@ -65,17 +65,17 @@ export const DEFAULT_TIMES: RaftTimes = {
   restTicks: 100,
 };
 
-/** For a call of the node as a client of its cluster. */
-const CLIENT_MS = 10_000;
+/** The timeout of the calls that the node makes as a client of its own cluster. */
+const CLIENT_TIMEOUT_MS = 10_000;
 
 export interface ClusterNode extends OpenedStore {
   readonly server: RpcServer;
 }
 
-/** @throws what openStore and serveRpc throw; then nothing is left open */
+/** @throws as `openStore` and `serveRpc`, after closing everything that was opened */
 export async function startNode(env: Env, options: NodeOptions): Promise<ClusterNode> {
   const { clusterId, storeId, stores, secret, tls, peerTls, allowEverybody = false } = options;
-  // Before the workdir becomes a member of anything.
+  // Check the security settings before the workdir is bootstrapped.
   checkReach(options.listen, { tls, secret, allowEverybody });
   const { pd: addresses = [] } = options;
   addresses.forEach(addressOf);
@@ -112,10 +112,10 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     provide(service);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
-    if (pd !== undefined) ({ janitor, splitter } = startChores(env, options, opened, pd));
+    if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {
-      // It reads the database, which closes before the links do.
+      // The splitter reads the database, which closes before the connections do, so it has to stop first.
       splitter?.close();
       return closeAll();
     };
@@ -128,7 +128,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
 }
 
 /** Starts the background work of a store with PD. It calls the cluster as a client, and never a node of another cluster. */
-function startChores(
+function startBackgroundTasks(
   env: Env,
   options: NodeOptions,
   { store, db, cluster }: OpenedStore,
@@ -139,7 +139,7 @@ function startChores(
   const client = { storeId: 0, wantedStoreId: 0, secret, tls, records };
   const addresses = options.stores.map(({ address }) => address);
   const connect = () =>
-    reachAs(env, addresses, { ...client, clusterId: store.clusterId }, CLIENT_MS);
+    reachAs(env, addresses, { ...client, clusterId: store.clusterId }, CLIENT_TIMEOUT_MS);
   const janitor = new LockJanitor({ env, store, connect });
   const splitter = new AutoSplitter({
     env,
@@ -159,7 +159,7 @@ function startChores(
   return { janitor, splitter };
 }
 
-/** The links of a node exist before its store is open. They wait for `records`, which `provide` resolves. */
+/** A node creates its outgoing connections before its store is open. They wait for `records`, which `provide` resolves. */
 export function pendingRecords(): {
   readonly records: Promise<RecordHolder>;
   readonly provide: (holder: RecordHolder) => void;
@@ -169,7 +169,7 @@ export function pendingRecords(): {
   return { records, provide };
 }
 
-/** What is under way is answered before the connections close. */
+/** Returns the function that stops a node. It transfers leaderships and answers running requests before the connections close. */
 export function closerOf(opened: OpenedStore, server: RpcServer, closeLinks: () => void) {
   return (): Promise<void> =>
     runAll('Cannot close cleanly: see errors', [

@@ -1,4 +1,4 @@
-/** `nokv serve`: a node from a topology, with its files, its HTTP endpoint and its figures. */
+/** The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway. */
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
@@ -20,23 +20,23 @@ export interface ServeOptions extends TlsFiles {
   readonly clusterId: string;
   readonly storeId: number;
   readonly listen: string;
-  /** Names the machine; default: that of its address. */
+  /** The name of the machine. Default: the host of its address. */
   readonly host?: string | undefined;
   readonly stores: readonly StoreAddress[];
-  /** Those with which the cluster begins; default: one, of all stores. */
+  /** The regions of a new cluster. Default: one region on all stores. */
   readonly regions?: readonly FirstRegion[] | undefined;
-  /** Addresses of the control plane; absent: there is none. */
+  /** The addresses of PD's members. Absent in a cluster without PD. */
   readonly pd?: readonly string[] | undefined;
   readonly isFirstStart: boolean;
   readonly isJoining?: boolean | undefined;
   readonly metrics?: string | undefined;
-  /** Redis clients are served there. */
+  /** If set, the node also runs a Redis gateway. */
   readonly redis?: ServedRedis | undefined;
   readonly optionsFile?: string | undefined;
   readonly secret?: string | Uint8Array | undefined;
   readonly allowEverybody: boolean;
   readonly tickMs?: number | undefined;
-  /** As startNode takes them. */
+  /** The thresholds of automatic splits; see NodeOptions. */
   readonly regionBytes?: number | undefined;
   readonly regionRows?: number | undefined;
 }
@@ -44,7 +44,7 @@ export interface ServeOptions extends TlsFiles {
 export interface ServedRedis {
   readonly address: string;
   readonly password: string | undefined;
-  /** The letters of notify-keyspace-events. */
+  /** The value of Redis' notify-keyspace-events setting. */
   readonly keyspaceEvents?: string | undefined;
   readonly nokvVersion: string;
 }
@@ -53,7 +53,7 @@ export interface ServedNode {
   readonly address: string;
   readonly metricsUrl: string | undefined;
   readonly redisAddress: string | undefined;
-  /** What ended the node by itself; '' while it runs. */
+  /** The fatal error that has stopped the store, or '' while it runs. */
   readonly failure: string;
   stop(): Promise<void>;
 }
@@ -102,7 +102,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
   }
 }
 
-/** The gateway is a client of the cluster like any other: it begins with this node. */
+/** The gateway is an ordinary client of the cluster. This node's address comes first in its list. */
 async function startRedis(
   options: ServeOptions,
   recordHolder: RecordHolder,
@@ -126,7 +126,7 @@ async function startRedis(
     isProtected: true,
     timeoutSeconds: 0,
     slowlogMicroseconds: 10_000,
-    // A script holds the thread of raft: it must end before the other nodes call an election.
+    // A script blocks the thread that also runs Raft, so it must end before the election timeout of the other nodes.
     scriptMsMax: 400,
     nokvVersion: redis.nokvVersion,
     amongFiles: false,

@@ -1,4 +1,4 @@
-/** What a topology file says of one store, as the node that serves it needs it. */
+/** Reads the settings of one store from a topology file. */
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
@@ -11,7 +11,7 @@ export type StorePlace = Pick<
   'workdir' | 'clusterId' | 'listen' | 'host' | 'stores' | 'pd' | 'metrics' | 'regionBytes'
 > & { readonly regions: readonly FirstRegion[]; readonly redis: string | undefined };
 
-/** `workdir` goes before the one of the file. @throws NokvError NOKV_INVALID for another store, or without a directory */
+/** `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown store, or if there is no directory */
 export function placeInTopology(
   config: string,
   storeId: number,
@@ -23,7 +23,7 @@ export function placeInTopology(
   const own = stores.find((store) => store.storeId === storeId);
   if (own === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot serve: ${config} has no store ${storeId}`, {
-      hint: `It has ${stores.map((store) => store.storeId).join(', ')}`,
+      hint: `Its stores are ${stores.map((store) => store.storeId).join(', ')}`,
     });
   }
   const directory = workdir ?? own.workdir;

@@ -1,23 +1,23 @@
-/** Which regions of a cluster an operator wants to see, and which keys have none. Pure. */
+/** Filters the regions for `nokv regions`, and finds the key ranges that no known region covers. Pure. */
 import { compareArrays } from '../../base/bytes.js';
 import type { RegionProblem } from '../../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
 
-/** undefined: all. */
+/** The filters. One that is undefined matches all regions. */
 export interface WantedRegions {
   readonly id?: number | undefined;
-  /** Those that have one of these. */
+  /** Matches the regions that have any of these problems. */
   readonly problems?: readonly RegionProblem[] | undefined;
-  /** The one that has it. */
+  /** Matches the region that contains this key. */
   readonly key?: Uint8Array | undefined;
-  /** Those with the most of it, the first one first. */
+  /** Keeps the regions with the highest value of this measure, in descending order. */
   readonly top?: RegionMeasure | undefined;
 }
 
 export const REGION_MEASURES = ['size', 'write', 'read'] as const;
 export type RegionMeasure = (typeof REGION_MEASURES)[number];
 
-/** Of `top`. */
+/** How many regions `top` keeps. */
 export const TOP_REGIONS = 20;
 
 const MEASURES: Readonly<Record<RegionMeasure, (region: ReportedRegion) => number>> = {
@@ -41,19 +41,19 @@ export function chooseRegions(
   return found.sort((a, b) => measure(b) - measure(a)).slice(0, TOP_REGIONS);
 }
 
-/** undefined: no bound. */
+/** True if the range contains the key. An undefined bound is open. */
 export function holds({ start, end }: KeyGap, key: Uint8Array): boolean {
   if (start !== undefined && compareArrays(key, start) < 0) return false;
   return end === undefined || compareArrays(key, end) < 0;
 }
 
-/** Keys that no region has of those that are known: all nodes that have theirs are silent. */
+/** A key range that no known region covers, because all stores of its region are unreachable. */
 export interface KeyGap {
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
 }
 
-/** `regions`: all, in the order of their keys. */
+/** `regions` must be the complete list, in key order. */
 export function gapsIn(regions: readonly ReportedRegion[]): readonly KeyGap[] {
   const gaps: KeyGap[] = [];
   let end: Uint8Array | undefined = new Uint8Array(0);
@@ -62,7 +62,7 @@ export function gapsIn(regions: readonly ReportedRegion[]): readonly KeyGap[] {
     const start: Uint8Array = region.start ?? new Uint8Array(0);
     if (compareArrays(end, start) < 0)
       gaps.push({ start: end.length === 0 ? undefined : end, end: start });
-    // Of two that overlap one tells what was, before a split.
+    // Two regions overlap if a lagging replica still reports its range from before a split.
     if (region.end === undefined || compareArrays(region.end, end) > 0) end = region.end;
   }
   if (end !== undefined && end.length > 0) gaps.push({ start: end, end: undefined });

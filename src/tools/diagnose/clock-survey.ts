@@ -18,7 +18,7 @@ export function clockSurvey(statuses: Statuses): ClockSurvey {
   };
 }
 
-/** Cluster time minus wall time, as an operator has accepted it. */
+/** Returns cluster time minus wall time, as set by `nokv stores realign-time`. */
 export function timeOffsetOf(statuses: Statuses): number {
   return Math.max(0, ...[...statuses.values()].map((status) => status?.clock?.offsetMs ?? 0));
 }

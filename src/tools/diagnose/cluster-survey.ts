@@ -1,4 +1,4 @@
-/** The facts about a cluster for `nokv doctor` and `nokv top`, from the answers of its nodes and its control plane. Pure. */
+/** Builds the summary of a cluster for `nokv doctor` and `nokv top`, from the node statuses and PD's report. Pure. */
 import { readableKey } from '../../base/escaped-text.js';
 import type {
   ClusterSurvey,
@@ -26,7 +26,7 @@ import { leads } from '../playground/playground-health.js';
 import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 import { compareStarts } from '../../config/topology.js';
 
-/** The report of the control plane, or why there is none. undefined: the cluster has no control plane. */
+/** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
 export type ControlPlaneAnswer = StoresReport | Error | undefined;
 
 export function clusterSurvey(
@@ -66,7 +66,7 @@ export function clusterSurvey(
   };
 }
 
-/** Not left over from a move, and not prepared for a split. */
+/** False for a replica that was removed, and for an uninitialized peer that waits for a split or to be added. */
 const isInUse = ({ role, problem }: RegionStatus): boolean =>
   role !== 'removed' && problem !== LATE;
 
@@ -86,7 +86,7 @@ function storeSurveys(
     const answer = statuses.get(address);
     const status = answer?.storeId === id ? answer : undefined;
     const state = reported.get(id)?.state;
-    // Nodes remember the addresses of stores that were emptied and switched off.
+    // Nodes keep the addresses of stores that were drained and shut down. Those are not reported as down.
     const isRetired = !members.has(id) && (state ?? 'drained') === 'drained';
     if (status === undefined && isRetired) continue;
     const own = status?.regions.filter(isInUse) ?? [];
@@ -119,7 +119,7 @@ function regionSurveys(
     const { start, bytes, traffic, oldestLock } = status;
     const members = memberStates(region, addresses, answering);
     const isLed = leads(status);
-    // Without a leader nothing else can be put right.
+    // Replica problems are omitted for a region without a leader, because they cannot be fixed until it has one.
     const troubles: RegionTrouble[] = [...problemsOf(isLed, isLed ? members : [])];
     if (isLed && members.length < Math.min(COPIES_WANTED, answering.size))
       troubles.push('few-replicas');
@@ -137,7 +137,10 @@ function regionSurveys(
   });
 }
 
-/** `regions` are sorted by their first keys. They may overlap, when a replica has missed a split. */
+/**
+ * Describes the key ranges that no region covers. `regions` are sorted by start key, and may overlap if a replica has missed a
+ * split.
+ */
 function gapsOf(regions: readonly SeenRegion[]): string[] {
   const gaps: string[] = [];
   let covered: Uint8Array | undefined;

@@ -1,4 +1,7 @@
-/** Asks all nodes of a cluster how they are, as often as wanted. It remembers them, so it goes on when the given ones are down. */
+/**
+ * Surveys a cluster repeatedly. It remembers the nodes that it has discovered, so it keeps working when the given addresses are
+ * down.
+ */
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { ClusterSurvey, ControlPlaneMember } from '../../base/survey.js';
@@ -8,13 +11,13 @@ import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admi
 import { LIST_STORES } from '../../client/admin/stores.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
-/** Through how many nodes the control plane is asked: one of them may be cut off from it. */
+/** PD is queried through this many nodes, because one of them may be cut off from PD. */
 const RELAYS = 2;
 
 export class ClusterSurveyor {
   readonly #env: Env;
   readonly #options: AdminOptions;
-  /** Those that answered last come first. */
+  /** The nodes that answered in the last survey come first. */
   #addresses: readonly string[];
 
   /** @throws as nodesOf and credentialsOf */
@@ -24,7 +27,7 @@ export class ClusterSurveyor {
     this.#options = { env: this.#env, ...credentialsOf(place) };
   }
 
-  /** @throws (rejects) as askCluster, when no node answers */
+  /** @throws (rejects) the last connection failure if no node answers */
   async survey(): Promise<ClusterSurvey> {
     const admin = new ClusterAdmin(this.#addresses, this.#options);
     const statuses = new Map(await admin.statuses());
@@ -42,7 +45,7 @@ export class ClusterSurveyor {
     return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
   }
 
-  /** Empty when nobody can tell. `#pdReport` reports a control plane that is down. */
+  /** Returns an empty list if no relay can reach PD. `#pdReport` reports that failure. */
   #pdMembers(admin: ClusterAdmin): Promise<readonly ControlPlaneMember[]> {
     const answers = this.#addresses.slice(0, RELAYS).map((relay) => admin.pdMembers(relay));
     return Promise.any(answers).catch(() => []);

@@ -1,4 +1,4 @@
-/** `nokv regions explain`: asks the nodes of a cluster, and says why one of its regions is as it is. */
+/** `nokv regions explain`: fetches the node statuses and PD's operators, and passes them to `explainRegion`. */
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
@@ -7,7 +7,7 @@ import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../../client/admin/stores.js';
 import { type Explanation, explainRegion } from './explain-region.js';
 
-/** @throws (rejects) as askCluster; NokvError NOKV_NOT_FOUND */
+/** @throws (rejects) NokvError NOKV_NOT_FOUND; the last connection failure if no node answers */
 export async function askWhy(place: ClusterPlace, regionId: number): Promise<Explanation> {
   const env = createNodeEnv();
   const nodes = nodesOf(place);
@@ -20,7 +20,7 @@ export async function askWhy(place: ClusterPlace, regionId: number): Promise<Exp
   if (explained !== undefined) return explained;
   const silent = [...statuses].filter(([, status]) => status === undefined);
   const names = silent.map(([address]) => address).join(', ');
-  const hint = `These may have it, and do not answer: ${names}. Start them again`;
+  const hint = `These nodes do not answer, and may hold the region: ${names}. Start them again`;
   throw new NokvError('NOKV_NOT_FOUND', `No node that answers has a region ${regionId}`, {
     hint: names === '' ? '"nokv regions" lists all' : hint,
   });

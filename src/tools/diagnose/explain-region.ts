@@ -1,4 +1,4 @@
-/** Why a region is as it is, in sentences, and what to run: from what the nodes of its cluster say. Pure. */
+/** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
 import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
 import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
@@ -11,17 +11,17 @@ import { seenRegions, type Statuses } from '../../client/admin/cluster-status.js
 
 export interface Explanation {
   readonly region: number;
-  /** What it is. */
+  /** The region's range, stores, leader, size and traffic, in one line. */
   readonly summary: string;
-  /** What is worst first. None: nothing is wrong. */
+  /** Troubles come before notes. Empty if nothing is wrong. */
   readonly findings: readonly Finding[];
 }
 
-/** A client that lives may take so long for a transaction. */
+/** A lock that is older than this is reported. A live client may take this long for a transaction. */
 export const OLD_LOCK_MS = 60_000;
 const KEY_LENGTH_MAX = 60;
 
-/** undefined: no node that answers has it. */
+/** Returns undefined if no node that answers has the region. */
 export function explainRegion(statuses: Statuses, asked: Asked): Explanation | undefined {
   const region = seenRegions(statuses).find(({ regionId }) => regionId === asked.regionId);
   if (region === undefined) return undefined;
@@ -32,7 +32,7 @@ export function explainRegion(statuses: Statuses, asked: Asked): Explanation | u
   );
   const members = memberStates(region, addresses, answering);
   const found: RegionCase = { asked, region, members, addresses, answering, hosts };
-  if (members.length === 0) return { ...unborn(found), region: asked.regionId };
+  if (members.length === 0) return { ...explainUninitialized(found), region: asked.regionId };
   const findings = [
     ...explainLeader(found),
     ...explainMembers(found),
@@ -47,8 +47,8 @@ export function explainRegion(statuses: Statuses, asked: Asked): Explanation | u
   return { region: asked.regionId, summary: summaryOf(found), findings };
 }
 
-/** Stores have drawn replicas for it, and none has begun. */
-function unborn({ region }: RegionCase): Omit<Explanation, 'region'> {
+/** Explains a region that has only uninitialized peers. */
+function explainUninitialized({ region }: RegionCase): Omit<Explanation, 'region'> {
   const stores = region.replicas.map(({ storeId }) => storeId).join(', ');
   const isLate = region.replicas.every(({ status }) => status.problem === LATE);
   const text = isLate

@@ -1,4 +1,4 @@
-/** Of a region: why nobody leads it, and what is wrong with its members. Pure. */
+/** Explains why a region has no leader, and what is wrong with its replicas and their placement. Pure. */
 import type { MemberState } from '../../client/admin/replica-health.js';
 import type { Finding, RegionCase } from './region-case.js';
 
@@ -12,8 +12,8 @@ const storeText = ({ storeId, address }: MemberState): string =>
 
 const majorityOf = (voters: readonly MemberState[]): number => Math.floor(voters.length / 2) + 1;
 
-/** It can vote. */
-const isThere = ({ condition }: MemberState): boolean =>
+/** True if the replica can take part in an election. */
+const canVote = ({ condition }: MemberState): boolean =>
   condition === 'well' || condition === 'behind';
 
 export function explainLeader(found: RegionCase): readonly Finding[] {
@@ -27,14 +27,14 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
     const text = `It leads on store ${region.best.storeId}, which hears ${heard} of ${progress.length} members: nothing can be written.`;
     return [trouble(`${text} Start the others, or mend the way to them.`)];
   }
-  const away = voters.filter((voter) => !isThere(voter));
+  const away = voters.filter((voter) => !canVote(voter));
   if (voters.length - away.length >= needed) {
     const text =
       'It has no leader at the moment, and enough members to choose one: that takes a second or two. If it stays so, they do not reach ' +
       `each other: ${voters.map(storeText).join(', ')}.`;
     return [trouble(text, `nokv regions --region ${asked.regionId} --cluster ${asked.cluster}`)];
   }
-  const reasons = away.map((voter) => `${storeText(voter)} ${WHY_AWAY[voter.condition]}`);
+  const reasons = away.map((voter) => `${storeText(voter)} ${CONDITION_TEXTS[voter.condition]}`);
   const text =
     `It has no leader, because ${away.length} of its ${voters.length} voting members cannot take part, and ${needed} must: ` +
     `${reasons.join(', ')}. Its keys can be neither read nor written until then.`;
@@ -43,7 +43,7 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   return [trouble(`${text}${advice}`)];
 }
 
-const WHY_AWAY: Readonly<Record<MemberState['condition'], string>> = {
+const CONDITION_TEXTS: Readonly<Record<MemberState['condition'], string>> = {
   silent: 'does not answer',
   absent: 'has lost its replica',
   failed: 'has failed',
@@ -70,7 +70,7 @@ function explainMember(found: RegionCase, member: MemberState, isLed: boolean): 
     case 'well':
       return [];
     case 'silent': {
-      // Without a leader it has been named, and no command can change the members.
+      // Without a leader, explainLeader has already named this store, and no command can change the configuration.
       if (!isLed) return [];
       const text =
         `${name} does not answer. The others go on without it. ` +
@@ -103,16 +103,16 @@ function howItCatchesUp({ region }: RegionCase, storeId: number): string {
     : 'The logs of the others begin later: it gets a whole copy.';
 }
 
-/** Stores that answer, and have no replica; those on other machines first. */
+/** Returns the reachable stores without a replica of the region. Stores on machines that hold no replica come first. */
 function freeStores({ members, answering, hosts }: RegionCase): readonly number[] {
   const taken = new Set(members.map(({ storeId }) => hosts.get(storeId)));
-  const isNear = (storeId: number): number => Number(taken.has(hosts.get(storeId)));
+  const sharesHost = (storeId: number): number => Number(taken.has(hosts.get(storeId)));
   return [...answering]
     .filter((storeId) => members.every((member) => member.storeId !== storeId))
-    .sort((a, b) => isNear(a) - isNear(b) || a - b);
+    .sort((a, b) => sharesHost(a) - sharesHost(b) || a - b);
 }
 
-/** '': there is no other store. */
+/** Returns the command that moves a replica to another store, or '' if no store is available. */
 function replacement(found: RegionCase, { storeId }: MemberState): string {
   const { regionId, cluster } = found.asked;
   const [next] = freeStores(found);

@@ -1,4 +1,4 @@
-/** What the control plane does with a region, or wants to, in sentences. Pure. */
+/** Describes PD's running, planned, refused and failed operators for a region. Pure. */
 import type { OperatorState, ReportedOperator } from '../../rpc/messages/pd.js';
 import type { Finding, RegionCase } from './region-case.js';
 

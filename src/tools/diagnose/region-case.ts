@@ -1,37 +1,37 @@
-/** A region that somebody asks about, with what the nodes of its cluster say of it; and what may be said about it. */
+/** The input and output types that the explain-*.ts files share. */
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
 import type { MemberState } from '../../client/admin/replica-health.js';
 import type { SeenRegion } from '../../client/admin/cluster-status.js';
 
 export interface Asked {
   readonly regionId: number;
-  /** Wall time. */
+  /** The current wall time. */
   readonly nowMs: number;
-  /** As --cluster was given: for the commands. */
+  /** The value of --cluster, for suggested commands. */
   readonly cluster: string;
-  /** Above it a region is split. */
+  /** The size above which a region is split. */
   readonly regionBytes: number;
-  /** Of the control plane; none where there is none, or it does not answer. */
+  /** PD's operators. Empty if there is no PD or it does not answer. */
   readonly operators: readonly ReportedOperator[];
 }
 
-/** What is known of the region that somebody asks about. */
+/** Everything that is known about the region to explain. */
 export interface RegionCase {
   readonly asked: Asked;
   readonly region: SeenRegion;
   readonly members: readonly MemberState[];
-  /** Of all stores that somebody knows, by id. */
+  /** The addresses of all known stores, by store id. */
   readonly addresses: ReadonlyMap<number, string>;
   /** Ids of the stores that answer. */
   readonly answering: ReadonlySet<number>;
-  /** Names of their machines. */
+  /** The machine name of each store that answers, by store id. */
   readonly hosts: ReadonlyMap<number, string>;
 }
 
-/** `trouble`: clients notice it, or one more loss may cost rows; `note`: as it should be, or soon will be. */
+/** A `trouble` affects clients, or means that one more failure may lose data. A `note` describes a normal or transient state. */
 export interface Finding {
   readonly kind: 'trouble' | 'note';
   readonly text: string;
-  /** A command that mends it; '': it goes on by itself, or needs more than a command. */
+  /** A command that fixes it. Empty if it resolves by itself, or needs more than a command. */
   readonly run: string;
 }

@@ -1,4 +1,4 @@
-/** What `nokv regions --cluster` says: each region, and how each of its replicas is doing. */
+/** Builds the output of `nokv regions --cluster`: each region, with the state of each of its replicas. Pure. */
 import type { RegionStatus, Traffic } from '../../rpc/messages/calls.js';
 import {
   addressesOf,
@@ -18,29 +18,29 @@ export interface ReportedReplica {
   readonly applied: number;
   readonly last_index: number;
   readonly first_index: number;
-  /** Entries that another node has applied, and this one has not. */
+  /** How many entries this replica has applied fewer than the most advanced one. */
   readonly behind: number;
   readonly problem: string;
 }
 
 export interface ReportedRegion {
   readonly id: number;
-  /** undefined: no bound. */
+  /** An undefined bound is open. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
   readonly rangeVersion: number;
   readonly memberVersion: number;
-  /** Address; undefined: none leads. */
+  /** The leader's address, or undefined if there is no leader. */
   readonly leader: string | undefined;
   readonly members: RegionStatus['members'];
   readonly replicas: readonly ReportedReplica[];
-  /** About what a replica takes on its disk. */
+  /** The approximate size of one replica on disk. */
   readonly bytes: number;
   readonly traffic: Traffic;
   readonly problems: readonly RegionProblem[];
 }
 
-/** In the order of their keys. */
+/** Returns the regions in key order. */
 export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
   const seen = seenRegions(statuses);
   const silent = silentNodes(statuses, seen);
@@ -51,7 +51,7 @@ export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
     const { start, end, rangeVersion, memberVersion, members, role, traffic } = best.status;
     const leader = role === 'leader' ? best.node : undefined;
     const missing = silent.filter(({ storeId, isMember }) =>
-      // One that is nowhere a member is named once.
+      // An unreachable store that holds no replica is listed once, under the first region.
       isMember ? members.some((member) => member.storeId === storeId) : i === 0,
     );
     const replicas = [...answering(region), ...missing.map((one) => silentReplica(id, one))];
@@ -74,7 +74,7 @@ export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
 interface SilentNode {
   readonly node: string;
   readonly storeId: number;
-  /** Of a region. */
+  /** True if the configuration of some region includes this store. */
   readonly isMember: boolean;
 }
 
@@ -112,7 +112,10 @@ function answering({ regionId: region, replicas }: SeenRegion): readonly Reporte
   return withLag(rows);
 }
 
-/** One that is behind the logs of all that are ahead of it cannot catch up. */
+/**
+ * Fills in each replica's lag. A replica needs a Raft snapshot if all replicas ahead of it have truncated the entries that it
+ * lacks.
+ */
 function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
   const applied = Math.max(...rows.map((row) => row.applied));
   return rows.map((row) => {

@@ -1,6 +1,6 @@
 /**
- * One command at a time starts, stops or deletes the nodes of a playground: two at once would start a node twice, or lose sight of
- * one. The lock ends with the process that holds it.
+ * The lock that lets only one command at a time start, stop or delete the nodes of a playground. Two concurrent commands could
+ * start a node twice, or lose track of a process. The lock is released when its process exits.
  */
 import type { DirectoryLock } from '../../base/env.js';
 import { LockedError } from '../../base/errors.js';
@@ -8,14 +8,17 @@ import { createNodeEnv } from '../../env/node-env.js';
 
 const { fs, clock } = createNodeEnv();
 
-/** A folder of the home folder, so that files of the lock stand apart. */
+/** The subfolder of the home folder that holds the lock's files. */
 export const HOME_LOCK_NAME = 'lock';
 
-/** A start may take this long. */
-const PATIENCE_MS = 60_000;
-const ASK_MS = 50;
+/** How long to wait for the lock. Its holder may need this long to start a cluster. */
+const LOCK_TIMEOUT_MS = 60_000;
+const POLL_MS = 50;
 
-/** Makes the home folder, if there is none. @throws LockedError when another command takes too long; IoError; what `work` throws */
+/**
+ * Creates the home folder if it is missing. @throws LockedError if another command holds the lock too long; IoError; what `work`
+ * throws
+ */
 export async function withHomeLock<T>(home: string, work: () => Promise<T>): Promise<T> {
   const lock = await takeLock(home);
   try {
@@ -26,16 +29,16 @@ export async function withHomeLock<T>(home: string, work: () => Promise<T>): Pro
 }
 
 async function takeLock(home: string): Promise<DirectoryLock> {
-  const endMs = clock.monotonicMs() + PATIENCE_MS;
+  const endMs = clock.monotonicMs() + LOCK_TIMEOUT_MS;
   const path = fs.join(home, HOME_LOCK_NAME);
   for (;;) {
     try {
-      // Again each time: who had the lock may have deleted everything.
+      // This is repeated, because the previous holder may have deleted the home folder.
       fs.makeDirectory(path);
       return fs.lockDirectory(path);
     } catch (error) {
       if (!(error instanceof LockedError) || clock.monotonicMs() >= endMs) throw error;
     }
-    await clock.sleep(ASK_MS);
+    await clock.sleep(POLL_MS);
   }
 }

@@ -1,4 +1,4 @@
-/** The topology of a playground: all of its processes are on this machine, at ports that nobody has. */
+/** Creates and checks the topology of a playground, whose processes all listen on free ports of this machine. */
 import { parseBytes } from '../../base/byte-size.js';
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -10,7 +10,6 @@ import { newTopology } from '../../config/topology-file.js';
 
 const { fs, random } = createNodeEnv();
 
-/** Of all processes. */
 const HOST = '127.0.0.1';
 const NODES = 3;
 /** Where the search for free ports begins. */
@@ -18,15 +17,15 @@ const FIRST_PORTS = { ports: 20_170, metrics: 21_170, redis: 22_170, pd: 23_170,
 
 type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
 
-/** What is wanted of a cluster; undefined: as it is, or the usual for a new one. */
+/** The requested shape of the cluster. An undefined field accepts the existing cluster's value, or the default for a new cluster. */
 export interface WantedPlayground {
   readonly nodes?: number | undefined;
-  /** Processes of the control plane. */
+  /** The number of PD members. */
   readonly pd?: number | undefined;
   readonly regions?: number | undefined;
-  /** In its place: the first keys of all regions but the first one. */
+  /** An alternative to `regions`: the start keys of all regions but the first. */
   readonly splitKeys?: readonly Uint8Array[] | undefined;
-  /** Bytes from which on a region is split. */
+  /** The size above which a region is split. */
   readonly regionBytes?: number | undefined;
 }
 
@@ -48,7 +47,10 @@ export async function newLocalTopology(home: string, wanted: WantedPlayground): 
   });
 }
 
-/** The same cluster at ports from a place that is drawn: two that were in each other's way would meet again. */
+/**
+ * Returns the same topology on other ports. The search starts at a random offset, or two playgrounds that collided would collide
+ * again.
+ */
 export async function withOtherPorts(topology: Topology): Promise<Topology> {
   const { stores, pd } = topology;
   const pdMembers = pdMembersOf(pd);
@@ -71,7 +73,7 @@ export async function withOtherPorts(topology: Topology): Promise<Topology> {
   return { ...topology, stores: moved, pd: movedPd };
 }
 
-/** Ports that nobody has now. */
+/** Finds ports that are free at this moment. */
 async function choosePorts(nodes: number, pd: number, offset: number): Promise<Ports> {
   const counts = { ports: nodes, metrics: nodes, redis: nodes, pd, pdHttp: pd };
   const chosen: Partial<Record<keyof Ports, readonly number[]>> = {};
@@ -84,7 +86,7 @@ async function choosePorts(nodes: number, pd: number, offset: number): Promise<P
   return chosen as Ports;
 }
 
-/** @throws NokvError NOKV_INVALID when the cluster that is there is not as it is wanted */
+/** @throws NokvError NOKV_INVALID if the existing cluster differs from the requested one */
 export function mustMatch(home: string, topology: Topology, wanted: WantedPlayground): void {
   const { nodes, pd, regions, splitKeys, regionBytes } = wanted;
   const { stores } = topology;

@@ -1,28 +1,31 @@
-/** Is a playground ready? Each region has a leader, that of the control plane included, and each of its members hears it. */
+/**
+ * The readiness check of a playground. It is ready when every region, including PD's own, has a leader that all its replicas
+ * know. Pure.
+ */
 import { isPdStore } from '../../rpc/pd-region.js';
 import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
 import type { RegionStatus } from '../../rpc/messages/calls.js';
 import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
 
 /**
- * What is missing; '' for nothing. `statuses`: by name. `only`: of this node alone, which is ready without leaders, too, where too few
- * other members run.
+ * Returns the first problem, or '' if the playground is ready. `statuses` are keyed by node name. With `only`, just that node is
+ * checked, and it is ready without a leader if too few replicas run to elect one.
  */
 export function healthProblem(statuses: Statuses, only?: string): string {
   for (const [name, status] of statuses) {
-    const isAsked = only === undefined || only === name;
-    if (isAsked && status === undefined) return `${name} does not answer`;
+    const isChecked = only === undefined || only === name;
+    if (isChecked && status === undefined) return `${name} does not answer`;
   }
   const regions = seenRegions(statuses);
-  const isOne = regions.filter((region) => !isOfPd(region)).length < 2;
+  const isSingleRegion = regions.filter((region) => !isOfPd(region)).length < 2;
   for (const region of regions) {
-    // Drawn for a split whose command was killed: no keys are in it.
-    const isUnborn = region.replicas.every(({ status }) => status.problem === LATE);
-    if (isUnborn && !isOne) continue;
+    // Such a region holds no keys: its peers were created for a split that was interrupted.
+    const isUninitialized = region.replicas.every(({ status }) => status.problem === LATE);
+    if (isUninitialized && !isSingleRegion) continue;
     const problem = regionProblem(region, only);
     if (problem === '') continue;
     if (isOfPd(region)) return `control plane: ${problem}`;
-    return isOne ? problem : `region ${region.regionId}: ${problem}`;
+    return isSingleRegion ? problem : `region ${region.regionId}: ${problem}`;
   }
   return regions.length === 0 && only === undefined ? NO_LEADER : '';
 }
@@ -33,21 +36,21 @@ const isOfPd = ({ replicas }: SeenRegion): boolean =>
   replicas.some(({ storeId }) => isPdStore(storeId));
 
 function regionProblem({ best, replicas }: SeenRegion, only: string | undefined): string {
-  // The others run, and more is not up to them: they are no members, or no more.
+  // Peers that wait to be added are ignored. Their stores run, and can do nothing more by themselves.
   const members = replicas.filter(({ status }) => status.problem !== LATE);
-  const asked = members.filter(({ node }) => only === undefined || only === node);
-  if (only !== undefined && asked.length === 0) return '';
-  const bad = asked.find(({ status }) => status.problem !== '');
+  const checked = members.filter(({ node }) => only === undefined || only === node);
+  if (only !== undefined && checked.length === 0) return '';
+  const bad = checked.find(({ status }) => status.problem !== '');
   if (bad !== undefined) return `${bad.node}: ${bad.status.problem}`;
   if (members.some(({ status }) => leads(status))) {
-    const lonely = asked.find(({ status }) => status.leaderStore === 0);
-    return lonely === undefined ? '' : `${lonely.node} does not hear the leader`;
+    const withoutLeader = checked.find(({ status }) => status.leaderStore === 0);
+    return withoutLeader === undefined ? '' : `${withoutLeader.node} does not hear the leader`;
   }
   const isEnough = 2 * members.length > best.status.members.length;
   return only !== undefined && !isEnough ? '' : NO_LEADER;
 }
 
-/** Also while writes are under way. */
+/** True if the replica leads and has heard from a majority recently. Followers may lag, so this also holds under write load. */
 export function leads({ role, progress }: RegionStatus): boolean {
   return role === 'leader' && 2 * progress.filter((one) => one.isActive).length > progress.length;
 }

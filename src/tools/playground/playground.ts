@@ -1,18 +1,18 @@
 /**
- * A cluster on this machine, each node a process of its own: `nokv cluster`. Its home folder has everything, and stays until it is
- * deleted by name:
+ * A playground is a cluster on this machine in which each node is a separate process; `nokv cluster` manages it. All its state is
+ * in a home folder, which stays until `nokv cluster down` deletes it:
  *
- *   raft_config.json      the topology, as for real machines
+ *   raft_config.json      the topology file, in the same format as for real machines
  *   node-N/               a store
- *   pd/, or pd-N/         a process of the control plane
- *   lock/                 held by the command that starts, stops or deletes; others wait for it
+ *   pd/, or pd-N/         a PD member
+ *   lock/                 held by a command while it starts, stops or deletes nodes; other commands wait
  *
- * Each of these nodes has
+ * Each node's folder holds:
  *
  *   data                  its workdir
- *   log                   what it says
- *   pid                   of its process, with the moment at which that began
- *   member                it has been a member: an empty workdir is a lost disk from then on
+ *   log                   its output
+ *   pid                   its process id, and the start time of that process
+ *   member                marks that the node has been bootstrapped; from then on, an empty workdir means a lost disk
  */
 import { NokvError } from '../../base/errors.js';
 import { settledPath } from '../../engine/files/settled-path.js';
@@ -52,10 +52,10 @@ import {
 
 const { fs, clock, log } = createNodeEnv();
 
-/** Between the look for free ports and their use somebody else may take them: so often others are chosen. */
+/** Another process may take a port between the search and its use. A new cluster then tries other ports, up to this many times. */
 const PORT_ATTEMPTS = 8;
 const STOP_MS = 10_000;
-/** Nobody waits for half an hour to see that others take the place of a node. */
+/** PD replaces a dead store after this time. The default of half an hour is too long for trying it out. */
 const DEAD_AFTER = '1m';
 
 export type NodeState = 'running' | 'stopped' | 'dead';
@@ -63,38 +63,38 @@ export type NodeState = 'running' | 'stopped' | 'dead';
 export interface PlaygroundNode {
   readonly name: string;
   readonly kind: 'store' | 'pd';
-  /** null: it does not run. */
+  /** Null if the node is not running. */
   readonly pid: number | null;
   readonly address: string;
   readonly metrics: string | null;
-  /** Where it serves Redis clients. */
+  /** The address of its Redis gateway. */
   readonly redis: string | null;
   readonly workdir: string;
   readonly state: NodeState;
 }
 
-/** What the topology says of a node. */
+/** A node as the topology describes it. */
 interface KnownNode extends Omit<PlaygroundNode, 'pid' | 'state'> {
-  /** Who answers at its address. */
+  /** The store id that must answer at its address. */
   readonly storeId: number;
   /** The command that runs it, without --config. */
   readonly command: readonly string[];
 }
 
-/** A directory that is, or is about to become, the first replica. */
+/** An existing workdir that is, or is about to become, the first replica of the cluster. */
 export interface AdoptedWorkdir {
   readonly workdir: string;
-  /** undefined: drawn. */
+  /** If undefined, a random id is chosen. */
   readonly clusterId: string | undefined;
   readonly storeId: number;
 }
 
-/** What came of `Playground.up`. */
+/** The result of `Playground.up`. */
 export interface Raised {
   readonly cluster: Playground;
-  /** Names of the nodes that did not run before. */
+  /** The names of the nodes that this call started. */
   readonly started: readonly string[];
-  /** '' when the cluster is ready. */
+  /** Why the cluster is not ready, or ''. */
   readonly problem: string;
 }
 
@@ -103,7 +103,7 @@ export class Playground {
   readonly topology: Topology;
   readonly stores: readonly ResolvedStore[];
   readonly #known: readonly KnownNode[];
-  /** Nodes that were started here, and how long their logs were before. */
+  /** The nodes that this instance has started, each with the size of its log before the start. */
   readonly #started: Map<string, number>;
 
   private constructor(home: string, topology: Topology) {
@@ -127,7 +127,7 @@ export class Playground {
   }
 
   /**
-   * Starts the nodes that do not run, of the cluster that is there or of a new one, and waits until they are ready.
+   * Opens or creates the cluster, starts the nodes that are not running, and waits until they are ready.
    * @throws NokvError NOKV_INVALID, LockedError, IoError
    */
   static up(
@@ -140,7 +140,7 @@ export class Playground {
     checkHome(path);
     return withHomeLock(path, async () => {
       let cluster = await Playground.#openOrCreate(path, wanted);
-      // Later its ports are kept: programs know them.
+      // Only a new cluster may move to other ports, because applications may know the addresses of an existing one.
       const isNew = !cluster.#hasMembers();
       for (let attempt = 1; ; attempt++) {
         const started = await cluster.#startAll();
@@ -156,8 +156,8 @@ export class Playground {
   }
 
   /**
-   * The cluster whose first node has a workdir elsewhere: the one that is there, or a new one, of which nothing runs yet.
-   * @throws NokvError NOKV_INVALID when the folder holds something else
+   * Opens or creates a cluster whose first store uses an existing workdir outside the home folder. No node is started.
+   * @throws NokvError NOKV_INVALID if the folder holds another cluster or other files
    */
   static adopt(home: string, adopted: AdoptedWorkdir, nodes: number, pd = 0): Promise<Playground> {
     const path = settledPath(fs, home);
@@ -167,7 +167,7 @@ export class Playground {
       if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
         const there = Playground.open(path);
         if (there.stores.some((store) => store.workdir === workdir)) return there;
-        throw new NokvError('NOKV_INVALID', `The cluster in ${path} is another one`, {
+        throw new NokvError('NOKV_INVALID', `The cluster in ${path} does not use this workdir`, {
           hint: 'Name a new folder with --home',
         });
       }
@@ -189,7 +189,7 @@ export class Playground {
     });
   }
 
-  /** Requires: the lock of the folder. */
+  /** The caller must hold the lock of the home folder. */
   static async #openOrCreate(path: string, wanted: WantedPlayground): Promise<Playground> {
     checkHome(path);
     if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
@@ -207,7 +207,7 @@ export class Playground {
   }
 
   #hasLostPort(): boolean {
-    return this.#endedNodes().some((node) => this.#lastError(node).includes('EADDRINUSE'));
+    return this.#exitedNodes().some((node) => this.#lastError(node).includes('EADDRINUSE'));
   }
 
   nodes(): PlaygroundNode[] {
@@ -219,7 +219,7 @@ export class Playground {
     });
   }
 
-  /** Starts the nodes that do not run: all, or the one of this name. Returns those that were started. */
+  /** Starts the named node, or all nodes, unless they are running. Returns the names of those that it started. */
   start(name?: string): Promise<readonly string[]> {
     this.#named(name);
     return withHomeLock(this.home, () => this.#startAll(name));
@@ -235,7 +235,7 @@ export class Playground {
     return due.map((node) => node.name);
   }
 
-  /** Ends nodes in order; one that does not end within `graceMs` is killed: nothing is lost by it. */
+  /** Stops nodes with SIGTERM, and with SIGKILL after `graceMs`. Killing a node loses no acknowledged write. */
   stop(names: readonly string[] | undefined, graceMs: number): Promise<readonly string[]> {
     const named = (): readonly PlaygroundNode[] =>
       names === undefined ? this.nodes() : names.flatMap((name) => this.#named(name));
@@ -283,15 +283,15 @@ export class Playground {
   }
 
   /**
-   * Waits until the nodes answer, or the one of this name, and each region has a leader, if enough of them run. Returns what is missing
-   * then; '' for nothing. A node that was started here and ends by itself is not waited for.
+   * Waits until all nodes, or the named one, pass `healthProblem`. Returns the remaining problem, or '' if there is none. It
+   * returns early if a node that this instance started has exited.
    */
   async untilHealthy(waitMs: number, name?: string, signal?: AbortSignal): Promise<string> {
     const endMs = clock.monotonicMs() + waitMs;
     for (;;) {
       const statuses = await this.statuses();
-      this.#noteMembers(statuses);
-      const ended = this.#endedProblem();
+      this.#markBootstrapped(statuses);
+      const ended = this.#exitProblem();
       const problem = ended === '' ? healthProblem(statuses, name) : ended;
       const isOver = clock.monotonicMs() >= endMs || signal?.aborted === true;
       if (problem === '' || ended !== '' || isOver) return problem;
@@ -299,63 +299,64 @@ export class Playground {
     }
   }
 
-  /** What a command says that finds `problem`. */
+  /** Returns the error that a command reports for `problem`. */
   unhealthy(problem: string): NokvError {
     const where = `--home ${this.home}`;
     const hint = problem.includes('EADDRINUSE')
-      ? `Another program has the port: end it, or write another one into ${fs.join(this.home, TOPOLOGY_NAME)}`
-      : `"nokv cluster start ${where}" starts what does not run, "nokv cluster logs ${where}" says more`;
+      ? `Another program uses the port: stop it, or change the port in ${fs.join(this.home, TOPOLOGY_NAME)}`
+      : `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`;
     return new NokvError('NOKV_UNHEALTHY', `The cluster is not healthy: ${problem}`, { hint });
   }
 
-  #endedProblem(): string {
-    const [ended] = this.#endedNodes();
+  #exitProblem(): string {
+    const [ended] = this.#exitedNodes();
     if (ended === undefined) return '';
     const reason = this.#lastError(ended);
     return `${ended.name} has ended${reason === '' ? '' : ': '}${reason}`;
   }
 
-  /** Those that were started here, and ended by themselves. */
-  #endedNodes(): readonly PlaygroundNode[] {
+  /** Returns the nodes that this instance started and that have exited by themselves. */
+  #exitedNodes(): readonly PlaygroundNode[] {
     return this.nodes().filter(({ state, name }) => state === 'dead' && this.#started.has(name));
   }
 
-  /** Why a node has ended, if it could say so; of this start, not of earlier ones. */
+  /** Returns the last error that a node has logged since this instance started it, or ''. */
   #lastError({ name }: PlaygroundNode): string {
     const tail = new LogTail(name, this.logFile(name), Infinity, this.#started.get(name));
     const last = tail.read().findLast((line) => line.startsWith(ERROR_PREFIX)) ?? '';
     return last.slice(ERROR_PREFIX.length);
   }
 
-  #noteMembers(statuses: Statuses): void {
+  #markBootstrapped(statuses: Statuses): void {
     for (const [name, status] of statuses) {
-      // One region is enough: a disk that is lost from then on must not vote again.
+      // One initialized replica is enough. From then on the node starts without --init, so it cannot vote again after losing its
+      // disk.
       const isMember = status?.regions.some(({ members }) => members.length > 0) === true;
       if (isMember) writeText(this.#file(name, 'member'), '');
     }
   }
 
-  /** By name; undefined for those that do not answer. */
+  /** Returns the status of each node by name, or undefined for a node that does not answer. */
   async statuses(): Promise<Statuses> {
     const { cluster_id: clusterId } = this.topology;
     const admin = new ClusterAdmin([]);
     const asked = this.#known.map(async ({ name, address, storeId }) => {
       if (!this.#isRunning(name)) return [name, undefined] as const;
-      // Another cluster may have the port.
+      // A node of another cluster may have taken the port.
       const expected = { clusterId, storeId };
-      // Of the control plane its own region: else it tells of those of the stores.
+      // Without the id of its own region, a PD member would report the regions of the stores.
       const options = { expected, regionId: isPdStore(storeId) ? PD_REGION : 0 };
       return [name, await admin.nodeStatus(address, options).catch(() => undefined)] as const;
     });
     return new Map(await Promise.all(asked));
   }
 
-  /** What a node has said: the path of its log. */
+  /** Returns the path of a node's log file. */
   logFile(name: string): string {
     return this.#file(this.#named(name)[0]?.name ?? name, 'log');
   }
 
-  /** Ends all nodes, and deletes the home folder with all data. */
+  /** Stops all nodes, and deletes the home folder with all data. */
   down(graceMs: number): Promise<void> {
     return withHomeLock(this.home, async () => {
       await this.#stopNodes(this.nodes(), graceMs);
@@ -369,7 +370,7 @@ export class Playground {
     const found = nodes.filter((node) => node.name === name);
     if (found.length > 0) return found;
     throw new NokvError('NOKV_NOT_FOUND', `There is no node ${name}`, {
-      hint: `There are ${nodes.map((node) => node.name).join(', ')}`,
+      hint: `The nodes are ${nodes.map((node) => node.name).join(', ')}`,
     });
   }
 
@@ -404,7 +405,7 @@ const ERROR_PREFIX = 'Error: ';
 
 const storeName = (storeId: number): string => `node-${storeId}`;
 
-/** Each counts as a machine of its own: the replicas of a region are never on one. */
+/** Each store gets its own host name, because PD never puts two replicas of a region on one host. */
 function storeNode(store: ResolvedStore): KnownNode {
   const { storeId, address, metrics, redis, workdir, host = `host-${storeId}` } = store;
   return {
@@ -436,16 +437,16 @@ function pdNodes(topology: Topology): readonly KnownNode[] {
 const urlOf = (address: string | undefined): string | null =>
   address === undefined ? null : `http://${address}`;
 
-/** @throws NokvError NOKV_INVALID for a folder of somebody else */
+/** @throws NokvError NOKV_INVALID if the folder holds other files and no playground */
 function checkHome(path: string): void {
   if (fs.stat(path) === undefined || fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) return;
   if (fs.list(path).every((name) => name === HOME_LOCK_NAME)) return;
-  throw new NokvError('NOKV_INVALID', `Cannot begin a cluster in ${path}: it holds other files`, {
+  throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
     hint: 'Name a new folder with --home',
   });
 }
 
-/** Replaces a small file: who reads it meanwhile finds the old one, or the new one. */
+/** Replaces a small file atomically, so that a concurrent reader sees either the old or the new content. */
 function writeText(path: string, text: string): void {
   const draft = `${path}.new`;
   if (fs.stat(draft) !== undefined) fs.remove(draft);

@@ -1,15 +1,14 @@
-/** Stays with a cluster whose nodes are processes of their own. */
+/** Watches the processes of a playground while `nokv cluster up` stays in the foreground. */
 import { createNodeEnv } from '../../env/node-env.js';
 import type { Playground } from './playground.js';
 
 const { clock } = createNodeEnv();
 
-/** Between two looks at the nodes. */
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 /**
- * Resolves when the signal comes, or another command has stopped all nodes. `onDead` hears of each
- * node that ends by itself.
+ * Resolves when `signal` aborts, or when another command has stopped all nodes. `onDead` is called for each node that exits by
+ * itself.
  */
 export async function attend(
   cluster: Playground,
@@ -38,7 +37,7 @@ function pause(signal: AbortSignal): Promise<void> {
       signal.removeEventListener('abort', done);
       resume();
     };
-    const timer = clock.setTimer(LOOK_MS, done);
+    const timer = clock.setTimer(POLL_MS, done);
     signal.addEventListener('abort', done);
   });
 }
