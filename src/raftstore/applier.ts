@@ -42,10 +42,10 @@ export interface ApplierHost {
   /** The peer id of this store's replica of a region if that replica has no data yet, or else 0. */
   waitingPeer(regionId: number): number;
   /** A split of `parent` has created a region, and its metadata is durable. */
-  onSplit(region: RegionRow, from: Peer): void;
+  onSplit(region: RegionRow, parent: Peer): void;
   peerOf(regionId: number): Peer | undefined;
   /** The region of `source` has been merged into another one, and its `gone` metadata is durable. */
-  onMerged(peer: Peer): void;
+  onMerged(source: Peer): void;
   /** The applier has stopped for good, after a permanent error of the engine or an entry that it cannot apply. */
   onFailure(error: unknown): void;
 }
@@ -179,8 +179,9 @@ export class Applier {
     );
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
     for (const { peer, message, region, entries, decoded, sources } of works) {
-      if (region.memberVersion !== peer.row.memberVersion)
+      if (region.memberVersion !== peer.row.memberVersion) {
         logMembers(this.#host.log, peer.row, region);
+      }
       peer.applied(entries, region, decoded, sources, regions.get(peer) === region);
       for (const source of sources.values()) this.#host.onMerged(source);
       this.#host.onApplied(peer, message);
@@ -224,8 +225,8 @@ function logMembers(log: Log, previous: RegionRow, region: RegionRow): void {
 }
 
 /**
- * Adds the writes of the entries in `message` to the batch, and computes the new metadata. @throws RaftError if the replica must
- * stop
+ * Adds the writes of the entries in `message` to the batch, and computes the new metadata.
+ * @throws RaftError if the replica must stop
  */
 function addToBatch(peer: Peer, message: Message, before: RegionRow, batch: Batch): AppliedWork {
   let { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused } = before;

@@ -8,9 +8,9 @@
  *    region also derives the identity of the cluster from the set.
  * 4. A store that has started answers late broadcasts with the ids in its metadata, so that slower members can finish.
  *
- * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes back with a new
- * id, and can never vote under the old one. A store that finds that the region started without it waits to be added (join.ts).
- * Every step is durable before the store tells others about it.
+ * region/bootstrap-agreement.ts has the rules of this agreement. Because peer ids are random, a store that lost its disk comes
+ * back with a new id, and can never vote under the old one. A store that finds that the region started without it waits to be added
+ * (join.ts). Every step is durable before the store tells others about it.
  */
 import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';

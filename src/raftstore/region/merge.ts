@@ -41,20 +41,20 @@ export const MERGED_MAX = 64;
 
 /** Returns the metadata after a merge step. `index` is the log index of the step's entry. */
 export function steppedRow(region: RegionRow, step: MergeStep, index: number): RegionRow {
-  if (step.kind === 'rollback') return rolledBack(region);
+  if (step.kind === 'rollback') return withNextEpoch(region);
   // A prepared source ignores every step but a rollback, because its target may be committing the merge.
   if (region.tie !== undefined) return region;
   const isSameConf = region.memberVersion === step.memberVersion;
   if (step.kind === 'commit') {
     const canCommit = isSameConf && mergeRefusal(step.source, region) === '';
-    return canCommit ? committed(region, step.source) : rolledBack(region);
+    return canCommit ? committed(region, step.source) : withNextEpoch(region);
   }
   if (!isSameConf) return region;
   const { regionId, version } = step;
-  return { ...rolledBack(region), tie: { regionId, version, index } };
+  return { ...withNextEpoch(region), tie: { regionId, version, index } };
 }
 
-const rolledBack = (region: RegionRow): RegionRow => {
+const withNextEpoch = (region: RegionRow): RegionRow => {
   return { ...region, rangeVersion: region.rangeVersion + 1, tie: undefined };
 };
 

@@ -67,7 +67,7 @@ export interface RegionRow {
   /** The range [start, end) of user keys. Undefined means no bound. */
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-  /** The epoch version (TiKV's `RegionEpoch.version`). It grows with each split and each merge step, and is 0 until the replica has a range. */
+  /** The epoch version (TiKV's `RegionEpoch.version`). It grows with each split and merge step; 0 means no range yet. */
   readonly rangeVersion: number;
   /** The conf version (TiKV's `RegionEpoch.conf_ver`). It grows with each configuration change. */
   readonly memberVersion: number;

@@ -10,7 +10,7 @@ export interface RaftEnvelope {
   readonly message: Message;
 }
 
-/** Part of the bootstrap of a new region, in which its stores agree on each other's peer ids (raftstore/region/first-start.ts). */
+/** Part of the bootstrap of a new region, in which its stores agree on each other's peer ids (raftstore/region/bootstrap-agreement.ts). */
 export interface FirstStartNote {
   readonly regionId: number;
   readonly storeId: number;
