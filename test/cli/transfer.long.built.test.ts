@@ -271,7 +271,7 @@ describe('import and export', () => {
     expect(nokv(['export', '--workdir', path('bad')]).stdout).toBe(lineOf(1));
     const skipped = nokv([...args, '--skip-bad']);
     expect(skipped.status).toBe(0);
-    expect(skipped.stderr).toContain('continues behind line 1');
+    expect(skipped.stderr).toContain('resuming after line 1');
     expect(skipped.stderr).toContain('left out line 2: it is no JSON');
     expect(skipped.stdout).toContain('1 bad line left out');
     expect(nokv(['export', '--workdir', path('bad')]).stdout).toBe(lineOf(1) + lineOf(2));
