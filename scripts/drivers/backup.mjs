@@ -148,7 +148,8 @@ let problem;
 while (issued < rows) await write();
 const writer = writeOn();
 const end = performance.now() + minutes * 60_000;
-for (let round = 0; problem === undefined && performance.now() < end; round++) {
+// Even the shortest run makes one backup of each kind.
+for (let round = 0; problem === undefined && (round < 2 || performance.now() < end); round++) {
   const next = performance.now() + every * 1000;
   problem = await backUp(round % 2 === 0);
   if (round % keep === keep - 1)

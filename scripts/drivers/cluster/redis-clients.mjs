@@ -12,6 +12,8 @@ import { withCluster } from '../../lib/cluster.ts';
 const PLACES = '05afkmrvz';
 const INCREMENTS = 1000;
 const LOCKERS = 50;
+/** On a slow machine the run goes on this much longer at most, until enough has happened. */
+const EXTRA_MS_MAX = 60_000;
 
 /** What a workload needs of a client, whichever it is. */
 function ioredis(port) {
@@ -112,6 +114,7 @@ export async function runRedisClients(seconds, regions, killSeconds) {
   const note = (error) => {
     problem ??= error.message;
   };
+  const isQuiet = () => counts.rounds < 2 || counts.commands < 10 * seconds;
   const use = async (cluster) => {
     const [first, second] = cluster.gateways;
     const living = [ioredis(first.port), await nodeRedis(second.port)];
@@ -121,7 +124,8 @@ export async function runRedisClients(seconds, regions, killSeconds) {
     }
     clients.push(...living, ...mortal);
     const endMs = performance.now() + seconds * 1000;
-    const isOver = () => performance.now() > endMs || problem !== undefined;
+    const isOver = () =>
+      performance.now() > endMs + (isQuiet() ? EXTRA_MS_MAX : 0) || problem !== undefined;
     cluster.killLeadersEvery(killSeconds);
     const count = async () => {
       while (!isOver()) await countAndLock(living, counts.rounds++);
@@ -132,7 +136,6 @@ export async function runRedisClients(seconds, regions, killSeconds) {
   };
   await withCluster({ regions, gateways: 2, hasRedisPorts: true }, use).catch(note);
   for (const client of clients) client.end();
-  const isQuiet = counts.rounds < 2 || counts.commands < 10 * seconds;
-  if (isQuiet) problem ??= 'too little happened';
+  if (isQuiet()) problem ??= 'too little happened';
   return { seconds, regions, ...counts, ...(problem && { problem }) };
 }

@@ -1,0 +1,28 @@
+/** Short runs of the drivers that kill, freeze and partition real stores and PD members. */
+import { describe, expect, it } from 'vitest';
+import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
+
+describe('three real stores', DRIVER_TIMEOUT, () => {
+  it('are linearizable under a kill, a freeze and a partition', async () => {
+    const report = await reportOf('cluster --seconds 0 --seed 25');
+    for (const count of ['done', 'kills', 'freezes', 'cuts']) {
+      expect(report[count], count).toBeGreaterThan(0);
+    }
+  });
+
+  it('keep acknowledged writes through failovers', async () => {
+    expect(await reportOf('cluster --failovers 2')).toMatchObject({ failovers: 2 });
+  });
+});
+
+describe('three real PD members', DRIVER_TIMEOUT, () => {
+  it('never repeat a timestamp through failovers', async () => {
+    const report = await reportOf('pd --timestamps 100000 --failovers 2');
+    expect(report['timestamps']).toBeGreaterThanOrEqual(100_000);
+    expect(report['kills']).toBeGreaterThanOrEqual(2);
+  });
+
+  it('are not needed for reads and writes of single keys', async () => {
+    expect(await reportOf('pd --away 3')).toMatchObject({ away: { written: expect.any(Number) } });
+  });
+});

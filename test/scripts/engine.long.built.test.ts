@@ -1,0 +1,25 @@
+/** Short runs of the drivers that test the embedded engine with real processes and real files. */
+import { describe, expect, it } from 'vitest';
+import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
+
+describe('the embedded engine', DRIVER_TIMEOUT, () => {
+  it('keeps every acknowledged write through 50 kills', async () => {
+    expect(await reportOf('crash --cycles 50')).toMatchObject({ ok: true });
+  });
+
+  it('keeps the money of a bank through kills', async () => {
+    expect(await reportOf('crash --workload bank --cycles 8')).toMatchObject({ ok: true });
+  });
+
+  it('makes exact backups under load', async () => {
+    const report = await reportOf('backup --minutes 0.1 --every 2 --rows 10000');
+    expect(report['own_backups']).toBeGreaterThan(0);
+    expect(report['backups_beside']).toBeGreaterThan(0);
+  });
+
+  it.each(['', ' --value-log'])('stays within its space and memory in a soak%s', async (flag) => {
+    const report = await reportOf(`soak --records 100000 --rounds 2 --followers 1${flag}`);
+    expect(report['violations']).toEqual([]);
+    expect(report['follower_refreshes']).toBeGreaterThan(0);
+  });
+});

@@ -1,0 +1,37 @@
+/** Short runs of the drivers that test the Redis gateway with real clients, and against a real Redis. */
+import { describe, expect, it } from 'vitest';
+import { hasRedis } from '../redis/commands/redis-process.js';
+import { hasOptional, hasProgram } from '../requires.js';
+import { DRIVER_TIMEOUT, reportOf, runDriver } from './run-driver.js';
+
+describe('gateways on a cluster whose leaders are killed', DRIVER_TIMEOUT, () => {
+  it('count and lock exactly for ioredis and node-redis', async () => {
+    const report = await reportOf('cluster --redis --regions 4 --seconds 8 --kill-every 3');
+    expect(report['kills']).toBeGreaterThan(0);
+  });
+
+  it('relay every message and wake-up once', async () => {
+    const output = await runDriver('redis-relay --regions 4 --seconds 5 --kill-every 2');
+    expect(output).toMatch(/^nothing lost or repeated, [1-9]\d* kills$/m);
+  });
+
+  it('lose and repeat no job of a queue', async () => {
+    const output = await runDriver('redis-queues --seconds 5 --kill-every 3');
+    expect(output).toMatch(/^[1-9]\d* kills; no job was lost or doubled$/m);
+  });
+});
+
+describe('nokv redis', DRIVER_TIMEOUT, () => {
+  it.runIf(hasRedis())('answers random commands as Redis does', async () => {
+    expect(await runDriver('redis-fuzz --seeds 30')).toContain('30 seeds with equal answers');
+  });
+
+  const suite = process.env['REDIS_SUITE'] ?? '';
+  it.runIf(hasOptional('REDIS_SUITE', suite !== '') && hasProgram('tclsh'))(
+    "passes units of Redis' own test suite",
+    async () => {
+      const units = '--unit unit/type/incr --unit unit/type/string --unit unit/keyspace';
+      expect(await runDriver(`redis-suite --quick ${units}`)).toMatch(/^total +[1-9]\d+ +0 /m);
+    },
+  );
+});
