@@ -15,12 +15,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { open } from '../../dist/index.js';
+import { indexCacheBytes } from './soak/memory.mjs';
 import { checkRow, keyOf, makeRow, shuffled } from './soak/rows.mjs';
 import { flagsOf } from '../lib/usage.mjs';
 
 const MIB = 1024 * 1024;
 const SPACE_RATIO_MAX = 1.5;
-/** What a process may take beside its cache and its memtables: V8, code, I/O buffers, workers. */
+/** What a process may use beside its two caches and its memtables: V8, code, I/O buffers and workers. */
 const RSS_BESIDE_BYTES = 150 * MIB;
 const WRITERS = 16;
 const SAMPLE_MS = 100;
@@ -121,13 +122,12 @@ function checkSamples(db, reads, round, what) {
 
 const startedMs = performance.now();
 let db = await open(workdir, options);
-const rssMax =
+const fixedBytes =
   db.options.cacheBytes + db.options.memtableBytes * db.options.memtableCount + RSS_BESIDE_BYTES;
-// A follower reads a new log before it lets go of the one that it takes the place of.
-const followerRssMax = rssMax + db.options.memtableBytes;
-const peak = { rss: 0, disk: 0 };
+const peak = { rss: 0, disk: 0, index: 0 };
 const sampler = setInterval(() => {
   peak.rss = Math.max(peak.rss, process.memoryUsage.rss());
+  peak.index = Math.max(peak.index, indexCacheBytes(db));
   peak.disk = Math.max(peak.disk, directoryBytes(workdir));
 }, SAMPLE_MS);
 
@@ -162,6 +162,11 @@ await db.close();
 
 for (const { violation } of reports) if (violation !== undefined) violations.push(violation);
 const followerRss = Math.max(0, ...reports.map((report) => report.rssPeak ?? 0));
+// The budgets count what the index cache has really held, which is less than the option indexCacheBytes allows.
+const rssMax = fixedBytes + peak.index;
+const followerIndex = Math.max(0, ...reports.map((report) => report.indexPeak ?? 0));
+// A follower reads a new WAL segment before it releases the one that the new segment replaces.
+const followerRssMax = fixedBytes + followerIndex + db.options.memtableBytes;
 const spaceRatio = diskBytes / liveBytes;
 if (spaceRatio > SPACE_RATIO_MAX)
   violations.push(`space: ${spaceRatio.toFixed(2)} of ${SPACE_RATIO_MAX}`);

@@ -2,7 +2,9 @@ import { expect, it } from 'vitest';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 it('a cluster that is filled splits its regions and spreads them', DRIVER_TIMEOUT, async () => {
-  const report = await reportOf('spread --mib 24 --region-size 1MiB --nodes 4 --writers 4 --rate 20 --still 0');
+  const report = await reportOf(
+    'spread --mib 24 --region-size 1MiB --nodes 4 --writers 4 --rate 20 --still 0',
+  );
   expect(report).toMatchObject({ errors: 0 });
   expect(report['regions']).toBeGreaterThan(10);
 });

@@ -3,13 +3,14 @@
  * told to stop. A row must be whole, and never older than it was seen before.
  */
 import { open } from '../../../dist/index.js';
+import { indexCacheBytes } from './memory.mjs';
 import { checkRow, keyOf } from './rows.mjs';
 
 const READS_PER_REFRESH = 2000;
 
 const { workdir, records, valueBytes } = JSON.parse(process.argv[2]);
 const newest = new Int32Array(records).fill(-1);
-const report = { reads: 0, refreshes: 0, rssPeak: 0, violation: undefined };
+const report = { reads: 0, refreshes: 0, rssPeak: 0, indexPeak: 0, violation: undefined };
 let mustStop = false;
 process.on('message', () => (mustStop = true));
 
@@ -45,6 +46,7 @@ try {
       } else newest[i] = round;
       report.reads++;
     }
+    report.indexPeak = Math.max(report.indexPeak, indexCacheBytes(db));
     report.rssPeak = Math.max(report.rssPeak, process.memoryUsage.rss());
     // Lets the message in.
     await new Promise((resolve) => setImmediate(resolve));

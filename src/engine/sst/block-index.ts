@@ -12,6 +12,7 @@
 import { compareBytes, copyBytes, sharedPrefixLength } from '../../base/bytes.js';
 import { putVarint, VarintReader } from '../../base/codec.js';
 import { CorruptionError } from '../../base/errors.js';
+import { MIB } from '../../base/limits.js';
 import { BLOCK_TRAILER_BYTES } from './format.js';
 
 /** Gathers the index while a table is written. */
@@ -297,7 +298,7 @@ export class BlockIndex {
   }
 }
 
-/** The blocks of a payload, one after another. */
+/** The parsed blocks of a payload. The arrays lie in scratch memory, so they are valid only until the next `parse`. */
 interface List {
   readonly count: number;
   /** Common to all separators; owned. */
@@ -310,6 +311,29 @@ interface List {
   readonly lengths: Uint32Array;
   /** Where the bytes that it does not share are in the payload. */
   readonly at: Uint32Array;
+}
+
+/** Enough for the index of a 1 GiB table with blocks of 4 KiB. Larger scratch memory is not kept. */
+const SCRATCH_BYTES_MAX = 5 * MIB;
+
+let scratch = new ArrayBuffer(0);
+
+/**
+ * Returns the arrays of a List for `count` blocks, with arbitrary content. They are larger than the finished index. Allocating them
+ * for each table would defeat the table cache's reuse of memory, because V8 lets up to 64 MB of dead array buffers pile up.
+ */
+function scratchArrays(count: number): Omit<List, 'count' | 'prefix'> {
+  const bytes = 17 * count + 4;
+  // The headroom lets the next table, which usually has about as many blocks, use the same memory.
+  const memory = scratch.byteLength >= bytes ? scratch : new ArrayBuffer(bytes + (bytes >>> 3));
+  if (memory.byteLength <= SCRATCH_BYTES_MAX) scratch = memory;
+  return {
+    shared: new Uint32Array(memory, 0, count),
+    lengths: new Uint32Array(memory, 4 * count, count),
+    at: new Uint32Array(memory, 8 * count, count),
+    offsets: new Uint32Array(memory, 12 * count, count + 1),
+    continues: new Uint8Array(memory, 16 * count + 4, count),
+  };
 }
 
 /** Takes the payload of an index apart and checks it, in one pass: the first in a process is interpreted. @throws CorruptionError */
@@ -325,11 +349,8 @@ function parse(
   const reader = new VarintReader(payload, 0, payload.length);
   const count = reader.read();
   if (count !== blockCount || count > payload.length) throw bad();
-  const offsets = new Uint32Array(count + 1);
-  const continues = new Uint8Array(count);
-  const shared = new Uint32Array(count);
-  const lengths = new Uint32Array(count);
-  const at = new Uint32Array(count);
+  const { offsets, continues, shared, lengths, at } = scratchArrays(count);
+  offsets[0] = 0;
   // Separators are sorted: what each shares with the one before, all share.
   let prefixLength = 0;
   let length = 0;
