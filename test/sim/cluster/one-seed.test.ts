@@ -5,6 +5,6 @@ import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run-seed.js';
 
 it('a simulated cluster keeps its guarantees under all kinds of faults', async () => {
-  const { violation } = await runSeed(41, NOKV_PROGRAM, { faults: FAULT_KINDS, stormMs: 10_000 });
+  const { violation } = await runSeed(12, NOKV_PROGRAM, { faults: FAULT_KINDS, stormMs: 20_000 });
   expect(violation).toBeUndefined();
 });
