@@ -4,12 +4,12 @@
  *
  * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores finish
  *    or roll back the merge by themselves (`Merges`).
- * 2. Prepare merge (`tie`) is an entry in the source's log that records the target's epoch version. From then on the source serves
+ * 2. Prepare merge is an entry in the source's log that records the target's epoch version. From then on the source serves
  *    no reads or writes.
  * 3. Each store that has applied this entry holds all rows of the source, and reports `ready` to the other stores at every tick.
- * 4. Commit merge (`take`) is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends
+ * 4. Commit merge is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends
  *    the target's range and destroys the source replica in one batch.
- * 5. Rollback merge (`raise`). If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an
+ * 5. Rollback merge. If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an
  *    entry that only advances the target's epoch version. When the source's leader sees that version, it proposes the same kind of
  *    entry in its own log, and the source serves again.
  *
