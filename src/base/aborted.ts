@@ -1,4 +1,4 @@
-/** Rejects with the reason of the signal, as soon as there is one; never resolves. For a race with what takes long. */
+/** Returns a promise that rejects with the signal's reason on abort and never resolves. Use it in a race with a slow operation. */
 export function aborted(signal: AbortSignal): Promise<never> {
   return new Promise((_, reject) => {
     const abort = (): void => {
@@ -9,7 +9,7 @@ export function aborted(signal: AbortSignal): Promise<never> {
   });
 }
 
-/** What `work` comes to, or the reason of the signal, whichever is first. Leaves no listener behind when it has settled. */
+/** Settles like `work`, or rejects with the signal's reason if the signal aborts first. Removes its listener when `work` settles. */
 export function unlessAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   return new Promise((resolve, reject) => {
     const abort = (): void => {

@@ -1,6 +1,6 @@
 /**
- * Reads what byte-writer.ts wrote, from bytes that may be anybody's: nothing throws and nothing is allocated for a length that is not
- * there. `ok` turns false, and stays so, at the first field that is not whole; what is read from then on is zero or empty.
+ * Decodes the fields that byte-writer.ts writes, from untrusted input. It never throws, and never allocates for a length beyond
+ * the input. At the first truncated field `ok` becomes false and stays false; that read returns zero or an empty array.
  */
 import { VarintReader } from './codec.js';
 
@@ -15,7 +15,7 @@ export class ByteReader extends VarintReader {
     return this.bytes[this.at++] as number;
   }
 
-  /** A window onto the source. */
+  /** Returns a view of the next `length` bytes, without copying. */
   raw(length: number): Uint8Array {
     if (length > this.end - this.at) {
       this.ok = false;
@@ -35,7 +35,7 @@ export class ByteReader extends VarintReader {
     return length === 0 ? undefined : this.raw(length - 1);
   }
 
-  /** Everything was read, and all of it was whole. */
+  /** True if the whole input was consumed without an error. */
   get isDone(): boolean {
     return this.ok && this.at === this.end;
   }

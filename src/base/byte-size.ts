@@ -29,7 +29,7 @@ export function parseBytes(text: string): number {
   });
 }
 
-/** "1.5 GiB" is 1.5 and "gib"; undefined for what does not begin with a number. */
+/** Splits "1.5 GiB" into 1.5 and "gib". Returns undefined if the text is not a number with an optional unit. */
 export function splitNumber(text: string): { value: number; unit: string } | undefined {
   const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(text.trim());
   if (match === null) return undefined;

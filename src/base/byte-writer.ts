@@ -1,7 +1,7 @@
-/** Bytes that grow as fields are written behind one another; byte-reader.ts reads them. Varints are those of codec.ts. */
+/** A growable buffer to which fields are appended; byte-reader.ts decodes them. Varints are those of codec.ts. */
 import { putVarint } from './codec.js';
 
-/** Of a varint below 2^53. */
+/** The maximum length of a varint below 2^53. */
 const VARINT_BYTES_MAX = 8;
 
 export class ByteWriter {
@@ -13,7 +13,7 @@ export class ByteWriter {
     this.length = 0;
   }
 
-  /** Starts again at `length`; the memory is used again. */
+  /** Truncates the content to `length` and keeps the buffer. */
   reset(length = 0): void {
     this.length = length;
   }
@@ -56,7 +56,7 @@ export class ByteWriter {
     return this.bytes.slice(0, this.length);
   }
 
-  /** Room for so many bytes more. */
+  /** Ensures capacity for `more` additional bytes. */
   reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.bytes.length) return;

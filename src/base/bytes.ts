@@ -55,7 +55,7 @@ export function equalBytes(
   return true;
 }
 
-/** The loop sees Buffers and plain arrays, and takes 2.7 ns a byte. `set(subarray())` takes 90 ns, most of it for the view. */
+/** Up to this length, a byte loop (2.7 ns per byte) is about as fast as `set(subarray())` (90 ns, mostly to create the view). */
 const COPY_LOOP_MAX = 40;
 
 /** A whole array needs no view: `set` takes 28 ns. */
@@ -84,8 +84,8 @@ export function copyBytes(
 }
 
 /**
- * As copyBytes, through views over all of the two arrays: four bytes at a time, 100 in 40 ns instead of 80. From 200 on `set` is
- * faster.
+ * Like copyBytes, but copies four bytes at a time through DataViews that cover both arrays. 100 bytes take 40 ns instead of 80.
+ * From 200 bytes on, `set` is faster.
  */
 export function copyThroughViews(
   source: DataView,
@@ -101,7 +101,7 @@ export function copyThroughViews(
   for (; i < length; i++) target.setUint8(targetStart + i, source.getUint8(sourceStart + i));
 }
 
-/** The class of Buffers over memory, whose constructor costs a third of `subarray` or `Buffer.from`, which find it. */
+/** Node's internal Buffer subclass. Calling its constructor directly costs a third of `subarray` or `Buffer.from`. */
 const BufferView = (Buffer as unknown as Record<symbol, unknown>)[Symbol.species] as new (
   memory: ArrayBufferLike,
   start: number,

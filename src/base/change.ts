@@ -1,59 +1,60 @@
-/**
- * Changes that a watcher is told of, and what it asks for: the same for the embedded database and for the client of a
- * cluster. Only types. What may be relied on stands with each field.
- */
+/** The types of the watch API: change events and watch options. The embedded database and the cluster client share them. */
 
-/** What every change has. */
+/** The fields that every change has. */
 export interface ChangeOrigin {
-  /** Go on behind this change: `watch({ after: token })`. Opaque, short, plain ASCII; survives a restart. */
+  /**
+   * A resume token: `watch({ after: token })` continues after this change. It is short, opaque ASCII and stays valid across
+   * restarts.
+   */
   readonly token: string;
   /**
-   * No batch or transaction is half delivered up to this change: all up to here can be applied at once. It is true at least of the last
-   * change of what came together; a change with `false` is safe to resume behind, too, and the rest then comes next.
+   * True if no batch or transaction is partly delivered at this point, so the changes up to here can be applied atomically. It is
+   * true at least for the last change of each group that arrives together. It is also safe to resume after a change with `false`:
+   * the rest of its batch is then delivered first.
    */
   readonly isWhole: boolean;
 }
 
-/** A key has this value now. */
+/** A key was set to a value. */
 export interface PutChange<K = Uint8Array, V = Uint8Array> extends ChangeOrigin {
   readonly type: 'put';
   readonly key: K;
   readonly value: V;
-  /** Wall milliseconds at which the key is gone. That it expires is no change of its own. */
+  /** When the key expires, in milliseconds since the Unix epoch. The expiry itself does not produce a change. */
   readonly expiresAt?: number;
-  /** Of a managed write: the version that its writer gave it. */
+  /** For a managed write, the version that the writer assigned. */
   readonly version?: number;
 }
 
-/** A key is gone; perhaps it was not there. */
+/** A key was deleted. The key may not have existed. */
 export interface DeleteChange<K = Uint8Array> extends ChangeOrigin {
   readonly type: 'del';
   readonly key: K;
   readonly version?: number;
 }
 
-/** All keys of [start, end) are gone. The bounds are those of the delete, also where they reach beyond the range that is watched. */
+/** All keys in [start, end) were deleted. The bounds are those of the delete, even if they extend beyond the watched range. */
 export interface DeleteRangeChange extends ChangeOrigin {
   readonly type: 'deleteRange';
   readonly start: Uint8Array;
-  /** undefined: up to the last key. */
+  /** The exclusive end, or undefined if the range has no upper bound. */
   readonly end: Uint8Array | undefined;
   readonly version?: number;
 }
 
-/** Where keys have an encoding, the bounds stay bytes: the end of a prefix is no key. */
+/** A range delete in a watch with a key encoding. The bounds remain bytes, because the end of a prefix range is not a valid key. */
 export interface TypedDeleteRangeChange<K> extends DeleteRangeChange {
-  /** Is this key among those that are gone? */
+  /** Returns true if the key lies in the deleted range. */
   includes(key: K): boolean;
 }
 
-/** One write. All bytes are the receiver's own. */
+/** One write. The receiver owns all byte arrays in it. */
 export type Change<K = Uint8Array, V = Uint8Array> =
   | PutChange<K, V>
   | DeleteChange<K>
   | ([K] extends [Uint8Array] ? DeleteRangeChange : TypedDeleteRangeChange<K>);
 
-/** Which changes: those of a range of keys, from now on or behind a token. `Family` names the column families there are. */
+/** Selects the key range to watch and where to start: now, or after a token. `Family` is the type of the column family names. */
 export interface WatchOptions<Key = Uint8Array | string, Family = string> {
   readonly prefix?: Key;
   readonly gte?: Key;
@@ -62,22 +63,24 @@ export interface WatchOptions<Key = Uint8Array | string, Family = string> {
   readonly lt?: Key;
   readonly columnFamily?: Family;
   /**
-   * All changes behind this one, without a gap. Default: every write that begins after the call. Rejects with
-   * NOKV_HISTORY_GONE when they are not all kept any more, with NOKV_INVALID when it is no token of this database.
+   * Delivers every change after this token, without gaps. By default, the watch delivers every write that begins after the call.
+   * Rejects with NOKV_HISTORY_GONE if some of the changes are no longer retained, and with NOKV_INVALID if the token is not from
+   * this database.
    */
   readonly after?: string;
-  /** Ends the loop with its reason as the error. */
+  /** Aborts the watch. The loop then throws the signal's reason. */
   readonly signal?: AbortSignal;
 }
 
 /**
- * `for await (const change of watch)`. It begins with the call that made it, not with the first `next()`. Leaving the loop, or
- * `return()`, ends it and frees what it holds.
+ * A stream of changes, for use in `for await (const change of watch)`. The watch starts when it is created, not at the first
+ * `next()`. Leaving the loop or calling `return()` ends the watch and releases its resources.
  */
 export interface Watch<T = Change> extends AsyncIterableIterator<T> {
   /**
-   * How far it has come: everything up to here was handed out, or is not in its range. So it moves on also where nothing changes: keep
-   * it when what was handed out is done with, and a quiet range can be resumed like a busy one. undefined: not known yet.
+   * A resume token for the current position: every earlier change was delivered or lies outside the watched range. The token
+   * advances even if the range has no writes. Save it after processing the delivered changes, so that an idle range can be
+   * resumed too. It is undefined until the position is known.
    */
   readonly token: string | undefined;
   next(): Promise<IteratorResult<T, undefined>>;

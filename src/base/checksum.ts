@@ -1,9 +1,9 @@
 /**
- * The checksums of what files hold, by the type byte in their headers. New files take XXH64 (xxh64.ts): it takes half
- * the time of CRC-32 or less (`npm run bench:micro -- checksum`), and every block read and every record written pays
- * it. The headers themselves, and files of older builds, have CRC-32 (crc32.ts).
+ * Checksums of file contents, selected by the type byte in the file header. New files use XXH64 (xxh64.ts), which takes at most
+ * half the time of CRC-32 (`npm run bench:micro -- checksum`); every block read and every record write pays this cost. File
+ * headers, and files written by older builds, use CRC-32 (crc32.ts).
  *
- * The seed ties bytes to their place: chained log records, a block at its offset.
+ * The seed binds data to its position: it chains log records, and ties a block to its offset.
  */
 import { CHECKSUM_CRC32, crc32, crc32Of } from './crc32.js';
 import { hasFastXxh64, xxh64, xxh64OfParts } from './xxh64.js';
@@ -11,7 +11,7 @@ import { hasFastXxh64, xxh64, xxh64OfParts } from './xxh64.js';
 /** Checksum-type byte in file headers: the low 32 bits of XXH64, seeded with 32 bits. */
 export const CHECKSUM_XXH64 = 2;
 
-/** The type for a file begun now. */
+/** Returns the checksum type for a new file. */
 export function newChecksumType(): number {
   return hasFastXxh64() ? CHECKSUM_XXH64 : CHECKSUM_CRC32;
 }
@@ -23,7 +23,7 @@ export function isChecksumType(type: number): boolean {
   return type === CHECKSUM_CRC32 || type === CHECKSUM_XXH64;
 }
 
-/** What inspectors call it. Requires a known type. */
+/** Returns the name that the inspection commands print. Requires a known type. */
 export function checksumName(type: number): 'crc32' | 'xxh64' {
   return type === CHECKSUM_XXH64 ? 'xxh64' : 'crc32';
 }

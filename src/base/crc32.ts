@@ -1,7 +1,6 @@
 /**
- * CRC-32 (IEEE polynomial), the checksum of file headers and of all that builds before format version 3 wrote
- * (checksum.ts): native in Node, 2 to 4 GB/s in bulk and 0.2 us a call. A checksum is continued by passing the
- * value so far as `seed`.
+ * CRC-32 (IEEE polynomial), the checksum of file headers and of all data written before format version 3 (checksum.ts). Node
+ * computes it natively at 2 to 4 GB/s, plus 0.2 us per call. To continue a checksum, pass the value so far as `seed`.
  */
 import { crc32 as nativeCrc32 } from 'node:zlib';
 

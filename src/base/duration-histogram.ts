@@ -1,6 +1,6 @@
-/** How long things took, in powers of two: what the stats object and Prometheus tell of latencies. Recording allocates nothing. */
+/** A latency histogram with power-of-two buckets, for the stats object and Prometheus. Recording does not allocate. */
 
-/** Upper bounds, milliseconds: 16 us, and twice as much each, up to 18 minutes. What took longer counts as `count` only. */
+/** The upper bounds of the buckets in milliseconds, doubling from 16 us to 18 minutes. A longer duration falls in no bucket. */
 export const DURATION_BOUNDS_MS: readonly number[] = Array.from(
   { length: 27 },
   (_, i) => (16 * 2 ** i) / 1000,
@@ -9,11 +9,11 @@ export const DURATION_BOUNDS_MS: readonly number[] = Array.from(
 const FIRST_MS = 0.016;
 const UNITS_MAX = 2 ** 31;
 
-/** As JSON. */
+/** The JSON form of a histogram. */
 export interface DurationFigures {
   readonly count: number;
   readonly total_ms: number;
-  /** By the upper bounds of the buckets, milliseconds: how many were in each; empty ones are left out. */
+  /** The count of each non-empty bucket, keyed by its upper bound in milliseconds. */
   readonly buckets: Readonly<Record<string, number>>;
 }
 
@@ -21,7 +21,7 @@ export class DurationHistogram {
   readonly #counts = new Float64Array(DURATION_BOUNDS_MS.length + 1);
   #totalMs = 0;
 
-  /** A clock that was set back counts as nothing. */
+  /** Records one duration. A negative duration, caused by a clock step, counts as 0. */
   record(ms: number): void {
     const units = Math.min(UNITS_MAX, Math.ceil(ms / FIRST_MS));
     const bucket = units <= 1 ? 0 : Math.min(DURATION_BOUNDS_MS.length, 32 - Math.clz32(units - 1));

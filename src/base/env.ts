@@ -13,7 +13,7 @@ export interface Clock {
   monotonicMs(): number;
   /** Calls `callback` once after `delayMs`. A pending timer does not keep the process alive. */
   setTimer(delayMs: number, callback: () => void): Timer;
-  /** Resolves after `delayMs`. Somebody waits for it, so it keeps the process alive. */
+  /** Resolves after `delayMs`. Unlike a timer, a pending sleep keeps the process alive. */
   sleep(delayMs: number): Promise<void>;
   /** Resolves in a later turn of the event loop, after pending I/O and messages were delivered. */
   nextTurn(): Promise<void>;
@@ -61,15 +61,15 @@ export interface FsFile {
 export interface FileStat {
   readonly bytes: number;
   readonly isDirectory: boolean;
-  /** A regular file: no directory, pipe, socket or device, nor (of lstat) a link. */
+  /** True for a regular file. False for a directory, pipe, socket or device and, with lstat, for a symbolic link. */
   readonly isFile: boolean;
   /** Wall time of the last change of content, milliseconds. */
   readonly modifiedMs: number;
 }
 
-/** Held for the life of an open database; released by a crash of the process without help. */
+/** The exclusive lock that an open database holds on its workdir. It is released automatically if the process crashes. */
 export interface DirectoryLock {
-  /** The directory was copied while a process had it open, or after that was killed, as far as its LOCK file tells. */
+  /** True if the LOCK file shows that the directory is a copy of a workdir whose process was running or had been killed. */
   readonly isOfCopy?: boolean;
   /** Idempotent. */
   release(): void;
@@ -82,7 +82,7 @@ export interface Fs {
   readFile(path: string): Uint8Array;
   /** undefined when nothing is there. */
   stat(path: string): FileStat | undefined;
-  /** The same, of a link itself: neither a file nor a directory. */
+  /** Like stat, but does not follow a symbolic link. A link is neither a file nor a directory. */
   lstat(path: string): FileStat | undefined;
   /** Names (not paths) in a directory, sorted bytewise. @throws IoError ENOENT. */
   list(directory: string): string[];
@@ -91,12 +91,12 @@ export interface Fs {
   /** Atomic; replaces the target. */
   rename(from: string, to: string): void;
   /**
-   * A second name for a file.
-   * @throws IoError EEXIST; EXDEV or EPERM where the file system can not do it; ENOTSUP for a symlink
+   * Creates a hard link.
+   * @throws IoError EEXIST; EXDEV or EPERM if the file system cannot link; ENOTSUP for a symlink
    */
   link(from: string, to: string): void;
   remove(path: string): void;
-  /** The same off the calling thread; resolves when it is done. For big files. */
+  /** Like remove, but runs off the calling thread. Use it for large files. */
   removeLater(path: string): Promise<void>;
   removeDirectory(directory: string): void;
   /** Makes creations, renames and removals in the directory durable. A no-op where the platform has none. */
@@ -104,16 +104,16 @@ export interface Fs {
   /** Bytes an ordinary user may still write, or undefined when the platform does not say. */
   freeBytes(path: string): number | undefined;
   /**
-   * Takes the exclusive lock of a workdir by every mechanism the platform offers.
-   * @throws LockedError naming the holder when any of them is held. With `retryMs` in its details it is not known yet whether
-   * the holder lives: the same call tells that much later (patient-lock.ts).
+   * Takes the exclusive lock of a workdir, using every mechanism that the platform offers.
+   * @throws LockedError naming the holder. If its details have `retryMs`, the holder may be dead, and a retry after that delay
+   * will tell (patient-lock.ts).
    */
   lockDirectory(directory: string): DirectoryLock;
   join(...parts: string[]): string;
   /**
-   * The path from the root that `path` has now, without links: what is kept for later, when the process may have another
-   * working directory and links may lead elsewhere. What is not there yet keeps its name. Never throws for the disk. Absent
-   * where a path always means the same.
+   * Returns the absolute path with symbolic links resolved, which stays valid if the working directory or a link changes later.
+   * Components that do not exist yet are kept as they are. It never throws an I/O error. Absent if paths cannot change their
+   * meaning.
    */
   realPath?(path: string): string;
 }
@@ -136,7 +136,7 @@ export interface Log {
   write(level: LogLevel, event: string, fields?: LogFields): void;
 }
 
-/** What the machine and the process are called; recorded in files so that recovery can tell a reboot. */
+/** The identity of the machine and the process. It is recorded in files so that recovery can detect a reboot. */
 export interface Host {
   /** Changes at every boot of the machine; '' when the platform does not say. At most 64 ASCII characters. */
   readonly bootId: string;
@@ -150,14 +150,14 @@ export interface Host {
 export type ListenAddress =
   { readonly host: string; readonly port: number } | { readonly path: string };
 
-/** PEM texts. With `ca`, clients must have a certificate of it. */
+/** A server's TLS key and certificate, in PEM. With `ca`, clients must present a certificate signed by that CA. */
 export interface TlsMaterial {
   readonly key: Uint8Array;
   readonly cert: Uint8Array;
   readonly ca?: Uint8Array | undefined;
 }
 
-/** PEM texts of who connects. `ca` must have signed the certificate of the other side. */
+/** A client's TLS settings, in PEM. The server's certificate must be signed by `ca`. */
 export interface ClientTls {
   readonly ca: Uint8Array;
   readonly key?: Uint8Array | undefined;
@@ -169,7 +169,7 @@ export interface DialTls extends Omit<ClientTls, 'ca'> {
   readonly ca: Uint8Array | 'public';
 }
 
-/** What both sides of a connection know. Only proofs of it leave its holder. */
+/** A secret that both ends of a connection share. Only HMACs of it are exposed, never the secret itself. */
 export interface SharedSecret {
   /** HMAC-SHA256 of the message, 32 bytes. */
   proof(message: Uint8Array): Uint8Array;
@@ -180,9 +180,12 @@ export interface Connection {
   /** "10.0.0.7:52114", or the path of the socket. */
   readonly remoteAddress: string;
   readonly localAddress: string;
-  /** Given to write() and not taken by the system yet, bytes. At 0 everything written was taken: its memory may be reused. */
+  /** The bytes passed to write() that the operating system has not accepted yet. At 0, all written buffers may be reused. */
   readonly bufferedBytes: number;
-  /** False when there is more waiting than there should be: onDrain() comes when it is gone. Bytes that wait are not copied. */
+  /**
+   * Queues bytes without copying them. Returns false if the send buffer is over its limit; onDrain() is called when it has
+   * drained.
+   */
   write(bytes: Uint8Array): boolean;
   /** What is written until uncork() goes out together. */
   cork(): void;
@@ -192,13 +195,13 @@ export interface Connection {
   resume(): void;
   /** Sends what was written, then closes this direction. */
   end(): void;
-  /** Closes at once; what waits is lost. */
+  /** Closes immediately and discards unsent data. */
   destroy(): void;
 }
 
-/** Who hears of a connection. Never called from within a call of the connection. */
+/** Receives the events of a connection. Its methods are never called synchronously from a method of the connection. */
 export interface ConnectionHandler {
-  /** The bytes belong to the handler, but may lie in memory with others': who keeps a few for long copies them. */
+  /** The handler owns the bytes, but they may be a slice of a larger buffer. Copy a small part that is kept for long. */
   onData(bytes: Uint8Array): void;
   onDrain(): void;
   /** The other side sends nothing more. */
@@ -227,7 +230,7 @@ export interface Net {
     accept: (connection: Connection) => ConnectionHandler,
   ): Promise<Listener>;
   /**
-   * Connects, and gives the connection to `open`; resolves then. Absent where nobody is called.
+   * Connects, passes the connection to `open`, and then resolves. Absent in an environment without outgoing connections.
    * @throws IoError, ETIMEDOUT after `timeoutMs`; NokvError NOKV_INVALID for bad certificates
    */
   dial?(
@@ -241,28 +244,31 @@ export interface Net {
 /** Memory of the process. */
 export interface Memory {
   /**
-   * Has the system give the pages of `bytes` to the process now, off this thread, instead of at their first use. `done` is
-   * always called, in a later turn of the loop. Until then `bytes` are nobody else's; then their content is arbitrary.
+   * Pre-faults the pages of `bytes` off this thread, so that their first use causes no page faults. `done` is always called, in a
+   * later turn of the event loop. The caller must not touch `bytes` until then, and their content is arbitrary afterwards.
    */
   prepare(bytes: Uint8Array, done: () => void): void;
 }
 
 /** The threads of this process. */
 export interface Threads {
-  /** The calling thread: a positive number that no other one has at the same time. */
+  /** The id of the calling thread: a positive number that is unique among live threads. */
   readonly current: number;
   /** False when the thread has surely ended. */
   isAlive(thread: number): boolean;
-  /** Joins the channel of this name: `hear` gets what others post from now on. A channel does not keep the thread alive. */
+  /**
+   * Joins the named broadcast channel. `hear` receives what other threads post from now on. A channel does not keep the thread
+   * alive.
+   */
   join(name: string, hear: (message: unknown) => void): ThreadChannel;
-  /** Hears what has come to the calling thread on all of its channels, now instead of in a later turn of the loop. */
+  /** Synchronously delivers the pending messages of all channels of the calling thread. */
   hearAll(): void;
 }
 
 export interface ThreadChannel {
-  /** To all others on the channel; plain data, and SharedArrayBuffers, which are shared. */
+  /** Sends a message to all other threads on the channel. It may hold plain data and SharedArrayBuffers, which are shared. */
   post(message: unknown): void;
-  /** The oldest message that was not heard yet, now instead of in a later turn of the loop; undefined: there is none. */
+  /** Synchronously takes the oldest undelivered message. Returns undefined if there is none. */
   take(): unknown;
   /** Idempotent. */
   close(): void;
@@ -275,13 +281,13 @@ export interface Env {
   readonly executor: Executor;
   readonly log: Log;
   readonly host: Host;
-  /** Absent where pages come at their first use. */
+  /** Absent if pages are not pre-faulted. */
   readonly memory?: Memory | undefined;
-  /** Absent where nobody listens. */
+  /** Absent in an environment without networking. */
   readonly net?: Net | undefined;
-  /** Absent where no other thread reads. */
+  /** Absent if no other thread reads the database. */
   readonly threads?: Threads | undefined;
-  /** Receives RECOVERY_METRIC lines at open; absent: nobody asked. */
+  /** Receives RECOVERY_METRIC lines during open. Absent unless tracing was requested. */
   readonly trace?: ((line: string) => void) | undefined;
   /** Present only in the simulator. */
   readonly simulation?: SimulationHooks | undefined;

@@ -37,7 +37,7 @@ export type NokvErrorCode =
   | 'NOKV_KEY_LOCKED'
   | 'NOKV_REFUSED';
 
-/** May the write that failed have happened? */
+/** Whether a failed write may have been applied: 'none' means that it was not, 'unknown' that it may have been. */
 export type Outcome = 'none' | 'unknown';
 
 /** Values that survive JSON and structured cloning. */
@@ -55,7 +55,7 @@ export interface NokvErrorInit {
 export class NokvError extends Error {
   override readonly name: string = 'NokvError';
   readonly code: NokvErrorCode;
-  /** What an operator does next. */
+  /** The suggested next step for an operator. */
   readonly hint: string;
   readonly outcome: Outcome;
   readonly retryable: boolean;
@@ -133,7 +133,7 @@ export class IoError extends NokvError {
   }
 }
 
-/** Of what no check of disk and permissions finds. */
+/** Returns a specific hint for an errno that the default hint (check the disk and the permissions) would not explain. */
 function hintOfErrno(errno: string): { readonly hint?: string } {
   switch (errno) {
     case 'EMFILE':
@@ -159,7 +159,7 @@ function hintOfErrno(errno: string): { readonly hint?: string } {
 
 export interface CorruptionDetails {
   readonly file: string;
-  /** Byte offset in the file where the damage was met. */
+  /** The byte offset in the file at which the corruption was found. */
   readonly offset: number;
   readonly expected?: string | number;
   readonly actual?: string | number;
@@ -204,8 +204,8 @@ export class ModeError extends NokvError {
 }
 
 /**
- * Another process holds the workdir, or may hold it. `details.holder` names it as far as it can be known. With `retryMs`, which
- * an open heeds itself, more is known that much later.
+ * Another process holds the workdir lock, or may hold it. `details.holder` identifies that process as far as possible.
+ * `details.retryMs` means that the holder may be dead and that a retry after this delay will tell. `open` retries by itself.
  */
 export class LockedError extends NokvError {
   override readonly name = 'LockedError';
@@ -221,7 +221,7 @@ export class LockedError extends NokvError {
 /** A call on a closed handle; `details.call` names it. */
 export class ClosedError extends NokvError {
   override readonly name = 'ClosedError';
-  /** `what` was closed, when it is not the database: a snapshot, an iterator. */
+  /** `what` names the closed object if it is not the database, such as a snapshot or an iterator. */
   constructor(call: string, what = 'database') {
     const hint = what === 'database' ? {} : { hint: `Make another ${what}` };
     super('NOKV_CLOSED', `Cannot ${call}: the ${what} is closed`, {
@@ -234,7 +234,7 @@ export class ClosedError extends NokvError {
 /** A bounded queue is full or writes are stopped. */
 export class BusyError extends NokvError {
   override readonly name = 'BusyError';
-  /** `key`: of the one key that the limit is of. */
+  /** `details.key` is set if the limit applies to a single key. */
   constructor(
     message: string,
     details: { queue: string; limit: number; backoffMs: number; key?: string },
@@ -261,34 +261,34 @@ export class ReadOnlyError extends NokvError {
   }
 }
 
-/** Why a write was refused. Of transactions, all but the last are somebody else's write behind their begin. */
+/** The cause of a conflict. 'write', 'read' and 'range' mean that another write committed after the transaction began. */
 export type ConflictReason =
-  | 'condition' // of a write: the key has not what ifValue or ifAbsent says
-  | 'write' // of a key, or in a range, that the transaction writes too
-  | 'read' // of a key that it has read, or found absent
-  | 'range' // of a key in a range that it has read
-  | 'version' // a version above its readVersion was there already
-  | 'history'; // its begin is further back than recent writes are kept: perhaps nobody wrote
+  | 'condition' // the key does not satisfy the ifValue or ifAbsent option of a write
+  | 'write' // the other write touched a key or range that the transaction also writes
+  | 'read' // the other write touched a key that the transaction read or found absent
+  | 'range' // the other write touched a range that the transaction read
+  | 'version' // a key already had a version above the transaction's readVersion
+  | 'history'; // the transaction is older than the retained write history, so a conflict cannot be ruled out
 
-/** A type, not an interface: it is Details. */
+/** The details of a ConflictError. This is a type alias because an interface would not be assignable to Details. */
 export type ConflictDetails = {
   readonly reason: ConflictReason;
-  /** Text when it is printable, else 0x and hexadecimal; null when no key is known. */
+  /** The conflicting key: as text if it is printable, otherwise in hexadecimal after `0x`. Null if the key is not known. */
   readonly key: string | null;
-  /** Sequence number that the transaction read at, or its readVersion; 0 with reason `condition`, as the next. */
+  /** The sequence number at which the transaction read, or its readVersion. 0 if the reason is `condition`. */
   readonly startTs: number;
-  /** Sequence number, or version, of the write in its way. */
+  /** The sequence number or version of the conflicting write. 0 if the reason is `condition`. */
   readonly conflictTs: number;
 };
 
-/** Somebody else's write was first; nothing was written. */
+/** A write or transaction conflicted with another write, or its condition did not hold. Nothing was written. */
 export class ConflictError extends NokvError {
   override readonly name = 'ConflictError';
   constructor(details: ConflictDetails) {
     const isCondition = details.reason === 'condition';
     super('NOKV_CONFLICT', CONFLICT_MESSAGES[details.reason], {
       details,
-      // The same call would fail again; a transaction reads anew.
+      // A conditional write would fail again, whereas a retried transaction reads the new values.
       retryable: !isCondition,
       ...(isCondition ? { hint: 'Read the key again, and decide by what it has now' } : {}),
     });
@@ -328,7 +328,7 @@ const END_MESSAGES: Readonly<Record<TransactionEnd | 'committing', string>> = {
   committing: 'is being committed',
 };
 
-/** A transaction would take more memory than it may, or has read too much to be checked. It is as it was before. */
+/** A transaction would exceed its memory limit, or has read too much for conflict detection. The failed call did not change it. */
 export class TransactionTooLargeError extends NokvError {
   override readonly name = 'TransactionTooLargeError';
   constructor(details: Details) {
@@ -336,7 +336,7 @@ export class TransactionTooLargeError extends NokvError {
   }
 }
 
-/** A reader that follows a live writer met files that changed under it; nothing is damaged. */
+/** The files of a workdir changed while a read-only instance was reading them next to a live writer. This is not corruption. */
 export class ChangedError extends NokvError {
   override readonly name = 'ChangedError';
   constructor(what: string, details: Details = {}, init: Omit<NokvErrorInit, 'details'> = {}) {
@@ -349,13 +349,13 @@ export class ChangedError extends NokvError {
 }
 
 /**
- * Why the consensus core refused. After `failed` the replica is unusable and has to be built again
- * from its storage; after anything else it is as before the call.
+ * Why the Raft core rejected a call. After `failed`, the replica is unusable and must be rebuilt from its storage. After any
+ * other reason, its state is unchanged.
  */
 export type RaftErrorReason =
   | 'invalid' // a message, an option or a change that cannot be right
   | 'local-message' // a message that never comes from another node
-  | 'unknown-peer' // an answer of somebody who is no member
+  | 'unknown-peer' // a response from a peer that is not in the group
   | 'limit' // an index or a term would pass 2^53
   | 'compacted' // the log does not reach back that far
   | 'unavailable' // the log does not reach that far
@@ -373,7 +373,7 @@ export class RaftError extends NokvError {
   }
 }
 
-/** A proposal was not taken: no leader, a transfer under way, or too much uncommitted. Nothing happened. */
+/** Raft dropped a proposal: there is no leader, a leadership transfer is in progress, or too much of the log is uncommitted. */
 export class ProposalDroppedError extends NokvError {
   override readonly name = 'ProposalDroppedError';
   constructor() {
@@ -391,7 +391,7 @@ export function hasCode(error: unknown, code: NokvErrorCode): boolean {
   return false;
 }
 
-/** An error as plain data: what crosses from a worker thread. `stack` is the one of the thread that threw. */
+/** An error as plain data, for transfer from a worker thread. `stack` is the stack of the thread that threw. */
 export interface PlainError {
   readonly name: string;
   readonly message: string;
@@ -407,7 +407,7 @@ export interface PlainError {
   readonly cause?: PlainError;
 }
 
-/** Causes are followed this deep; a chain that is longer, or a circle, is cut. */
+/** The maximum depth to which causes are followed. A longer or cyclic chain is truncated. */
 const CAUSE_DEPTH_MAX = 8;
 
 /** Anything that was thrown, as data that survives JSON and structured cloning. */

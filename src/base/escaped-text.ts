@@ -1,13 +1,14 @@
 /**
- * Bytes as printable ASCII, and back: \n \r \t \0 \\ and \xNN. And keys as text that people read and write, on the command line
- * and in topology files: printable UTF-8 stands as it is, with each backslash doubled; no two keys look alike.
+ * Converts bytes to printable ASCII and back, with the escapes \n \r \t \0 \\ and \xNN. It also defines the text form of keys on
+ * the command line and in topology files: printable UTF-8 is kept, with each backslash doubled. Different keys have different
+ * texts.
  */
 
 const BACKSLASH = 0x5c;
-/** What a decoder of UTF-8 puts in the place of bytes that are none. */
+/** The character that a UTF-8 decoder substitutes for invalid bytes. */
 const REPLACEMENT = '\uFFFD';
 const ESCAPES: Readonly<Record<string, number>> = { n: 10, r: 13, t: 9, '0': 0, '\\': BACKSLASH };
-/** What stands behind the backslash, as codes. */
+/** For each byte with a short escape, the code of the character after the backslash. */
 const LETTER_OF_BYTE: Readonly<Record<number, number>> = {
   0: 0x30,
   9: 0x74,
@@ -36,14 +37,14 @@ export function printableText(bytes: Uint8Array): string | undefined {
   return isUnprintable(text) ? undefined : text;
 }
 
-/** A key for people; unescapeText reads it back. */
+/** Formats a key for display. unescapeText is the inverse. */
 export function readableKey(key: Uint8Array): string {
   const text = printableText(key);
   const isReadBack = text !== undefined && !text.includes(REPLACEMENT);
   return isReadBack ? text.replaceAll('\\', '\\\\') : escapeBytes(key);
 }
 
-/** For pieces of large values: it takes four times their length meanwhile. */
+/** Escapes bytes as ASCII. It needs a temporary buffer of four times their length, so pass a large value in pieces. */
 export function escapeBytes(bytes: Uint8Array): string {
   // A string that grows byte by byte takes some forty bytes of memory for each of them.
   const text = Buffer.allocUnsafe(ESCAPED_BYTES_MAX * bytes.length);

@@ -17,7 +17,7 @@ const INT32_LIMIT = 2_147_483_648;
 const HIGH_BITS = 22;
 const HIGH_UNIT = 2 ** HIGH_BITS;
 
-/** Of a histogram, for one in another thread. */
+/** The state of a histogram as plain data, for transfer to another thread. */
 export interface HistogramData {
   /** By bucket. */
   readonly counts: Float64Array;

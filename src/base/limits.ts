@@ -7,14 +7,14 @@ export const KIB = 1024;
 export const MIB = 1024 * KIB;
 export const GIB = 1024 * MIB;
 
-/** User key, bytes; the empty key is one. */
+/** The maximum length of a user key in bytes. The empty key is valid. */
 export const KEY_BYTES_MAX = 65_535;
 
 /** Encoded key (key.ts): family byte, every key byte escaped to two, terminator. */
 export const ENCODED_KEY_BYTES_MIN = 2;
 export const ENCODED_KEY_BYTES_MAX = 1 + 2 * KEY_BYTES_MAX + 1;
 
-/** Tuples in each other of an ordered key. */
+/** The maximum nesting depth of tuples in an ordered key. */
 export const KEY_TUPLES_DEPTH_MAX = 100;
 
 /** Name of a collection, bytes of its UTF-8. */
@@ -28,19 +28,19 @@ export const BATCH_BYTES_MAX = GIB;
 /** Entries of one atomic batch. */
 export const BATCH_ENTRIES_MAX = 16 * 1024 * 1024;
 
-/** Size at which a value-log segment ends, at most, bytes. */
+/** The upper limit for the size at which a value-log segment is rotated, in bytes. */
 export const VALUE_LOG_FILE_BYTES_MAX = 2 * GIB;
 
-/** One line of an import or an export, bytes: V8 ends strings at 512 Mi characters. */
+/** The maximum length of an import or export line in bytes. V8 limits strings to 512 Mi characters. */
 export const LINE_BYTES_MAX = 256 * MIB;
 
-/** No Uint8Array of ours reaches this: offsets are u32. */
+/** Every buffer is smaller than this, because offsets are u32. */
 export const BUFFER_BYTES_LIMIT = 4 * GIB;
 
 /** Sequence numbers, versions, timestamps: safe integers. */
 export const SEQ_MAX = Number.MAX_SAFE_INTEGER;
 
-/** At which a region of a cluster may be split, bytes: a smaller one is not worth its consensus group. */
+/** The smallest allowed split size of a region, in bytes. A smaller region is not worth the cost of its Raft group. */
 export const REGION_BYTES_MIN = MIB;
 
 /** Levels of the tree: L0 ... L6. */

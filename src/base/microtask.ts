@@ -1,8 +1,8 @@
-/** Microtasks that run when the application has replaced queueMicrotask, as the fake timers of tests do. */
+/** Schedules microtasks in a way that still works if the application replaces queueMicrotask, as fake timers in tests do. */
 
 const DONE = Promise.resolve();
 
-/** Calls `task` when the running code has come to its end, before anything else does. It must not throw. */
+/** Runs `task` as a microtask. The task must not throw. */
 export function runSoon(task: () => void): void {
   void DONE.then(task);
 }

@@ -1,6 +1,6 @@
 /**
- * Taking the lock of a workdir whose last holder did not say goodbye. Whether it lives is mostly known at once; to hear whether
- * it answers takes a moment, and on a network disk it is watched for a while.
+ * Takes the lock of a workdir whose previous holder did not release it. Usually it is known at once whether the holder is alive.
+ * Otherwise, probing the holder takes a short time, and on a network file system the lock must be observed for a while.
  */
 import type { Clock, DirectoryLock, Log } from './env.js';
 import { LockedError } from './errors.js';
@@ -8,7 +8,7 @@ import { LockedError } from './errors.js';
 /** A wait that is worth a line in the log, milliseconds. */
 const LONG_WAIT_MS = 1000;
 
-/** Asks `take` again as long as its refusal says when. @throws LockedError when the holder lives, and all else that `take` throws */
+/** Retries `take` while its LockedError has a `retryMs`. @throws LockedError if the holder is alive, and any other error of `take` */
 export async function lockPatiently(
   take: () => DirectoryLock,
   clock: Clock,

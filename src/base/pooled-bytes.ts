@@ -9,7 +9,7 @@ import { KIB } from './limits.js';
 const PIECE_BYTES = 32 * KIB;
 /** Longer arrays get memory of their own. */
 const POOLED_BYTES_MAX = 4 * KIB;
-/** To ask an array for its memory takes as long as to copy this much. */
+/** Reading the `buffer` property of an array costs as much as copying this many bytes. */
 const COPIED_BYTES_MAX = 128;
 
 // eslint-disable-next-line no-restricted-syntax -- one pool for the thread, as that of Buffer: no result depends on it
@@ -38,8 +38,8 @@ function take(length: number): void {
 }
 
 /**
- * A copy of `length` bytes, in which what the source has from `from` on stands at `to`. The caller fills the gaps. Requires a
- * source and a length of at most 32 KiB.
+ * Returns a pooled array of `length` bytes in which the bytes of `source` from offset `from` on are placed at offset `to`. The
+ * caller fills the gaps. Both the source and `length` must be at most 32 KiB.
  */
 export function pooledShifted(
   source: Uint8Array,
@@ -62,7 +62,7 @@ export function pooledCopy(source: Uint8Array, start: number, length: number): B
   return copy;
 }
 
-/** A copy or a view, whichever is cheaper: for bytes that nobody alters. */
+/** Returns a copy or a view, whichever is cheaper. Use it only for bytes that are never modified. */
 export function pooledPart(bytes: Uint8Array, start: number, length: number): Buffer {
   assert(start >= 0 && length >= 0 && start + length <= bytes.length, 'pool: bad part');
   if (length > COPIED_BYTES_MAX) return bufferOver(bytes.buffer, bytes.byteOffset + start, length);

@@ -1,6 +1,6 @@
 /**
- * What a value is, whatever realm it was made in. jsdom, Jest and node:vm give each script classes of its own, so that
- * `instanceof` says no to bytes and errors that are what they look like.
+ * Type checks that work across realms. jsdom, Jest and node:vm give each script its own built-in classes, so `instanceof` rejects
+ * byte arrays and errors that were created in another realm.
  */
 import { isNativeError, isSharedArrayBuffer, isUint8Array } from 'node:util/types';
 
@@ -16,7 +16,7 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || isNativeError(value);
 }
 
-/** Also a promise of a library. */
+/** True for any thenable, including the promises of libraries. */
 export function isPromiseLike(value: unknown): value is PromiseLike<unknown> {
   return typeof (value as { then?: unknown } | null | undefined)?.then === 'function';
 }

@@ -1,6 +1,6 @@
 /**
- * Runs all steps one after another, whatever becomes of the others: for closing. Then throws what went wrong: the
- * error itself when there was one, an AggregateError with `message` when there were several.
+ * Runs all steps in order, even if some fail, as cleanup code needs. Afterwards it rethrows a single error as it is, and several
+ * errors as an AggregateError with `message`.
  */
 export async function runAll(
   message: string,

@@ -1,6 +1,6 @@
-/** The facts that `nokv doctor` and `nokv top` work from, as plain data. The server layer gathers them; the command line judges them. */
+/** The input of `nokv doctor` and `nokv top`, as plain data. Collecting these facts is separate from evaluating them. */
 
-/** A file that is not as it should be. The kinds are those of engine/inspect/findings.ts. */
+/** A problem found in a file. The kinds are those of engine/inspect/findings.ts. */
 export interface FileProblem {
   readonly kind: string;
   readonly file: string;
@@ -9,7 +9,7 @@ export interface FileProblem {
 }
 
 export interface DiskSurvey {
-  /** null: the system does not say. */
+  /** Null if the operating system does not report free space. */
   readonly freeBytes: number | null;
   /** Writes are refused when less is free. */
   readonly reserveBytes: number;
@@ -17,9 +17,12 @@ export interface DiskSurvey {
 
 export interface WorkdirSurvey extends DiskSurvey {
   readonly path: string;
-  /** A path beside it that does not exist. */
+  /** An unused path next to the workdir. */
   readonly sparePath: string;
-  /** `copied`: its LOCK file is a copy. `locked`: by a process that cannot be seen from here. `unreadable`: its manifest is. */
+  /**
+   * `copied`: the LOCK file was copied from another directory. `locked`: the holder is a process that is not visible from here.
+   * `unreadable`: the manifest cannot be read.
+   */
   readonly state:
     'stopped' | 'running' | 'crashed' | 'copied' | 'locked' | 'restoring' | 'unreadable';
   /** The process that the LOCK file names; '' for none. */
@@ -29,12 +32,12 @@ export interface WorkdirSurvey extends DiskSurvey {
   readonly totalBytes: number;
   readonly walBytes: number;
   readonly orphanBytes: number;
-  /** What `nokv compact` and `nokv vlog gc` would give back; 0 when the tables were not read. */
+  /** The bytes that `nokv compact` and `nokv vlog gc` would reclaim. 0 if the tables were not read. */
   readonly compactBytes: number;
   readonly collectBytes: number;
 }
 
-/** Rows a second, as leaders count them. */
+/** Rows per second, as counted by the region leaders. */
 interface Load {
   readonly reads: number;
   readonly writes: number;
@@ -43,7 +46,7 @@ interface Load {
 export interface StoreSurvey extends DiskSurvey, Load {
   readonly id: number;
   readonly address: string;
-  /** `down`: it does not answer. Otherwise as the control plane sees it, or `up`. */
+  /** `down` if the store does not respond. Otherwise the state that PD reports, or `up`. */
   readonly state: string;
   readonly regions: number;
   readonly leaders: number;
@@ -56,7 +59,7 @@ export interface RegionSurvey extends Load {
   readonly id: number;
   /** Its first key, printable; '' for the first region. */
   readonly start: string;
-  /** Id of the store; null: none. */
+  /** The id of the leader's store, or null if there is no leader. */
   readonly leader: number | null;
   readonly bytes: number;
   readonly troubles: readonly RegionTrouble[];
@@ -65,17 +68,17 @@ export interface RegionSurvey extends Load {
 export interface ClusterSurvey {
   readonly stores: readonly StoreSurvey[];
   readonly regions: readonly RegionSurvey[];
-  /** Ranges of keys that no answering store has, printable. */
+  /** The key ranges that no responding store covers, in printable form. */
   readonly gaps: readonly string[];
   readonly controlPlane: 'up' | 'down' | 'none';
-  /** Why it is down. */
+  /** The reason why PD is considered down. */
   readonly controlPlaneError: string;
-  /** Empty when it is down, or a node is too old to tell. */
+  /** Empty if PD is down or a node is too old to report the members. */
   readonly controlPlaneMembers: readonly ControlPlaneMember[];
-  /** What the control plane should do and cannot, in words. */
+  /** Descriptions of the moves that PD needs to make but cannot. */
   readonly blockedMoves: readonly string[];
   readonly clocks: ClockSurvey;
-  /** What `nokv regions explain` says. Each call looks at all regions. */
+  /** Returns the output of `nokv regions explain`. Each call examines all regions. */
   explain(regionId: number): readonly string[];
 }
 
@@ -87,7 +90,7 @@ export interface ClockSurvey {
   readonly wrongClocks: readonly { readonly id: number; readonly aheadMs: number }[];
 }
 
-/** As the leader of the control plane sees it. */
+/** A PD member, as the PD leader sees it. */
 export interface ControlPlaneMember {
   readonly id: number;
   readonly address: string;

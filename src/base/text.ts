@@ -1,11 +1,10 @@
 /**
- * Text files as people save them: the one reader of every file of text that comes from outside. UTF-8 with or without a byte
- * order mark; UTF-16 in either order, known by its mark or by the zero byte beside its first character; lines that end with LF,
- * CRLF or CR. What is compressed is refused by its name.
+ * Decodes every text file that users supply. It accepts UTF-8 with or without a byte order mark (BOM), and UTF-16 in either byte
+ * order, detected by the BOM or by the zero byte in the first character. Lines may end with LF, CRLF or CR. A compressed file is
+ * rejected with an error that names its format.
  *
- *   decodeText   a whole file, as a string whose lines end with LF
- *   textChunks   a long one as it comes, as UTF-8 whose lines end with LF or CRLF; offsets of UTF-8 stay as they are in the file,
- *                its mark included
+ *   decodeText   decodes a whole file into a string with LF line endings
+ *   textChunks   streams a large file as UTF-8 with LF or CRLF line endings; UTF-8 input keeps its byte offsets and its BOM
  */
 import { isUtf8 } from 'node:buffer';
 import { NokvError } from './errors.js';
@@ -14,12 +13,12 @@ const CR = 0x0d;
 const LF = 0x0a;
 const ONE_CR = Uint8Array.of(CR);
 const ONE_LF = Uint8Array.of(LF);
-/** Enough to tell what a file is. */
+/** The number of leading bytes needed to detect the format. */
 const HEAD_BYTES = 6;
 
 type Encoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
-/** What a compressed file begins with, and who unpacks it. */
+/** The magic bytes of each compression format, and the command that decompresses it. */
 const PACKERS: readonly {
   readonly name: string;
   readonly head: readonly number[];
@@ -33,8 +32,9 @@ const PACKERS: readonly {
 ];
 
 /**
- * The text of a file. `name` is for errors. With `isLatinToo`, for a format that is ISO 8859-1 by its rules, what is no UTF-8 is
- * that. @throws NokvError NOKV_INVALID when it is no text
+ * Returns the text of a file. `name` appears in errors. With `isLatinToo`, for formats that specify ISO 8859-1, input that is not
+ * valid UTF-8 is decoded as ISO 8859-1.
+ * @throws NokvError NOKV_INVALID if the file is not text
  */
 export function decodeText(bytes: Uint8Array, name: string, isLatinToo = false): string {
   const encoding = encodingOf(bytes, name);
@@ -51,8 +51,8 @@ function withLineFeeds(text: string): string {
 }
 
 /**
- * The bytes of a source, chunk for chunk, without its first encoding. Of UTF-8 they are not checked. `name` as in decodeText.
- * @throws NokvError NOKV_INVALID when it is no text
+ * Streams the source as UTF-8 chunks. UTF-16 is converted; UTF-8 passes through without validation. `name` appears in errors.
+ * @throws NokvError NOKV_INVALID if the source is not text
  */
 export async function* textChunks(
   source: AsyncIterable<Uint8Array>,
@@ -79,7 +79,7 @@ export async function* textChunks(
   yield* ends.end();
 }
 
-/** @throws NokvError NOKV_INVALID for what is compressed */
+/** Detects the encoding. @throws NokvError NOKV_INVALID for a compressed file */
 function encodingOf(bytes: Uint8Array, name: string): Encoding {
   for (const { name: packer, head, tool } of PACKERS) {
     if (!head.every((byte, i) => bytes[i] === byte)) continue;
@@ -95,7 +95,7 @@ function encodingOf(bytes: Uint8Array, name: string): Encoding {
   return first === 0 && second !== undefined && second !== 0 ? 'utf-16be' : 'utf-8';
 }
 
-/** What `decode` gives. @throws NokvError NOKV_INVALID when the decoder meets what is not of its encoding */
+/** Runs `decode`. @throws NokvError NOKV_INVALID if the input is not valid in the encoding */
 function decoded(decode: () => string, name: string, encoding: Encoding): string {
   try {
     return decode();
@@ -139,9 +139,9 @@ class Recoder {
   }
 }
 
-/** Makes an LF of every CR that none follows; a chunk without such a CR goes through as it is. */
+/** Replaces each CR that is not followed by LF with LF. A chunk without such a CR passes through uncopied. */
 class LineEnds {
-  /** The last chunk ended with a CR, which waits for what follows it. */
+  /** True if the last chunk ended with a CR, which is held back until the next byte is known. */
   #isCrOpen = false;
 
   *take(chunk: Uint8Array): Generator<Uint8Array, void, void> {

@@ -1,16 +1,16 @@
-/** Text that bytes can be made of. */
+/** Checks that a string can be encoded as UTF-8. */
 
 /** `isWellFormed` came with ES2024; Node 20 has it. */
 type Text = string & { isWellFormed(): boolean };
 
-/** Has the text no half of a surrogate pair? */
+/** Returns true if the text has no lone surrogate. */
 export function isUtf8Text(text: string): boolean {
   return (text as Text).isWellFormed();
 }
 
 /**
- * Half of a surrogate pair has no UTF-8: encoders put U+FFFD in its place, and two keys would become one, or a value another.
- * @throws TypeError for a text that has one. `what` names it there.
+ * Rejects a string with a lone surrogate. Encoders replace one with U+FFFD, which would merge distinct keys or alter a value.
+ * @throws TypeError whose message refers to the text as `what`
  */
 export function requireUtf8(text: string, what: 'key' | 'value'): void {
   if (isUtf8Text(text)) return;

@@ -23,7 +23,7 @@ const PAGES = 1;
 
 type Code = readonly number[];
 
-/** Of the specification. */
+/** The primes of the XXH64 specification. */
 export const PRIME_1 = 0x9e3779b185ebca87n;
 export const PRIME_2 = 0xc2b2ae3d27d4eb4fn;
 export const PRIME_3 = 0x165667b19e3779f9n;
@@ -78,7 +78,7 @@ const ROTATE_LEFT: Code = [0x89];
 const TO_64: Code = [0xad];
 const TO_32: Code = [0xa7];
 
-/** Loads of 64, 32 and 8 bits into 64, without an alignment promised. */
+/** Unaligned loads of 64, 32 and 8 bits into an i64. */
 const load64 = (offset: number): Code => [0x29, 0, ...unsigned(offset)];
 const LOAD_32: Code = [0x35, 0, 0];
 const LOAD_8: Code = [0x31, 0, 0];
@@ -101,7 +101,7 @@ const ROUND: Code = [
   ...i64(PRIME_1),
   ...MUL,
 ];
-/** The same of a lane alone: the accumulator is 0. */
+/** ROUND with an accumulator of 0. Only the lane is on the stack. */
 const ROUND_OF_ZERO: Code = [
   ...i64(PRIME_2),
   ...MUL,

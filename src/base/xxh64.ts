@@ -1,6 +1,6 @@
 /**
- * The low 32 bits of XXH64: the checksum of bulk data. In WebAssembly (xxh64-module.ts) where the process has it;
- * elsewhere (`node --jitless`) in BigInts, right and a thousand times slower, so that files stay readable.
+ * The low 32 bits of XXH64, the checksum of bulk data. It runs in WebAssembly (xxh64-module.ts) if that is available. Otherwise
+ * (`node --jitless`) a BigInt version, a thousand times slower, keeps files readable.
  */
 import { copyBytes } from './bytes.js';
 import {
@@ -25,7 +25,7 @@ interface Machine {
   readonly digest: (length: number, seed: number) => number;
 }
 
-/** As much of the WebAssembly API as is used; the compiler's types of it come with those of browsers only. */
+/** The part of the WebAssembly API that is used here. TypeScript declares this API only in its browser libraries. */
 interface WebAssemblyApi {
   readonly Module: new (bytes: Uint8Array) => object;
   readonly Instance: new (module: object) => {
@@ -44,15 +44,15 @@ function makeMachine(): Machine | null {
     ).exports;
     return { input: new Uint8Array(memory.buffer), begin, stripes, finish, digest };
   } catch {
-    // Its memory reserves gigabytes of addresses, which a process may be denied (ulimit -v).
+    // A WebAssembly memory reserves gigabytes of address space, which may exceed the limit of the process (ulimit -v).
     return null;
   }
 }
 
-/** null: this process has no WebAssembly. Making it takes a third of a millisecond. */
+/** The module instance, or null if WebAssembly is unavailable. Instantiation takes a third of a millisecond. */
 const MACHINE = makeMachine();
 
-/** Is xxh64 fast here? Whoever writes asks; whoever reads has no choice. */
+/** Returns true if the WebAssembly version is available. Writers choose their checksum type by this; readers must follow the file. */
 export function hasFastXxh64(): boolean {
   return MACHINE !== null;
 }
@@ -107,7 +107,7 @@ const rotate = (value: bigint, bits: bigint): bigint =>
 const round = (accumulator: bigint, lane: bigint): bigint =>
   u64(rotate(u64(accumulator + lane * PRIME_2), 31n) * PRIME_1);
 
-/** `xxh64` by the letter of the specification. */
+/** A direct implementation of the XXH64 specification with BigInts. */
 export function slowXxh64(bytes: Uint8Array, start: number, length: number, seed: number): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset + start, length);
   let at = 0;

@@ -1,30 +1,30 @@
-/** Turns the options of a call with encodings into those of the call of bytes. For databases and clients of clusters. */
+/** Converts the options of a call with encodings into options of the byte-level API. The database and the cluster client share it. */
 import { collectionPrefix } from './collection-prefix.js';
 import { BYTES } from './encoding.js';
 import { type Bounds, type EncodingOptions, RowFormat } from './row-format.js';
 
-/** Options of a call, checked where its bytes go. */
+/** The options of a call. The byte-level API validates them. */
 export type CallOptions = EncodingOptions & object;
 
-/** All rows of a database as they are. */
+/** The identity format: no prefix, with keys and values as bytes. */
 export const BYTE_ROWS = new RowFormat(new Uint8Array(0), BYTES, BYTES);
 
 const BOUNDS: readonly string[] = ['prefix', 'gte', 'gt', 'lte', 'lt'];
 
-/** Does a call, or an operation of a batch, name encodings? What is no object does not: it is for others to refuse. */
+/** Returns true if the options or the batch operation specify an encoding. A non-object is left for the byte-level API to reject. */
 export function isEncoded(options: unknown): boolean {
   if (typeof options !== 'object' || options === null) return false;
   return 'keyEncoding' in options || 'valueEncoding' in options;
 }
 
-/** The options that the call of bytes knows; what is no object is for that one to refuse. */
+/** Returns the options without the encodings. A non-object is passed on for the byte-level API to reject. */
 export function plainOptions(options: CallOptions | undefined): object | undefined {
   if (!isEncoded(options)) return options;
   const { keyEncoding: _key, valueEncoding: _value, ...rest } = options as EncodingOptions;
   return rest;
 }
 
-/** With the value that the key must have. */
+/** Returns the byte-level options of a write, with `ifValue` encoded. */
 export function writeOptions(
   format: RowFormat,
   key: unknown,
@@ -41,13 +41,13 @@ export function hasBounds(range: object | undefined): boolean {
   );
 }
 
-/** The same range, of stored keys. @throws TypeError, RangeError */
+/** Returns the range with its bounds encoded as stored keys. @throws TypeError, RangeError */
 export function storedRange(format: RowFormat, range: object): object {
   if (isEncoded(range)) return rangeOptions(format.with(range), range);
   return format.isPlain ? range : rangeOptions(format, range);
 }
 
-/** With bounds of stored keys. */
+/** Returns the byte-level options of a range call, with the bounds encoded as stored keys. */
 export function rangeOptions(format: RowFormat, options: CallOptions | undefined): object {
   if (options === undefined) return format.boundsOf({});
   if (typeof options !== 'object' || (options as unknown) === null) return options;
@@ -56,7 +56,7 @@ export function rangeOptions(format: RowFormat, options: CallOptions | undefined
   return { ...Object.fromEntries(others), ...format.boundsOf(options as Bounds<unknown>) };
 }
 
-/** An operation of a batch, as far as encodings look at it. */
+/** The fields of a batch operation that encodings affect. */
 interface Operation extends EncodingOptions {
   readonly in?: unknown;
   readonly key?: unknown;
@@ -66,7 +66,7 @@ interface Operation extends EncodingOptions {
   readonly ifValue?: unknown;
 }
 
-/** The operations of a batch as bytes. `formatIn` gives the format of what an operation names with `in`, or throws. */
+/** Encodes the operations of a batch. `formatIn` returns the format of the collection in an operation's `in` field, or throws. */
 export function storedOperations(
   operations: readonly unknown[],
   own: RowFormat,

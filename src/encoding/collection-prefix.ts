@@ -16,7 +16,7 @@ export const COLLECTIONS_MARK = Uint8Array.of(0xff, 0xff);
 const INNER = 0xfe;
 const OWN = 0xff;
 
-/** What the keys of the collections in a part of the database begin with, by the prefix of its own keys. */
+/** Returns the common prefix of all collections nested in the database or collection whose own rows have `prefix`. */
 export function innerPrefix(prefix: Uint8Array): Uint8Array {
   if (prefix.length === 0) return COLLECTIONS_MARK;
   const inner = new Uint8Array(prefix);
@@ -24,7 +24,7 @@ export function innerPrefix(prefix: Uint8Array): Uint8Array {
   return inner;
 }
 
-/** What its keys begin with. @throws TypeError, RangeError for a bad name */
+/** Returns the key prefix of the named collection. @throws TypeError, RangeError for a bad name */
 export function collectionPrefix(parent: Uint8Array, name: string): Uint8Array {
   if (typeof name !== 'string' || !isUtf8Text(name)) {
     throw new TypeError('Cannot use collection: its name must be a string that has UTF-8');
@@ -48,7 +48,7 @@ export function nameAt(key: Uint8Array, at: number): string | undefined {
   return name.length === 0 || !isUtf8(name) ? undefined : Buffer.from(name).toString();
 }
 
-/** A key behind those of a collection and of all in it, and before those of the next name. */
+/** Returns a key that sorts after a collection and its nested collections, and not after the next collection. */
 export function behindName(inner: Uint8Array, name: string): Uint8Array {
   const key = Uint8Array.from([...inner, ...Buffer.from(name)]);
   key[key.length - 1] = (key[key.length - 1] as number) + 1;

@@ -1,4 +1,4 @@
-/** A watch over rows that have encodings: the changes of bytes, decoded one by one. For databases and clients of clusters. */
+/** Wraps a byte-level watch and decodes each change. The database and the cluster client share it. */
 import { compareArrays } from '../base/bytes.js';
 import type { Change, DeleteRangeChange, Watch } from '../base/change.js';
 import type { RowFormat } from './row-format.js';
@@ -7,11 +7,11 @@ type AnyChange = Change<unknown, unknown>;
 
 const DONE = { done: true, value: undefined } as const;
 
-/** A change that cannot be decoded ends it. The token stays before that change, so that nobody passes it unseen. */
+/** A change that cannot be decoded ends the watch. The token stays before that change, so that resuming does not skip it. */
 export class DecodedWatch implements Watch<AnyChange> {
   readonly #watch: Watch;
   readonly #format: RowFormat;
-  /** Behind the last change that was handed out. */
+  /** The token of the last delivered change. */
   #lastToken: string | undefined;
   #hasFailed: boolean;
 
@@ -77,6 +77,6 @@ function decodeRange(change: DeleteRangeChange, format: RowFormat): AnyChange {
     end: end && ownPart(end),
     includes,
   };
-  // So that `postMessage` takes the change.
+  // The function is not enumerable, so that `postMessage` can clone the change.
   return Object.defineProperty(own, 'includes', { enumerable: false });
 }

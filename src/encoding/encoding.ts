@@ -1,11 +1,11 @@
 /**
- * Encodings: how keys and values of programs become bytes, and bytes become them again. For databases and clients of clusters.
+ * Encodings convert the keys and values of an application to bytes and back. The database and the cluster client share them.
  *
- *   bytes    Uint8Array; a string stands for its UTF-8
+ *   bytes    Uint8Array; a string is stored as UTF-8
  *   utf8     string
- *   json     what JSON has
- *   msgpack  that, Date, bigint, undefined, Map, Set and typed arrays (msgpack.ts)
- *   ordered  for keys: the bytes sort as the values do (ordered.ts)
+ *   json     JSON values
+ *   msgpack  JSON values, Date, bigint, undefined, Map, Set and typed arrays (msgpack.ts)
+ *   ordered  for keys: the bytes sort in the same order as the values (ordered.ts)
  */
 import { closestName } from '../base/closest-name.js';
 import { isBytes } from '../base/realms.js';
@@ -16,16 +16,16 @@ import { decodeUtf8 } from './utf8.js';
 
 export type EncodingName = 'bytes' | 'utf8' | 'json' | 'msgpack' | 'ordered';
 
-/** An encoding of one's own. What one of the two throws becomes the cause of an error that names the key. */
+/** A custom encoding. An error thrown by either method becomes the cause of an error that names the key. */
 export interface Codec<T> {
-  /** A string stands for its UTF-8. */
+  /** Returns the encoded value. A string is stored as UTF-8. */
   encode(value: T): Uint8Array | string;
   decode(bytes: Uint8Array): T;
 }
 
 export type Encoding = EncodingName | Codec<unknown>;
 
-/** What an encoding gives back. */
+/** The type that encoding `E` decodes to. */
 export type Decoded<E> = E extends 'bytes'
   ? Uint8Array
   : E extends 'utf8'
@@ -36,7 +36,7 @@ export type Decoded<E> = E extends 'bytes'
         ? T
         : unknown;
 
-/** The encodings that can have a type. */
+/** The encodings that can represent type `T`. */
 export type EncodingOf<T> =
   | 'json'
   | 'msgpack'
@@ -45,17 +45,17 @@ export type EncodingOf<T> =
   | (Uint8Array extends T ? 'bytes' : never)
   | Codec<T>;
 
-/** What may be given where a value of this type is asked for: instead of bytes also a string, and tuples that are read-only. */
+/** The input accepted for type `T`: also a string in place of bytes, and a read-only tuple in place of a tuple. */
 export type Given<T> =
   | T
   | (Uint8Array extends T ? string : never)
   | (T extends readonly unknown[] ? Readonly<T> : never);
 
-/** An encoding as code of ours uses it. */
+/** The internal form of an encoding. */
 export interface Coder extends Codec<unknown> {
-  /** For errors. */
+  /** The name of the encoding in error messages. */
   readonly label: string;
-  /** What the bytes of all keys begin with that begin like this one; absent when there is no such thing. */
+  /** Encodes a key prefix for a prefix scan. Absent if the encoding does not preserve prefixes. */
   prefixOf?(value: unknown): Uint8Array | string;
 }
 
@@ -104,7 +104,7 @@ const CODERS: Readonly<Record<EncodingName, Coder>> = {
 
 const NAMES = Object.keys(CODERS).join(', ');
 
-/** `option` is the name under which it was given. @throws TypeError when there is no such encoding */
+/** Resolves an encoding. `option` is the option's name, for errors. @throws TypeError if there is no such encoding */
 export function coderOf(encoding: Encoding, option: 'keyEncoding' | 'valueEncoding'): Coder {
   if (typeof encoding === 'string') {
     if (Object.hasOwn(CODERS, encoding)) return CODERS[encoding];

@@ -1,4 +1,4 @@
-/** Bytes of one ordered key while it is read. */
+/** A cursor over the bytes of an ordered key that is being decoded. */
 export class KeyReader {
   readonly bytes: Uint8Array;
   at: number;
@@ -20,7 +20,7 @@ export class KeyReader {
     return byte;
   }
 
-  /** Why the byte before this place cannot be there. */
+  /** Returns the error that reports the last byte read as invalid. */
   damage(): Error {
     return new Error(`byte ${this.at - 1} does not belong there`);
   }

@@ -1,4 +1,4 @@
-/** Bytes of one ordered key while it is written. They end where stored keys end: a longer one is refused on the way. */
+/** A growable buffer for encoding an ordered key. It throws as soon as the key exceeds the maximum key length. */
 import { KEY_BYTES_MAX } from '../base/limits.js';
 
 const BYTES_FIRST = 64;
@@ -18,7 +18,7 @@ export class KeyWriter {
     this.#bytes[this.#length++] = value;
   }
 
-  /** What was written; nothing may be written any more. */
+  /** Returns the encoded key. The writer must not be used afterwards. */
   end(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }

@@ -1,9 +1,10 @@
 /**
- * MessagePack, for values with more than JSON has: Date, bigint, undefined, Map, Set, bytes, typed arrays. Each value stands for
- * itself: there are no record structures that live elsewhere. Written are the standard and the extensions of msgpackr, and two
- * more: for a Map, which msgpackr takes for an object, and for a long text whose byte order mark it would drop.
+ * The MessagePack encoding, for values that JSON cannot represent: Date, bigint, undefined, Map, Set, bytes and typed arrays.
+ * Each value is self-contained; msgpackr's shared record structures are not used. The output uses the standard types, msgpackr's
+ * extensions and two more: one for a Map, which msgpackr would decode as an object, and one for a long string whose byte order
+ * mark msgpackr would drop.
  *
- * What has no MessagePack is refused, and never left out.
+ * A value that cannot be represented is rejected, never silently omitted.
  */
 import {
   isAnyArrayBuffer,
@@ -22,7 +23,7 @@ import { bufferOver } from '../base/bytes.js';
 import { isBytes, isError } from '../base/realms.js';
 import { isUtf8Text } from '../base/utf8.js';
 
-/** The part without native code and streams; compilers find no types for it. */
+/** The msgpackr entry point without native code and streams. It has no type declarations, hence the cast. */
 const { addExtension, Packr } = pack as unknown as typeof Msgpackr;
 
 /** Extension type of a Map: an array of its keys and values in turn; on disk, frozen. */
@@ -37,10 +38,10 @@ const READABLE_VIEW =
 const ERROR_CLASSES = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError];
 /** msgpackr decodes longer texts with a TextDecoder. */
 const SHORT_TEXT_BYTES = 64;
-/** What decoders give for a byte that MessagePack never has. */
+/** The one byte that MessagePack never uses as a type. msgpackr would decode it without an error. */
 const NEVER_USED = 0xc1;
 
-/** How a Map stands in what is packed. */
+/** The wrapper that represents a Map during encoding. */
 class PackedMap {
   readonly items: readonly unknown[];
 
@@ -83,10 +84,10 @@ export function encodeMsgpack(value: unknown): Uint8Array {
   return packr.pack(packable(value));
 }
 
-/** @throws Error when it is no MessagePack */
+/** @throws Error if the bytes are not valid MessagePack */
 export function decodeMsgpack(bytes: Uint8Array): unknown {
   if (bytes.length === 1 && bytes[0] === NEVER_USED) throw new Error('it is no MessagePack');
-  // Bytes in it are of the same class.
+  // Decoded byte arrays get the class of the input, so pass a plain Uint8Array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   return packr.unpack(plain);
 }
@@ -106,7 +107,7 @@ function errorOf(fields: unknown): Error {
   return error;
 }
 
-/** The value with what msgpackr would change or leave out in a form that it keeps. The value itself when there is none. */
+/** Converts the parts of a value that msgpackr would alter or drop into forms that it preserves. Copies only if something changes. */
 function packable(value: unknown): unknown {
   switch (typeof value) {
     case 'string':
@@ -143,9 +144,9 @@ function packableObject(value: object): unknown {
   return packableBuiltIn(value) ?? packableRecord(value);
 }
 
-/** msgpackr knows these by their class: one of another realm, or of a subclass, is made anew. Undefined for other objects. */
+/** Recreates a built-in object of another realm or of a subclass, because msgpackr matches by class. Undefined for other objects. */
 function packableBuiltIn(value: object): object | undefined {
-  // Other languages know bytes, and no Uint8Array.
+  // A Buffer is encoded as the standard bin type, which other languages can read, unlike the Uint8Array extension.
   if (isBytes(value)) return bufferOver(value.buffer, value.byteOffset, value.length);
   if (isDate(value)) {
     if (Number.isNaN(value.getTime())) throw new TypeError('it has an invalid date in it');
@@ -188,7 +189,7 @@ function packableItems(items: readonly unknown[]): readonly unknown[] {
 function packableFields(fields: Readonly<Record<string, unknown>>): object {
   let changed: Record<string, unknown> | undefined;
   for (const name of Object.keys(fields)) {
-    // Readers give it another name, so that nobody's prototype is changed.
+    // Decoders rename this property to prevent prototype pollution, so it would not round-trip.
     if (name === '__proto__') throw new TypeError('it has a property __proto__ in it');
     if (packableText(name) !== name) {
       throw new TypeError('it has a long property name that begins with a byte order mark');

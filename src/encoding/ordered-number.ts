@@ -9,7 +9,7 @@
 import type { KeyReader } from './key-reader.js';
 import type { KeyWriter } from './key-writer.js';
 
-/** Heads; on disk, frozen. Of negative and positive numbers with an exponent of 0 to 63 there is one for each exponent. */
+/** Head bytes, frozen on disk. For each sign, every exponent from 0 to 63 has its own head byte. */
 export const MINUS_INFINITY = 0x10;
 const NEGATIVE_HUGE = 0x11;
 const NEGATIVE_FIRST = 0x12;
@@ -23,12 +23,12 @@ const POSITIVE_LAST = 0x95;
 const POSITIVE_HUGE = 0x96;
 export const INFINITY = 0x97;
 
-/** What follows the six digits in a byte; on disk, frozen. */
+/** The marker that each digit byte carries besides its six bits: the number ends, or more bytes follow. Frozen on disk. */
 const END_NUMBER = 0;
 const END_BIGINT = 1;
 const MORE = 2;
 const MARKS = 3;
-/** Bytes 0 and 1 take two bytes in stored keys. */
+/** The lowest byte used. Bytes 0 and 1 are avoided because stored keys escape them to two bytes. */
 const LOWEST = 2;
 const DIGITS = 6;
 const GROUP_MAX = 63;
@@ -36,18 +36,18 @@ const GROUP_BYTE_MAX = LOWEST + MARKS * GROUP_MAX + MORE;
 
 /** Exponents are written in digits of 7 bits. */
 const EXPONENT_DIGIT_MAX = 127;
-/** Of the smallest number above 0, 2^-1074. */
+/** The exponent of the smallest positive number, 2^-1074. */
 const EXPONENT_MIN = -1074;
 const EXPONENT_MAX = 2 ** 21 - 1;
 const EXPONENT_IN_HEAD_MAX = 63;
-/** For the 52 binary digits that a number has behind the first. */
+/** The number of groups needed for the 52 fraction bits of a double. */
 const NUMBER_GROUPS = 9;
 const EXPONENT_BIAS = 1023;
-/** Numbers below are first made larger, so that they have their digits in the same places. */
+/** Smaller (subnormal) numbers are scaled up first, so that their bits have the same layout as those of normal numbers. */
 const NORMAL_MIN = 2 ** -1022;
 const SUBNORMAL_SHIFT = 54;
 
-/** Binary digits behind the first one, in groups of six, the last one filled up with zeros; and the exponent of the first one. */
+/** An absolute value: the exponent of its leading bit, and the remaining bits in groups of six, with the last group zero-padded. */
 interface Magnitude {
   readonly exponent: number;
   readonly groups: readonly number[];
@@ -80,7 +80,7 @@ export function writeBigint(writer: KeyWriter, value: bigint): void {
   writeMagnitude(writer, { exponent: digits.length, groups }, isNegative, END_BIGINT);
 }
 
-/** Of a finite number above 0. */
+/** Decomposes a finite positive number. */
 function magnitudeOf(size: number): Magnitude {
   const isSubnormal = size < NORMAL_MIN;
   const view = new DataView(new ArrayBuffer(8));
@@ -118,7 +118,7 @@ function writeMagnitude(
   }
 }
 
-/** What goes on is larger; of negative numbers smaller, so that its mark is the lowest there. */
+/** Encodes one group. More digits mean a larger magnitude, so MORE sorts last in a positive number and first in a negative one. */
 function groupByte(group: number, mark: number, isNegative: boolean): number {
   if (!isNegative) return LOWEST + MARKS * group + mark;
   return LOWEST + MARKS * (GROUP_MAX - group) + (mark === MORE ? 0 : mark + 1);
@@ -145,7 +145,7 @@ function writeExponent(writer: KeyWriter, exponent: number, isNegative: boolean)
   digit(exponent);
 }
 
-/** undefined when `head` begins no number. @throws Error when what follows is none */
+/** Returns undefined if `head` does not start a number. @throws Error if the following bytes are malformed */
 export function readNumber(reader: KeyReader, head: number): number | bigint | undefined {
   if (head < MINUS_INFINITY || head > INFINITY) return undefined;
   if (head === ZERO) return 0;
@@ -163,7 +163,7 @@ export function readNumber(reader: KeyReader, head: number): number | bigint | u
     groups.push(isNegative ? GROUP_MAX - group : group);
     const mark = isNegative ? (given + MORE) % MARKS : given;
     if (mark === MORE) continue;
-    // Zeros at the end are left out: else one number would have several keys.
+    // Trailing zero groups are invalid, so that each number has exactly one encoding.
     if (group === (isNegative ? GROUP_MAX : 0) && groups.length > 1) throw reader.damage();
     const size =
       mark === END_BIGINT
@@ -200,7 +200,7 @@ function bigintOf(reader: KeyReader, { exponent, groups }: Magnitude): bigint {
 
 function numberOf(reader: KeyReader, { exponent, groups }: Magnitude): number {
   const [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0, g = 0, h = 0, last = 0] = groups;
-  // Nine groups have two digits more than a number.
+  // Nine groups hold 54 bits, two more than the fraction of a double.
   const isNumber = groups.length <= NUMBER_GROUPS && (last & 3) === 0;
   if (!isNumber || exponent > EXPONENT_BIAS) throw reader.damage();
   const isSubnormal = exponent <= -EXPONENT_BIAS;

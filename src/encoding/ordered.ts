@@ -24,7 +24,7 @@ import { decodeUtf8 } from './utf8.js';
 export type OrderedKey =
   null | boolean | number | bigint | Date | string | Uint8Array | readonly OrderedKey[];
 
-/** Heads; on disk, frozen. Those between and behind them are for types to come. */
+/** Head bytes, frozen on disk. The unused values are reserved for future types. */
 const END = 0x02;
 const ESCAPE = 0x03;
 const NULL = 0x04;
@@ -35,7 +35,7 @@ const TEXT = 0xb0;
 const BYTES = 0xc0;
 const TUPLE = 0xd0;
 
-/** Bytes up to ESCAPE stand as ESCAPE and the byte raised by this. */
+/** A byte up to ESCAPE is written as ESCAPE, followed by the byte plus this offset. */
 const ESCAPED_BY = 4;
 const ASCII_END = 0x80;
 
@@ -85,7 +85,7 @@ function writeDate(writer: KeyWriter, date: Date): void {
   writeNumber(writer, ms);
 }
 
-/** Without its END. */
+/** Writes a tuple without its END byte. */
 function writeTuple(writer: KeyWriter, elements: readonly unknown[], depth: number): void {
   if (depth > KEY_TUPLES_DEPTH_MAX) {
     throw new RangeError(`it has tuples in each other more than ${KEY_TUPLES_DEPTH_MAX} deep`);
@@ -94,7 +94,7 @@ function writeTuple(writer: KeyWriter, elements: readonly unknown[], depth: numb
   for (let i = 0; i < elements.length; i++) write(writer, elements[i], depth);
 }
 
-/** Without its END. */
+/** Writes a string without its END byte. */
 function writeText(writer: KeyWriter, text: string): void {
   for (let i = 0; i < text.length; i++) {
     const code = text.charCodeAt(i);
@@ -107,7 +107,7 @@ function writeText(writer: KeyWriter, text: string): void {
   for (let i = 0; i < text.length; i++) writer.byte(text.charCodeAt(i));
 }
 
-/** Without its END. */
+/** Writes escaped bytes without the END byte. */
 function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number): void {
   writer.byte(head);
   for (const byte of bytes) {
@@ -120,7 +120,7 @@ function writeBytes(writer: KeyWriter, bytes: Uint8Array, head: number): void {
   }
 }
 
-/** @throws Error with what is wrong, when `encodeOrdered` gives no such bytes */
+/** @throws Error with the reason if `encodeOrdered` cannot have produced these bytes */
 export function decodeOrdered(bytes: Uint8Array): OrderedKey {
   const reader = new KeyReader(bytes);
   const value = read(reader, 0);
@@ -154,7 +154,7 @@ function read(reader: KeyReader, depth: number): OrderedKey {
 
 function readDate(reader: KeyReader): Date {
   const ms = readNumber(reader, reader.byte());
-  // eslint-disable-next-line no-restricted-globals -- a stored moment, not the present one
+  // eslint-disable-next-line no-restricted-globals -- a stored date, not the current time
   const date = typeof ms === 'number' ? new Date(ms) : undefined;
   if (date === undefined || date.getTime() !== ms) throw reader.damage();
   return date;
@@ -167,7 +167,7 @@ function readTuple(reader: KeyReader, depth: number): OrderedKey[] {
   return elements;
 }
 
-/** Is the value over? The outermost one ends with the key, each other one with END, which is passed over. */
+/** Returns true at the end of a value. The outermost value ends with the key; a nested one ends with END, which is consumed. */
 function isOver(reader: KeyReader, depth: number): boolean {
   if (depth === 0) return reader.isAtEnd;
   if (reader.bytes[reader.at] !== END) return false;

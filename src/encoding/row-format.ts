@@ -1,6 +1,6 @@
 /**
- * How the rows of a database, or of a part of it, are bytes: encodings of keys and values, and what the keys begin with. Every
- * failure names the key. Pure, for databases and clients of clusters.
+ * Maps the rows of a database or collection to bytes, using a key encoding, a value encoding and a key prefix. Every error names
+ * the key. The code is pure; the database and the cluster client share it.
  */
 import { inspect } from 'node:util';
 import { NokvError } from '../base/errors.js';
@@ -11,7 +11,7 @@ import { BYTES, type Coder, coderOf, type Encoding } from './encoding.js';
 
 type Bytes = Uint8Array | string;
 
-/** What the options of every call may have. */
+/** The encoding options that every call accepts. */
 export interface EncodingOptions {
   readonly keyEncoding?: Encoding | undefined;
   readonly valueEncoding?: Encoding | undefined;
@@ -41,12 +41,12 @@ export class RowFormat {
     this.#value = value;
   }
 
-  /** Does it leave everything as it is? */
+  /** True if keys and values are stored unchanged. */
   get isPlain(): boolean {
     return this.prefix.length === 0 && this.#key === BYTES && this.#value === BYTES;
   }
 
-  /** The same with the encodings that are given. @throws TypeError for one that is none */
+  /** Returns a copy of this format with the given encodings. @throws TypeError for an unknown encoding */
   with({ keyEncoding, valueEncoding }: EncodingOptions, prefix = this.prefix): RowFormat {
     const key = keyEncoding === undefined ? this.#key : coderOf(keyEncoding, 'keyEncoding');
     const value =
@@ -76,7 +76,7 @@ export class RowFormat {
     }
   }
 
-  /** The key of a stored one. @throws NokvError NOKV_ENCODING */
+  /** Decodes a stored key. @throws NokvError NOKV_ENCODING */
   keyFrom(stored: Uint8Array): unknown {
     const own = this.prefix.length === 0 ? stored : stored.subarray(this.prefix.length);
     try {
@@ -95,7 +95,7 @@ export class RowFormat {
     }
   }
 
-  /** The value of a stored one; `key` is for errors. @throws NokvError NOKV_ENCODING */
+  /** Decodes a stored value; `key` appears in errors. @throws NokvError NOKV_ENCODING */
   valueFrom(stored: Uint8Array, key: unknown): unknown {
     try {
       return this.#value.decode(stored);
@@ -105,7 +105,8 @@ export class RowFormat {
   }
 
   /**
-   * Bounds of stored keys for bounds of keys. Those of a database leave out the rows of collections, unless keys are bytes.
+   * Encodes range bounds as stored keys. At the top level of a database, the range excludes the rows of collections unless the
+   * key encoding is `bytes`.
    * @throws TypeError, RangeError
    */
   boundsOf(given: Bounds<unknown>): Bounds<Bytes> {

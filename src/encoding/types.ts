@@ -1,7 +1,7 @@
-/** Types of calls with encodings, for databases and clients of clusters. */
+/** Types of calls with encodings. The database and the cluster client share them. */
 import type { Decoded, Encoding, EncodingOf, Given } from './encoding.js';
 
-/** The encodings of one call; where there is none, it is that of the database or collection. */
+/** The encodings of one call. Each defaults to that of the database or collection. */
 export interface CallEncodings<KE = undefined, VE = undefined> {
   readonly keyEncoding?: KE;
   readonly valueEncoding?: VE;
@@ -12,7 +12,7 @@ export type Asked = Encoding | undefined;
 /** The type of keys, or values, of a call that asks for encoding `E`. */
 export type As<T, E> = [E] extends [undefined] ? T : Decoded<E>;
 
-/** What keys can begin with: of a tuple its first elements. */
+/** The type of a key prefix. A prefix of a tuple consists of its leading elements. */
 export type PrefixOf<K> = K extends readonly [...infer Head, unknown] ? K | PrefixOf<Head> : K;
 
 /** Bounds of a range; any may be left out. */

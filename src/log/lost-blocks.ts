@@ -1,12 +1,12 @@
 /**
- * The marks that a write leaves which never reached the disk, in a file that only grows: zeros for whole blocks, from where
- * the block was last written to the block's end, or zeros up to the end of the file. By them bytes that were lost are told
- * from bytes that were changed. A record that holds as many zeros anyway can not be told so.
+ * Distinguishes lost writes from corruption in an append-only file. A write that never reached the disk leaves zeros from the
+ * previous end of the data to the end of a block, or to the end of the file. A corrupt record that legitimately contains such a
+ * run of zeros cannot be distinguished from a lost write.
  */
 
 /** The smallest piece that a disk or a file system writes. */
 const BLOCK_BYTES = 512;
-/** Fewer zeros at the end of a file are nothing special. */
+/** A shorter run of zeros at the end of a file is not evidence of a lost write. */
 const TAIL_BYTES = 8;
 
 /** A part of a file in memory. */
@@ -14,13 +14,13 @@ export interface FilePart {
   readonly bytes: Uint8Array;
   /** Offset in the file of the first byte of `bytes`. */
   readonly origin: number;
-  /** Bytes there are; what lies behind in `bytes` is not looked at. */
+  /** The number of valid bytes. Any further content of `bytes` is ignored. */
   readonly limit: number;
-  /** The file ends there. */
+  /** True if the file ends at `limit`. */
   readonly isEnd: boolean;
 }
 
-/** Is something of `part.bytes[start, end)` lost? */
+/** Returns true if `part.bytes[start, end)` shows signs of a lost write. */
 export function hasLoss(part: FilePart, start: number, end: number): boolean {
   const { bytes, origin, limit, isEnd } = part;
   let from = start;

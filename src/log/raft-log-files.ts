@@ -8,7 +8,7 @@ export function segmentName(fileNumber: number): string {
   return `${String(fileNumber).padStart(5, '0')}${ENDING}`;
 }
 
-/** The number in a name; undefined when it is none of ours. */
+/** Returns the file number of a segment name, or undefined for any other name. */
 export function segmentNumber(name: string): number | undefined {
   const match = /^(\d{5,10})\.rlog$/.exec(name);
   const fileNumber = match === null ? 0 : Number(match[1]);

@@ -1,10 +1,10 @@
 /**
- * What the end of a record log means: torn by a crash (cut, and said so) or damaged (refused). Pure
- * policy over bytes in memory. Page: docs/internals/formats/record-log.md, "Recovery rule".
+ * Decides whether an invalid end of a record log is a torn write, which is truncated and reported, or corruption, which is an
+ * error. This is pure policy over bytes in memory. See "Recovery rule" in docs/internals/formats/record-log.md.
  *
- * A record's syncedThrough never passes the record itself, so the records before a damaged place
- * can not say whether it was durable; only those behind it can. They are found again by the chain
- * (searchBehind), and one that says "durable through here" turns a torn tail into damage.
+ * A record's syncedThrough never exceeds its own offset, so only later records can show that a bad record was durable.
+ * searchBehind finds those records through the checksum chain. If one says that the bad record had been synced, the log is
+ * corrupt.
  */
 import { assert } from '../base/assert.js';
 import { viewOf } from '../base/codec.js';
@@ -22,14 +22,16 @@ import {
 } from './record-log.js';
 
 /**
- * What may have ended the process that wrote the file. 'process': the machine stayed up, so that the
- * operating system still has every byte written; unless the disk itself was set back, or went away and came back: then
- * blocks that were not synced are missing or zeros (lost-blocks.ts). 'power': anything not synced may be gone, in any
- * order. 'unknown': one of the two.
+ * The kind of crash that may have ended the writer.
+ * - 'process': the machine stayed up, so the operating system still has every written byte. The exception is a disk that was
+ * rolled
+ *   back or reattached, on which unsynced blocks are missing or zeroed (lost-blocks.ts).
+ * - 'power': any unsynced data may be lost, in any order.
+ * - 'unknown': either of the two.
  */
 export type Crash = 'process' | 'power' | 'unknown';
 
-/** Judges by boot ids: that in the file header and that of the machine now. */
+/** Infers the kind of crash by comparing the boot id in the file header with the current one. */
 export function crashOf(headerBootId: string, bootId: string): Crash {
   if (headerBootId === '' || bootId === '') return 'unknown';
   return headerBootId === bootId ? 'process' : 'power';
@@ -45,9 +47,9 @@ export interface TailContext {
   /** For messages. */
   readonly file: string;
   readonly crash: Crash;
-  /** The manifest's word on a log that was closed or rotated in order. */
+  /** The end that the manifest records for a log that was closed or rotated cleanly. */
   readonly sealed?: LogEnd | undefined;
-  /** Bytes that somebody else knows to be durable: a shorter valid part is damage. */
+  /** A length that another file proves to be durable. A shorter valid prefix is corruption. */
   readonly syncedAtLeast?: number | undefined;
 }
 
@@ -55,7 +57,7 @@ export interface Tail {
   /** Length of the valid part: the file is to be read, or cut, to this. */
   readonly bytes: number;
   readonly chain: number;
-  /** Bytes behind it that a crash tore; 0 for a clean end. */
+  /** The number of torn bytes after the valid part; 0 for a clean end. */
   readonly tornBytes: number;
 }
 
@@ -102,18 +104,18 @@ function judgeBad(scanner: RecordScanner, context: TailContext): void {
       behind.syncedThrough,
     );
   }
-  // Without boot ids only damage that reaches to the end passes for torn: with whole records behind
-  // it, it is as likely to be rot in a log that lost nothing.
+  // Without boot ids, a bad record counts as torn only if no valid record follows it. Otherwise it could just as well be bit rot
+  // in a log that lost nothing.
   if (context.crash === 'unknown' && !isLost && behind.count > 0) {
     throw damage(scanner, context.file, 'record checksum mismatch before whole records');
   }
 }
 
-/** Is the record where a scan met a bad one bad because blocks of it are missing? */
+/** Returns true if the bad record that stopped the scan shows signs of lost blocks. */
 function isBadByLoss(scanner: RecordScanner): boolean {
   const { bytes, view, end: at, chain, tag, limit } = scanner;
   const payloadStart = at + RECORD_HEADER_BYTES;
-  // Else its length is not known.
+  // The length of the record can be trusted only if its header is valid.
   const isHeaderWhole = isRecordHeader(view, at, chain, tag);
   const end = isHeaderWhole ? payloadStart + view.getUint32(at + 4, true) : payloadStart;
   return hasLoss({ bytes, origin: 0, limit, isEnd: true }, at, Math.min(end, limit));
@@ -133,9 +135,9 @@ function damage(
   });
 }
 
-/** Records found behind a damaged place. */
+/** A summary of the records found after a bad record. */
 export interface Behind {
-  /** Headers that are surely of this file. */
+  /** The number of record headers that certainly belong to this file. */
   readonly count: number;
   /** The highest syncedThrough among them. */
   readonly syncedThrough: number;
@@ -151,8 +153,8 @@ export function searchBehind(scanner: RecordScanner): Behind {
   const last = scanner.limit - RECORD_HEADER_BYTES;
   let count = 0;
   let syncedThrough = 0;
-  // The chain as the bad header says it, and as its other fields make it: one of them is right
-  // when only part of the header is damaged.
+  // Try both the stored checksum of the bad header and the one computed from its other fields. One of them is the right chain
+  // value if only part of the header is corrupt.
   const seeds = [view.getUint32(bad, true), headerCrcAt(view, bad, scanner.chain)];
   let at = bad + 1;
   while (at <= last) {
@@ -190,7 +192,10 @@ function looksLikeHeader(scanner: RecordScanner, at: number): boolean {
   return type !== 0 && type <= RECORD_TYPE_MAX && scanner.view.getUint32(at + 12, true) <= at;
 }
 
-/** By its own checksum, by that of the record after it, or by ending exactly where the file does. */
+/**
+ * Returns true if the header is confirmed by its own checksum, by that of the next record, or by ending exactly at the end of the
+ * file.
+ */
 function isProven(scanner: RecordScanner, at: number, seeds: readonly number[]): boolean {
   const { view, tag, limit } = scanner;
   for (const seed of seeds) if (isRecordHeader(view, at, seed, tag)) return true;
@@ -199,18 +204,17 @@ function isProven(scanner: RecordScanner, at: number, seeds: readonly number[]):
   return isRecordHeader(view, next, view.getUint32(at, true), tag);
 }
 
-/** What is known of a file's creation, from others than the file itself. */
+/** What other sources know about the creation of a file. */
 export interface Creation {
-  /** It was complete and durable: somebody durable says so. */
+  /** True if another durable file proves that this file was created completely and synced. */
   readonly wasSynced: boolean;
-  /** The power went since the file was created: its header may be lost and what lies behind may not. */
+  /** True if power was lost since the file was created. Later blocks may then have survived although the header did not. */
   readonly isPowerLoss: boolean;
 }
 
 /**
- * True when a file is what a crash during (or, with the power lost, any time after) its creation leaves of
- * one that was never synced: shorter than a header, nothing but zero bytes, or, after a power loss, without
- * its header and without a record that says that anything was synced.
+ * Returns true if the file was never synced and its creation was torn by a crash. Such a file is shorter than a header, or all
+ * zeros, or, after a power loss, has no header and no record that reports a sync.
  */
 export function isTornCreation(
   bytes: Uint8Array,
@@ -229,7 +233,10 @@ function isAllZero(bytes: Uint8Array, length: number): boolean {
   return true;
 }
 
-/** Follows the records from the first one, whose own proof went with the file header. */
+/**
+ * Returns true if any record reports a sync. The first record cannot be verified, because its chain seed was lost with the
+ * header.
+ */
 function saysSynced(bytes: Uint8Array, length: number): boolean {
   const view = viewOf(bytes);
   const last = length - RECORD_HEADER_BYTES;

@@ -1,13 +1,12 @@
 /**
- * Appends records to one log file (record-log.ts), for the write-ahead log and the manifest. One
- * owner, one thread; only sync() leaves the thread.
+ * Appends records to one log file (record-log.ts), for the write-ahead log and the manifest. A writer has one owner and one
+ * thread; only sync() runs off that thread.
  *
- * States: open -> latched (for ever) -> closed. A failed or short write is cut back to the last good
- * record and leaves the writer as it was, so a later append may succeed. When the cut fails too, or
- * a sync fails, nobody can say what the disk holds: the writer latches and refuses everything after.
+ * A failed or short write is truncated back to the last good record, so a later append may succeed. If the truncation or a sync
+ * fails, the content on disk is unknown. The writer then latches: it permanently rejects every further append and sync.
  *
- * Invariants: syncedBytes <= bytes; bytes is the offset after the last whole record, and `chain` its
- * headerCrc (the file header's checksum at first).
+ * Invariants: syncedBytes <= bytes; bytes is the offset after the last complete record, and `chain` is that record's headerCrc
+ * (initially the checksum of the file header).
  */
 import { assert } from '../base/assert.js';
 import { checksum, newChecksumType } from '../base/checksum.js';
@@ -32,7 +31,7 @@ import {
 export interface LogFile {
   readonly file: FsFile;
   readonly fileNumber: number;
-  /** Of the payloads: base/checksum.ts. */
+  /** The checksum type of the payloads (base/checksum.ts). */
   readonly checksumType: number;
   /** Checksum of the file header. */
   readonly headerChain: number;
@@ -43,8 +42,8 @@ export interface LogFile {
 }
 
 /**
- * Creates the file and writes its header; nothing is durable yet: sync the file, then its directory,
- * before anything depends on it. @throws IoError; a file of that name is left alone, one of ours is removed.
+ * Creates the file and writes its header. The caller must sync the file and then its directory before anything depends on it.
+ * @throws IoError; an existing file of that name is left alone, and a partly created file is removed
  */
 export function createLogFile(fs: Fs, path: string, magic: LogMagic, init: LogHeaderInit): LogFile {
   const checksumType = newChecksumType();
@@ -68,7 +67,10 @@ export function createLogFile(fs: Fs, path: string, magic: LogMagic, init: LogHe
   };
 }
 
-/** Closes and removes a file that nothing refers to, as far as that goes: it is on the way of another error. */
+/**
+ * Closes and removes an unreferenced file, ignoring I/O errors of the removal, because the caller is already handling another
+ * error.
+ */
 export function abandonFile(fs: Fs, file: FsFile): void {
   file.close();
   try {
@@ -89,7 +91,7 @@ export class RecordLogWriter {
   #chain: number;
   #syncedBytes: number;
   #syncedChain: number;
-  /** Failed writes that were cut back, and those of them that are durable: what was cut off is gone for good. */
+  /** The number of truncations after failed writes, and how many of those truncations have been synced. */
   #cuts: number;
   #cutsSynced: number;
   #syncsRunning: number;
@@ -156,11 +158,11 @@ export class RecordLogWriter {
   }
 
   /**
-   * Appends one record whose payload lies at `buffer[start + 20, ...)`: fills in the 20 bytes before it
-   * and writes both at once. `view` is over the same memory as `buffer`.
-   * Requires: 1 <= type <= 15, and the file stays within LOG_BYTES_MAX.
-   * @throws IoError when the write failed: nothing was appended (outcome 'none'), or, when it could
-   * not be cut back either, nobody knows ('unknown', and the writer is latched); ReadOnlyError when latched.
+   * Appends one record whose payload is at `buffer[start + 20, ...)`. It fills in the 20-byte header and writes both in one call.
+   * `view` covers the same memory as `buffer`. Requires 1 <= type <= 15, and that the file stays within LOG_BYTES_MAX.
+   * @throws IoError if the write failed. The outcome is 'none', or 'unknown' if the truncation failed too, which latches the
+   * writer.
+   * @throws ReadOnlyError if the writer is latched
    */
   append(
     buffer: Uint8Array,
@@ -195,7 +197,7 @@ export class RecordLogWriter {
     this.#bytes = position + length;
   }
 
-  /** After a failed write: the error to throw. */
+  /** Truncates a failed write and returns the error to throw. */
   #cutBack(error: unknown): unknown {
     try {
       this.#file.truncate(this.#bytes);
@@ -256,7 +258,7 @@ export class RecordLogWriter {
     this.#syncedChain = chain;
   }
 
-  /** Refuses everything from now on, for a failure that was met elsewhere. */
+  /** Latches the writer because of a failure that occurred elsewhere. */
   latch(failure: IoError): void {
     this.#failure ??= failure;
   }

@@ -1,7 +1,7 @@
 /**
  * Record log: the framing shared by write-ahead log, manifest and raft log. Page: docs/internals/formats/record-log.md.
  * Here are the file header and the scanner over bytes in memory; record-log-writer.ts appends,
- * record-log-tail.ts decides what a damaged end means.
+ * record-log-tail.ts decides what an invalid end means.
  *
  *   file header, 128 bytes, little-endian               record header, 20 bytes
  *   offset size field                                   offset size field
@@ -23,7 +23,7 @@
  *
  * `chain` starts as the file's headerCrc and is then the headerCrc of the record before: a record
  * proves every byte before it. `tag` is the low 24 bits of the file's headerCrc: it lets recovery
- * recognise records of this very file behind a damaged place (record-log-tail.ts).
+ * recognise records of this very file after a corrupt record (record-log-tail.ts).
  *
  * Invariants: syncedThrough <= offset of its record; a file is shorter than 4 GiB.
  */
@@ -40,7 +40,7 @@ export const LOG_HEADER_BYTES = 128; // on disk, frozen in every format version
 export const RECORD_HEADER_BYTES = 20; // on disk, frozen
 /** Offsets are u32. */
 export const LOG_BYTES_MAX = 0xffff_ffff;
-/** Record types are 1 to this; 0 and the rest are damage. */
+/** Record types range from 1 to this value. Any other type is corruption. */
 export const RECORD_TYPE_MAX = 15; // on disk, frozen
 export const BOOT_ID_BYTES_MAX = 64; // on disk, frozen
 
@@ -51,7 +51,7 @@ export type LogMagic = typeof MAGIC_WAL | typeof MAGIC_MANIFEST | typeof MAGIC_R
 
 const CRC_AT = LOG_HEADER_BYTES - 4;
 
-/** A place between two records of a log: everything before it is summed up in `chain`. */
+/** A record boundary in a log. `chain` is a checksum over everything before it. */
 export interface LogPosition {
   readonly fileNumber: number;
   readonly bytes: number;
@@ -63,7 +63,10 @@ export interface LogPosition {
 export interface LogHeaderInit {
   /** 1 to FILE_NUMBER_MAX. */
   readonly fileNumber: number;
-  /** 16 lower-case hexadecimal digits, random: tells a foreign file of the same name. All manifests of a database have the same one. */
+  /**
+   * 16 random lower-case hex digits that distinguish this file from another of the same name. All manifests of a database share
+   * them.
+   */
   readonly identity: string;
   /** Default: FORMAT_VERSION. */
   readonly formatVersion?: number | undefined;
@@ -75,7 +78,7 @@ export interface LogHeaderInit {
 
 export interface LogHeader extends LogHeaderInit {
   readonly formatVersion: number;
-  /** Of the payloads: base/checksum.ts. */
+  /** The checksum type of the payloads (base/checksum.ts). */
   readonly checksumType: number;
   readonly continues: LogPosition | undefined;
   /** The header's checksum: the chain value before the first record. */
@@ -174,7 +177,7 @@ function headerFieldFault(bytes: Uint8Array, view: DataView): string | undefined
   const formatVersion = view.getUint16(8, true);
   if (formatVersion < FORMAT_VERSION_MIN) return 'unknown format version';
   const checksumType = bytes[10] as number;
-  // Before version 3 there was one.
+  // Before version 3, CRC-32 was the only checksum type.
   if (!isChecksumType(checksumType) || (formatVersion < 3 && checksumType !== CHECKSUM_CRC32))
     return 'unknown checksum type';
   if (bytes[11] !== 0 || view.getUint32(12, true) !== 0) return 'unknown header flags';
@@ -249,7 +252,7 @@ export function isRecordHeader(view: DataView, at: number, chain: number, tag: n
 export class RecordScanner {
   readonly bytes: Uint8Array;
   readonly view: DataView;
-  /** Bytes of the file; what lies behind in `bytes` is not looked at. */
+  /** The length of the file. Any further content of `bytes` is ignored. */
   readonly limit: number;
   readonly tag: number;
   readonly checksumType: number;
@@ -326,7 +329,7 @@ export function scanRecords(bytes: Uint8Array, limit: number, header: LogHeader)
   return scanRecordsFrom(bytes, LOG_HEADER_BYTES, limit, header.chain, header);
 }
 
-/** The same from behind the record whose chain value is `chain`, which ends at `start`. */
+/** Like scanRecords, but starts at offset `start`, after the record whose chain value is `chain`. */
 export function scanRecordsFrom(
   bytes: Uint8Array,
   start: number,

@@ -23,8 +23,8 @@ export function writeWhole(
 const PIECE_BYTES = 1024 * 1024;
 
 /**
- * Writes a file over with what it holds, from `start` on. Of a file whose sync failed in an earlier process the system shows
- * pages that it has given up to write: they count as clean, and no later sync would reach them. @throws IoError
+ * Rewrites a file with its own content from `start` on. After a failed fsync in an earlier process, the page cache may hold pages
+ * that are marked clean but never reached the disk. No later sync would write them unless they are dirtied again. @throws IoError
  */
 export function writeAgain(file: FsFile, start: number): void {
   const piece = new Uint8Array(Math.min(PIECE_BYTES, Math.max(0, file.size() - start)));
