@@ -41,7 +41,7 @@ type Version = Omit<KeyVersion, 'value'> & { readonly value: unknown };
 export class DbView extends RowView<EngineDb> implements Place {
   mustBeOf(parts: TransactionParts): void {
     if (this.rows.parts === parts) return;
-    throw new RangeError('Cannot use collection: it is one of another database');
+    throw new RangeError('Cannot use collection: it belongs to another database');
   }
 
   override put(key: unknown, value: unknown, options?: CallOptions): Promise<void> {
@@ -72,7 +72,8 @@ export class DbView extends RowView<EngineDb> implements Place {
   batch(operations: readonly unknown[], options?: WriteOptions & CallOptions): Promise<void> {
     return promised(() => {
       const stored = storedOperations(operations, this.formatOf(options), (place) => {
-        if (!(place instanceof DbView)) throw new TypeError('Cannot use collection: it is none');
+        if (!(place instanceof DbView))
+          throw new TypeError('Cannot use collection: the value is not a collection');
         place.mustBeOf(this.rows.parts);
         return place.format;
       });

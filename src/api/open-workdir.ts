@@ -52,7 +52,7 @@ export function mustHaveRoom(fs: Fs, workdir: string): void {
   if (fs.stat(fs.join(workdir, CURRENT_NAME)) !== undefined) return;
   const found = foreignNameIn(fs, workdir);
   if (found === undefined) return;
-  throw new NokvError('NOKV_INVALID', 'Cannot begin a database: the directory holds other files', {
+  throw new NokvError('NOKV_INVALID', 'Cannot create a database: the directory holds other files', {
     details: { workdir, found },
     hint: `Name a directory that is empty or absent; or give --among-files (${found} is in ${workdir})`,
   });
@@ -62,7 +62,7 @@ export function mustHaveRoom(fs: Fs, workdir: string): void {
 function notFound(workdir: string, cause: unknown): NokvError {
   return new NokvError('NOKV_NOT_FOUND', 'Cannot open: there is no database', {
     details: { workdir },
-    hint: `Check the path ${workdir}; "nokv put --create" and "nokv import" begin a database`,
+    hint: `Check the path ${workdir}; "nokv put --create" and "nokv import" create a database`,
     cause,
   });
 }

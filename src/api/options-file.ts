@@ -187,7 +187,7 @@ function parseToml(text: string, file: string): TomlTable {
     if (!(error instanceof TomlError)) throw error;
     // The first line says what is wrong, the others show the place.
     const what = error.message.split('\n')[0]?.replace(/^Invalid TOML document: /, '') ?? '';
-    throw invalid(file, error.line, `it is no TOML: ${what}`, { column: error.column });
+    throw invalid(file, error.line, `invalid TOML: ${what}`, { column: error.column });
   }
 }
 

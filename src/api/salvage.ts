@@ -148,7 +148,7 @@ function mustBeEmpty({ fs }: Env, out: string): void {
   const stat = fs.stat(out);
   if (stat === undefined || (stat.isDirectory && fs.list(out).length === 0)) return;
   throw new NokvError('NOKV_INVALID', `Cannot repair into ${out}: it is not empty`, {
-    hint: 'Name a directory that is not there',
+    hint: 'Name a directory that does not exist',
     details: { path: out },
   });
 }

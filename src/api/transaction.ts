@@ -51,7 +51,7 @@ export class ByteTransaction extends EngineTransaction {
 
   in(place: Place): TransactionView {
     if (typeof (place as Partial<Place> | undefined)?.mustBeOf !== 'function') {
-      throw new TypeError('Cannot use collection: it is none');
+      throw new TypeError('Cannot use collection: the value is not a collection');
     }
     place.mustBeOf(this.#parts);
     return new TransactionView(this, place.format);

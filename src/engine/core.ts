@@ -275,7 +275,9 @@ export class Core {
       }
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
-      this.env.log.write('warn', 'segment not sealed yet', { message: error.message });
+      this.env.log.write('warn', 'failed to record a segment seal; will retry', {
+        message: error.message,
+      });
     }
   }
 
@@ -336,7 +338,9 @@ export class Core {
     } catch (error) {
       // All data is durable without this edit. The next open only has to run the checks of a crash recovery.
       if (!hasCode(error, 'NOKV_NO_SPACE') || this.tree.manifest.failure !== undefined) throw error;
-      this.env.log.write('warn', 'close not noted: disk is full', { workdir: this.workdir });
+      this.env.log.write('warn', 'clean shutdown not recorded: disk is full', {
+        workdir: this.workdir,
+      });
     }
   }
 

@@ -416,7 +416,8 @@ export class Db {
    * @throws NokvError NOKV_INVALID or NOKV_NOT_FOUND; CorruptionError or FormatError naming the file; IoError, ReadOnlyError
    */
   async ingest(paths: readonly string[], options: IngestOptions = {}): Promise<IngestResult> {
-    if (this.ingester === undefined) throw new ReadOnlyError('Cannot ingest: open read-only');
+    if (this.ingester === undefined)
+      throw new ReadOnlyError('Cannot ingest: the database is open read-only');
     return this.ingester.ingest(paths, options);
   }
 
@@ -594,7 +595,8 @@ export class Db {
   }
 
   #mustBackground(): Background {
-    if (this.#background === undefined) throw new ReadOnlyError('Cannot do this: open read-only');
+    if (this.#background === undefined)
+      throw new ReadOnlyError('Cannot flush or compact: the database is open read-only');
     return this.#background;
   }
 
@@ -642,7 +644,7 @@ export class Db {
   /** Seals the active memtable and puts a fresh one in its place; undefined while writers must wait. */
   #nextMemtable(bytes: number, entries: number): LoggedMemtable | undefined {
     const background = this.#background as Background;
-    // A flush that was asked for has no bytes.
+    // `bytes` is 0 for an explicit flush.
     if (background.mustWait(bytes === 0)) return undefined;
     const sealed = (this.#state as ReadState).active;
     const next = this.#core.createMemtable(bytes, entries, sealed);

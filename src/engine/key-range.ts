@@ -80,7 +80,7 @@ export function mustBeMeant(range: object): void {
   if (!isPlain(range)) throw new TypeError('Cannot clear: the range must be a plain object');
   for (const name of NAMES.range) {
     if (!(name in range) || range[name as keyof typeof range] !== undefined) continue;
-    throw new TypeError(`Cannot clear: ${name} is undefined; leave it out when all is meant`);
+    throw new TypeError(`Cannot clear: ${name} is undefined; omit it to clear without that bound`);
   }
 }
 

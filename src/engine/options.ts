@@ -360,7 +360,7 @@ function checkThreshold(name: string, policy: Readonly<Record<string, unknown>>)
     throw badOption(
       `${name}.threshold`,
       threshold,
-      'an integer from 0, exactly with strategy threshold',
+      'an integer from 0, given with strategy threshold and only then',
     );
   }
 }
@@ -376,7 +376,7 @@ function checkPart(name: string, filter: PrefixFilter, others: readonly PrefixFi
   } else if (typeof delimiter !== 'string' || !/^[\x20-\x7e]$/.test(delimiter)) {
     throw badOption(`${name}.delimiter`, delimiter, 'one printable ASCII character');
   } else if (length !== undefined) {
-    throw badOption(`${name}.length`, length, 'left out beside a delimiter');
+    throw badOption(`${name}.length`, length, 'omitted when a delimiter is given');
   }
   for (const other of others) {
     const isApart =
@@ -386,7 +386,11 @@ function checkPart(name: string, filter: PrefixFilter, others: readonly PrefixFi
     const given = Buffer.from(other.prefix ?? '');
     const shared = Math.min(given.length, prefix.length);
     if (isApart || !given.subarray(0, shared).equals(prefix.subarray(0, shared))) continue;
-    throw badOption(`${name}.prefix`, filter.prefix, 'none that begins like that of another rule');
+    throw badOption(
+      `${name}.prefix`,
+      filter.prefix,
+      'a prefix that does not overlap the prefix of another rule',
+    );
   }
 }
 

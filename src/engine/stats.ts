@@ -9,7 +9,7 @@ import { KIB } from '../base/limits.js';
 import { isError } from '../base/realms.js';
 import type { TreeShape } from './compaction/score.js';
 import type { Core } from './core.js';
-import { diskFigures } from './write/disk-room.js';
+import { diskStats } from './write/disk-room.js';
 import type { LevelFlow } from './background/level-traffic.js';
 import type { ReadState } from './read/read-view.js';
 import type { PruningCounters } from './read/scan-pruning.js';
@@ -169,7 +169,7 @@ export function collectStats(input: StatsInput) {
     compaction: compactionStats(input),
     value_log: valueLogStats(segments, input),
     wal: walStats(input),
-    disk: diskFigures(core),
+    disk: diskStats(core),
     raft: {
       group_count: 0,
       lagging_groups: 0,

@@ -8,7 +8,7 @@ import type { GarbageForecast } from './background/garbage-forecast.js';
 /** Bytes of value-log records that one table refers to, per value-log file. */
 export interface ValueLogReference {
   readonly fileNumber: number;
-  /** Whole records, header included. */
+  /** The total size of the records, including their headers. */
   readonly bytes: number;
   readonly count: number;
 }

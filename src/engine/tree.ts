@@ -109,7 +109,7 @@ export class Tree {
   reserveFileNumbers(count: number): number {
     const first = Math.max(this.#nextFileNumber, this.manifest.version.nextFileNumber);
     if (first + count > FILE_NUMBER_MAX) {
-      throw new NokvError('NOKV_INVALID', 'Cannot go on: file numbers are used up');
+      throw new NokvError('NOKV_INVALID', 'Cannot create a file: file numbers are used up');
     }
     this.#nextFileNumber = first + count;
     return first;

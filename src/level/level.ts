@@ -259,7 +259,7 @@ function pinnedBy(
 ): { readonly snapshot: Snapshot } | undefined {
   if (snapshot === undefined || snapshot === null) return undefined;
   if (snapshot instanceof LevelSnapshot) return { snapshot: snapshot.pinned };
-  throw new TypeError('Cannot read from this snapshot: it is one of another database');
+  throw new TypeError('Cannot read from this snapshot: it belongs to another database');
 }
 
 function putOptionsOf({ sync, ttlMs, expiresAt }: WriteOptions): PutOptions | undefined {

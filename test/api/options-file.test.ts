@@ -141,7 +141,7 @@ describe('parseOptions', () => {
       3,
       '"STRATEGY" is "strategy" again',
     ],
-    ['what is no TOML', 'cache_bytes = 1\ncache_bytes: 2', 2, 'it is no TOML: '],
+    ['what is no TOML', 'cache_bytes = 1\ncache_bytes: 2', 2, 'invalid TOML: '],
   ])('names for %s the file, the line and the key', (_what, text, line, message) => {
     const error = failureOf(text);
     expect(error.code).toBe('NOKV_INVALID');

@@ -66,9 +66,9 @@ describe('Db', () => {
     ['put', ['k', 'v', { limit: 5 }], 'unknown name "limit"'],
     ['collectValueLog', [null], 'options: they must be an object'],
     ['collectValueLog', [{ dryrun: true }], 'unknown name "dryrun"; did you mean "dryRun"?'],
-    ['transaction', [null], 'what is to run in it must be a function'],
-    ['update', [{ retries: 1 }], 'what is to run in it must be a function'],
-    ['view', [], 'what is to run in it must be a function'],
+    ['transaction', [null], 'its body must be a function'],
+    ['update', [{ retries: 1 }], 'its body must be a function'],
+    ['view', [], 'its body must be a function'],
     ['batch', [[], { sync: true }], 'unknown name "sync"'],
     ['batch', [[{ type: 'put', key: 'k', val: 'v' }]], 'unknown name "val"; did you mean "value"?'],
     ['batch', [[{ type: 'del', key: 'k' }], { durability: 1 }], 'durability must be os or disk'],
@@ -88,7 +88,7 @@ describe('Db', () => {
     ['iterator', [{ columnFamily: 'system' }], '"system": there is no such family'],
     ['scan', [{ revers: true }], 'unknown name "revers"; did you mean "reverse"?'],
     ['get', ['k', { ttlMs: 5 }], 'unknown name "ttlMs"'],
-    ['get', ['k', { snapshot: {} }], 'Cannot read from this snapshot: it is none'],
+    ['get', ['k', { snapshot: {} }], 'Cannot read from this snapshot: the value is not a snapshot'],
     ['has', ['k', null], 'options: they must be an object'],
     ['has', ['k', { snapshots: 1 }], 'unknown name "snapshots"; did you mean "snapshot"?'],
     ['scan', [null], 'options: they must be an object'],
@@ -149,7 +149,7 @@ describe('a snapshot of another database', () => {
     const { db: other } = await openSim(TINY);
     await db.put('k', 'v');
     const options = { snapshot: other.snapshot() };
-    const message = 'it is one of another database';
+    const message = 'it belongs to another database';
     expect(() => db.get('k', options)).toThrow(message);
     expect(() => db.has('k', options)).toThrow(message);
     expect(() => db.scan(options)).toThrow(message);

@@ -49,7 +49,8 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
 
   /** The format of a collection. @throws TypeError, RangeError when it is none of this client */
   protected formatIn(place: unknown): RowFormat {
-    if (!(place instanceof TypedReads)) throw new TypeError('Cannot use collection: it is none');
+    if (!(place instanceof TypedReads))
+      throw new TypeError('Cannot use collection: the value is not a collection');
     if (place.client === this.client) return place.format;
     throw new RangeError('Cannot use collection: it is one of another client');
   }

@@ -387,7 +387,7 @@ export class Background {
     for (;;) {
       const isPressed = this.pressure().mode !== 'none';
       if (!isPressed && !hasWaiting()) return;
-      if (this.#isClosing) throw new ClosedError('wait for the background');
+      if (this.#isClosing) throw new ClosedError('wait for background work');
       this.kick();
       const failure = isPressed ? this.stuckBy() : undefined;
       if (failure !== undefined) throw failure;

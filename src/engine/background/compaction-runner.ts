@@ -1,6 +1,6 @@
 /**
  * Turns the picker's plans into jobs and their results into version edits. One compaction runs at a
- * time; its inputs are claimed from the moment it is picked until its edit is installed.
+ * time; its inputs are claimed from when it is picked until its edit is installed.
  */
 import type { Env } from '../../base/env.js';
 import { LEVEL_COUNT } from '../../base/limits.js';

@@ -25,30 +25,29 @@ const SHARES = [0, 0.25, 0.5];
 export const NEVER = Number.POSITIVE_INFINITY;
 
 /** Returns how much of the table is garbage at `now`: 0, SOME, QUARTER or HALF. */
-export function dueOf(moments: readonly number[], now: number): number {
+export function dueOf(points: readonly number[], now: number): number {
   let due = 0;
-  while (due < moments.length && (moments[due] as number) <= now) due++;
+  while (due < points.length && (points[due] as number) <= now) due++;
   return due;
 }
 
 /** Validates a forecast that was read from a file. Returns undefined if it is malformed. */
 export function forecastOf(json: unknown): GarbageForecast | undefined {
   const { versions, times } = (json ?? {}) as Partial<Record<keyof GarbageForecast, unknown>>;
-  return isMoments(versions) && isMoments(times) ? { versions, times } : undefined;
+  return isPointList(versions) && isPointList(times) ? { versions, times } : undefined;
 }
 
-function isMoments(json: unknown): json is number[] {
+function isPointList(json: unknown): json is number[] {
   if (!Array.isArray(json) || json.length > SHARES.length) return false;
   return json.every(
-    (moment, i) =>
-      Number.isSafeInteger(moment) && moment >= 0 && (i === 0 || moment >= json[i - 1]),
+    (point, i) => Number.isSafeInteger(point) && point >= 0 && (i === 0 || point >= json[i - 1]),
   );
 }
 
 /** Makes the forecast of a table that is being written. */
 export class ForecastBuilder {
-  readonly #versions = new BytesByMoment();
-  readonly #times = new BytesByMoment();
+  readonly #versions = new BytesByPoint();
+  readonly #times = new BytesByPoint();
 
   /**
    * Records that an entry of `bytes`, including its separated value, becomes garbage at safe point `version` or at time `atMs`.
@@ -73,17 +72,17 @@ const SLOTS_MAX = 64;
  * A histogram of bytes by version or time, whose slots widen as needed. A point is rounded up to the end of its slot, so the
  * forecast is never too early.
  */
-class BytesByMoment {
+class BytesByPoint {
   #slots = new Map<number, number>();
   /** A power of two. */
   #width = 1;
   #first = NEVER;
   #last = 0;
 
-  add(moment: number, bytes: number): void {
-    if (moment < this.#first) this.#first = moment;
-    if (moment > this.#last) this.#last = moment;
-    const slot = Math.ceil(moment / this.#width);
+  add(point: number, bytes: number): void {
+    if (point < this.#first) this.#first = point;
+    if (point > this.#last) this.#last = point;
+    const slot = Math.ceil(point / this.#width);
     this.#slots.set(slot, (this.#slots.get(slot) ?? 0) + bytes);
     while (this.#slots.size > SLOTS_MAX) this.#widen();
   }
@@ -91,14 +90,14 @@ class BytesByMoment {
   /** Returns the point at which each of SHARES is reached, omitting those that never are. */
   reached(total: number): number[] {
     if (this.#slots.size === 0) return [];
-    const moments = [this.#first];
+    const points = [this.#first];
     let sum = 0;
     for (const [slot, bytes] of [...this.#slots].sort(([a], [b]) => a - b)) {
       sum += bytes;
-      while (sum >= (SHARES[moments.length] ?? NEVER) * total)
-        moments.push(Math.min(slot * this.#width, this.#last));
+      while (sum >= (SHARES[points.length] ?? NEVER) * total)
+        points.push(Math.min(slot * this.#width, this.#last));
     }
-    return moments;
+    return points;
   }
 
   #widen(): void {

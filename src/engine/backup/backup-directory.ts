@@ -270,6 +270,6 @@ function notBackups(fs: Fs, path: string): NokvError {
   const what = isDatabase ? 'a database' : isDirectory ? 'a directory with other files' : 'a file';
   return new NokvError('NOKV_INVALID', `Cannot use ${path} for backups: it is ${what}`, {
     details: { directory: path },
-    hint: 'Name a directory of backups; to begin one, a directory that is empty or absent',
+    hint: 'Name a directory of backups; to start one, name a directory that is empty or absent',
   });
 }

@@ -29,7 +29,7 @@ import { BackupDirectory } from './backup-directory.js';
 import { FileTaker, type Source } from './file-taker.js';
 import { type BackupInfo, infoOf } from './list-backups.js';
 import { writeMemtable } from './memtable-table.js';
-import { type HeldSegment, type Moment, takeMoment } from './moment.js';
+import { type HeldSegment, type PinnedState, pinState } from './pinned-state.js';
 
 export interface BackupOptions {
   /** Aborts the backup, which then rejects with the signal's reason. The next backup reuses the files that were already copied. */
@@ -64,7 +64,7 @@ export async function createBackup(
   if (typeof directory !== 'string' || directory === '') {
     throw new NokvError(
       'NOKV_INVALID',
-      'Cannot back up: the place of the backups must be the path of a directory',
+      'Cannot back up: the backup location must be the path of a directory',
     );
   }
   if (parts.state() === undefined) throw new ClosedError('back up');
@@ -90,7 +90,7 @@ class BackupRun {
   readonly #options: BackupOptions;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
   readonly #onAbort: () => void;
-  #moment: Moment | undefined;
+  #pinned: PinnedState | undefined;
   #taker: FileTaker | undefined;
 
   constructor(parts: DbParts, backups: BackupDirectory, options: BackupOptions) {
@@ -103,7 +103,7 @@ class BackupRun {
       Atomics.store(this.#cancel, 0, 1);
     };
     options.signal?.addEventListener('abort', this.#onAbort, { once: true });
-    this.#moment = undefined;
+    this.#pinned = undefined;
     this.#taker = undefined;
   }
 
@@ -121,28 +121,28 @@ class BackupRun {
   /** Releases the pinned state and the abort listener. */
   end(): void {
     this.#options.signal?.removeEventListener('abort', this.#onAbort);
-    this.#moment?.release();
+    this.#pinned?.release();
   }
 
   async #run(refresh: () => void): Promise<BackupResult> {
-    const moment = await takeMoment(this.#parts, refresh, this.#onAbort);
-    this.#moment = moment;
+    const pinned = await pinState(this.#parts, refresh, this.#onAbort);
+    this.#pinned = pinned;
     this.#options.signal?.throwIfAborted();
     const taker = new FileTaker(
       this.#parts,
       this.#backups,
-      moment,
+      pinned,
       { mayLink: this.#options.link !== false, isQuick: this.#options.quick === true },
       this.#cancel,
     );
     this.#taker = taker;
-    const recent = await this.#takeMemtables(moment, taker);
-    moment.releaseMemtables();
-    const version = versionOf(moment, recent);
-    const sources = this.#sourcesOf(version, moment, new Set(recent));
+    const recent = await this.#takeMemtables(pinned, taker);
+    pinned.releaseMemtables();
+    const version = versionOf(pinned, recent);
+    const sources = this.#sourcesOf(version, pinned, new Set(recent));
     if (this.#backups.wasCutOff) taker.removeUnused(sources);
     await this.#takeAll(sources, taker);
-    const { createdMs } = moment;
+    const { createdMs } = pinned;
     const head = {
       id: this.#backups.nextId(),
       createdMs,
@@ -170,12 +170,12 @@ class BackupRun {
   }
 
   /** Writes the memtables to tables in the backup. Each takes the number of its WAL segment, which no real table has. */
-  async #takeMemtables(moment: Moment, taker: FileTaker): Promise<TableMeta[]> {
+  async #takeMemtables(pinned: PinnedState, taker: FileTaker): Promise<TableMeta[]> {
     const { fs } = this.#env;
     const { blockBytes, filterBitsPerKey } = this.#parts.options;
-    const { createdMs, seq } = moment;
+    const { createdMs, seq } = pinned;
     const metas: TableMeta[] = [];
-    for (const logged of moment.memtables) {
+    for (const logged of pinned.memtables) {
       const { logNumber: fileNumber, memtable } = logged;
       const identity = contentIdentity(logged, seq);
       const known = await taker.shareTable(fileNumber, identity);
@@ -206,7 +206,11 @@ class BackupRun {
     return metas;
   }
 
-  #sourcesOf(version: Version, { segments }: Moment, recent: ReadonlySet<TableMeta>): Source[] {
+  #sourcesOf(
+    version: Version,
+    { segments }: PinnedState,
+    recent: ReadonlySet<TableMeta>,
+  ): Source[] {
     const { tree, workdir } = this.#parts;
     const sources: Source[] = [];
     for (const table of version.levels.flat()) {
@@ -246,7 +250,7 @@ function contentIdentity({ data, cursor }: LoggedMemtable, seq: number): string 
 
 /** Returns the version that describes the backup. It omits value-log segments that no table points into. */
 function versionOf(
-  { seq, levels, segments, nextFileNumber }: Moment,
+  { seq, levels, segments, nextFileNumber }: PinnedState,
   recent: readonly TableMeta[],
 ): Version {
   const all = Array.from({ length: LEVEL_COUNT }, (_, level) => [...(levels[level] ?? [])]);
@@ -277,7 +281,7 @@ function mustBeStandalone(fs: Fs, workdir: string): void {
   if (mode === STANDALONE) return;
   throw new NokvError(
     'NOKV_MODE',
-    `Cannot back up ${workdir}: it is in mode "${mode}", a replica, whose votes and log a copy would take back`,
+    `Cannot back up ${workdir}: it is in mode "${mode}", a replica, and restoring a copy would roll back its Raft votes and log`,
     {
       hint: 'Other replicas are its backup; "nokv export --cluster HOST:PORT" writes the rows of the cluster to a file',
       details: { workdir, found: mode },

@@ -71,7 +71,7 @@ export function* runBackupFile(
       : undefined;
     const read = yield* readBack(fs, job, to, isLinked, mustGoOn);
     if (written !== undefined && written !== read) {
-      const what = 'what was written reads back as something else';
+      const what = 'the copy has a different checksum when it is read back';
       throw new CorruptionError(what, {
         file: to,
         offset: 0,
@@ -147,7 +147,7 @@ export function* pieces(
     const count = file.read(piece, 0, Math.min(piece.length, bytes - done), start + done);
     if (count === 0) {
       const offset = start + done;
-      throw new CorruptionError('file is cut', {
+      throw new CorruptionError('file is truncated', {
         file: file.path,
         offset,
         expected: start + bytes,
@@ -190,7 +190,7 @@ function* readBack(
     const actual = file.size();
     if (actual !== bytes) {
       const offset = Math.min(actual, bytes);
-      throw new CorruptionError('file has another length than it should', {
+      throw new CorruptionError('file has an unexpected length', {
         file: from,
         offset,
         expected: bytes,
@@ -230,8 +230,8 @@ function* checkContent(
 function checkTable(fs: CopyFs, path: string, table: TableMeta): void {
   const reader = TableReader.open(fs, path, table, new BlockCache(0));
   try {
-    const [damage] = reader.verify();
-    if (damage !== undefined) throw damage;
+    const [corruption] = reader.verify();
+    if (corruption !== undefined) throw corruption;
   } finally {
     reader.close();
   }

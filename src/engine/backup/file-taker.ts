@@ -20,7 +20,7 @@ import {
   runBackupFile,
 } from './file-copy.js';
 import { type StoredFile, type StoredKind, storedName } from './format.js';
-import type { Moment } from './moment.js';
+import type { PinnedState } from './pinned-state.js';
 import { checkValuesBehind } from './value-check.js';
 
 /** A table or segment that a backup needs. `part`: it is still written to. */
@@ -43,7 +43,7 @@ export class FileTaker {
   readonly #parts: DbParts;
   readonly #env: Env;
   readonly #backups: BackupDirectory;
-  readonly #moment: Moment;
+  readonly #pinned: PinnedState;
   readonly #mayLink: boolean;
   readonly #isQuick: boolean;
   readonly #cancel: Int32Array<SharedArrayBuffer>;
@@ -57,7 +57,7 @@ export class FileTaker {
   constructor(
     parts: DbParts,
     backups: BackupDirectory,
-    moment: Moment,
+    pinned: PinnedState,
     { mayLink, isQuick }: { readonly mayLink: boolean; readonly isQuick: boolean },
     cancel: Int32Array<SharedArrayBuffer>,
   ) {
@@ -69,7 +69,7 @@ export class FileTaker {
     this.#parts = parts;
     this.#env = parts.env;
     this.#backups = backups;
-    this.#moment = moment;
+    this.#pinned = pinned;
     this.#mayLink = mayLink;
     this.#isQuick = isQuick;
     this.#cancel = cancel;
@@ -127,7 +127,7 @@ export class FileTaker {
     if (first === undefined || (this.#isQuick && copies.length === 1)) return first;
     for (const copy of copies) if (await this.#isSound(copy)) return copy;
     const file = this.#backups.pathOf(storedName(first));
-    this.#env.log.write('warn', 'file of an earlier backup is damaged', { file });
+    this.#env.log.write('warn', 'file of an earlier backup is corrupt', { file });
     this.replacedFiles++;
     return undefined;
   }
@@ -201,7 +201,7 @@ export class FileTaker {
     const job = { ...this.#jobOf(source, start), ...(isNew ? {} : { mayLink: false }) };
     const { crc32, isLinked, soundBytes } = await this.#run(job, source);
     if (job.segment !== undefined && soundBytes < job.bytes) {
-      const { tables } = this.#moment;
+      const { tables } = this.#pinned;
       await this.inSteps(checkValuesBehind(tables, this.#parts.valueLog, fileNumber, soundBytes));
     }
     const stored = {
@@ -244,7 +244,7 @@ export class FileTaker {
    * reads a file of the backup directory.
    */
   async #run(job: BackupFileJob, source?: Source): Promise<BackupFileResult> {
-    this.#moment.mustBeHeld();
+    this.#pinned.mustBeHeld();
     try {
       const { tree, options } = this.#parts;
       const { executor, fs } = this.#env;
@@ -254,7 +254,7 @@ export class FileTaker {
       const open =
         source === undefined
           ? fs
-          : withOpenFile(fs, job, () => this.#moment.fileOf(source.fileNumber));
+          : withOpenFile(fs, job, () => this.#pinned.fileOf(source.fileNumber));
       return await this.inSteps(runBackupFile(job, open));
     } catch (error) {
       // The linked path may name a different file by now. Retry by copying, which reads the open file.

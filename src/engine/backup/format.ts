@@ -113,7 +113,7 @@ export function encodeMarker(): Uint8Array {
 export function checkMarker(bytes: Uint8Array, file: string): void {
   const { format, version } = objectOf(bytes, file);
   if (format !== MARKER_WORD)
-    throw new CorruptionError('not the mark of a backup directory', {
+    throw new CorruptionError('not the marker of a backup directory', {
       file,
       offset: 0,
     });
@@ -217,7 +217,7 @@ function storedFilesOf(names: readonly unknown[], file: string): Map<string, Sto
   for (const name of names) {
     const stored = typeof name === 'string' ? parseStoredName(name) : undefined;
     if (stored === undefined) {
-      throw new CorruptionError('backup names a file that is none', {
+      throw new CorruptionError('backup has an invalid file name', {
         file,
         offset: 0,
         actual: String(name),

@@ -75,10 +75,10 @@ export function mayBeOfOneDatabase(records: readonly BackupRecord[]): boolean {
 export function idsToKeep(
   all: readonly Series[],
   keep: number,
-  damaged: ReadonlySet<number>,
+  corrupt: ReadonlySet<number>,
 ): Set<number> {
   const kept = all.flatMap((series, i) => {
-    const sound = new Set(series.filter(({ id }) => !damaged.has(id)).slice(-keep));
+    const sound = new Set(series.filter(({ id }) => !corrupt.has(id)).slice(-keep));
     const newest = series.filter((record, at) => at >= series.length - keep || sound.has(record));
     // Once a new database has overtaken the numbers of an old one, only its first backup still proves that the two differ.
     // Without that backup, the next prune would take them for one database.

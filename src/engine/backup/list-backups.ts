@@ -28,7 +28,7 @@ interface ListedInfo extends BackupInfo {
   readonly database?: number;
 }
 
-/** A backup whose record can be read, or what is wrong with it. */
+/** The description of a backup, or the error if its record cannot be read. */
 export type BackupEntry = ListedInfo | { readonly id: number; readonly error: string };
 
 export function infoOf({ id, createdMs, workdir, files }: BackupHead): BackupInfo {
@@ -137,7 +137,7 @@ async function faultOf(
     for (; step.done !== true; step = steps.next()) await clock.nextTurn();
     return step.value === crc32
       ? undefined
-      : (damaged(path, crc32, step.value).details['what'] as string);
+      : (checksumMismatch(path, crc32, step.value).details['what'] as string);
   } catch (error) {
     // A sector that cannot be read.
     if (error instanceof IoError && error.errno === 'EIO') return 'file cannot be read';
@@ -147,15 +147,15 @@ async function faultOf(
   }
 }
 
-export function damaged(file: string, expected: number, actual: number): CorruptionError {
+export function checksumMismatch(file: string, expected: number, actual: number): CorruptionError {
   return new CorruptionError(
     'file is not what was backed up',
     { file, offset: 0, expected, actual },
-    { hint: DAMAGE_HINT },
+    { hint: CORRUPTION_HINT },
   );
 }
 
-export const DAMAGE_HINT =
+export const CORRUPTION_HINT =
   'Restore another backup; the next backup replaces the file, if the database still has it';
 
 export interface PruneResult {
@@ -168,7 +168,10 @@ export interface PruneResult {
 }
 
 export interface PruneOptions {
-  /** True: `keep` counts the backups of all databases together, so that those of an abandoned database go, too. Default false. */
+  /**
+   * If true, `keep` counts the backups of all databases together, which also removes those of an abandoned database. Default
+   * false.
+   */
   readonly acrossDatabases?: boolean | undefined;
 }
 
@@ -210,8 +213,8 @@ export async function pruneWith(
     const removedBytes = backups.removeUnused();
     backups.finish();
     const result = { kept: backups.ids(), removed, removedBytes };
-    const keptDamaged = result.kept.filter((id) => incomplete.has(id));
-    return keptDamaged.length === 0 ? result : { ...result, damaged: keptDamaged };
+    const keptIncomplete = result.kept.filter((id) => incomplete.has(id));
+    return keptIncomplete.length === 0 ? result : { ...result, damaged: keptIncomplete };
   } finally {
     backups.close();
   }

@@ -28,7 +28,7 @@ import { BackupDirectory, othersIn } from './backup-directory.js';
 import { copyFile } from './file-copy.js';
 import type { BackupRecord, StoredFile } from './format.js';
 import { mayBeOfOneDatabase } from './lineage.js';
-import { type BackupInfo, damaged, infoOf } from './list-backups.js';
+import { type BackupInfo, checksumMismatch, infoOf } from './list-backups.js';
 
 export interface RestoreOptions {
   /** The id of the backup to restore. Default: the newest. */
@@ -88,7 +88,8 @@ function chosen(backups: BackupDirectory, id: number | undefined): BackupRecord 
   }
   const what = id === undefined ? 'it has none yet' : `it has no backup ${id}`;
   throw new NokvError('NOKV_NOT_FOUND', `Cannot restore from ${backups.path}: ${what}`, {
-    hint: newest === undefined ? 'A backup that was cut off is none' : 'See "nokv backup list"',
+    hint:
+      newest === undefined ? 'An interrupted backup cannot be restored' : 'See "nokv backup list"',
     details: {
       directory: backups.path,
       id: id ?? null,
@@ -102,9 +103,9 @@ function mustBeOfOne(backups: BackupDirectory): void {
   if (mayBeOfOneDatabase(backups.readAll().records)) return;
   throw new NokvError(
     'NOKV_INVALID',
-    'Cannot restore the newest backup: there are those of several databases',
+    'Cannot restore the newest backup: the directory has backups of several databases',
     {
-      hint: 'Say which one, by its id; "nokv backup list" shows the database of each backup',
+      hint: 'Choose a backup by its id; "nokv backup list" shows the database of each backup',
       details: { directory: backups.path },
     },
   );
@@ -203,7 +204,7 @@ class Restore {
     const steps = copyFile(fs, { from, start: 0, to, at, bytes }, mustGoOn);
     let step = steps.next();
     for (; step.done !== true; step = steps.next()) await clock.nextTurn();
-    if (step.value !== crc32) throw damaged(from, crc32, step.value);
+    if (step.value !== crc32) throw checksumMismatch(from, crc32, step.value);
   }
 
   #pathOf({ kind, fileNumber }: StoredFile): string {

@@ -22,14 +22,14 @@ export const CHANGES_DIRECTORY = 'changes';
 export const SYSTEM_ROWS = 'system';
 export const REGION_ROWS = 'rows';
 
-const COPY_NAMES: Readonly<Record<string, RegExp>> = {
+const SNAPSHOT_FILE_NAMES: Readonly<Record<string, RegExp>> = {
   [INCOMING_DIRECTORY]: new RegExp(`^(?:\\d+-\\d+|${SYSTEM_ROWS}-\\d{6})\\.sst$`),
   [OUTGOING_DIRECTORY]: new RegExp(`^${REGION_ROWS}-\\d{6}\\.sst$`),
 };
 
 /** True if a file with this name, in this directory of a workdir, belongs to a Raft snapshot. */
 export function isCopyName(directory: string, name: string): boolean {
-  return COPY_NAMES[directory]?.test(name) === true;
+  return SNAPSHOT_FILE_NAMES[directory]?.test(name) === true;
 }
 
 export function manifestName(fileNumber: number): string {

@@ -87,7 +87,11 @@ export function readMode(fs: Pick<Fs, 'join' | 'stat' | 'readFile'>, workdir: st
   };
   const { mode, cluster_id: clusterId } = fields as { mode?: unknown; cluster_id?: unknown };
   if (typeof mode !== 'string') {
-    throw new CorruptionError('mode file names no mode', { file: path, offset: 0 }, MODE_HINT);
+    throw new CorruptionError(
+      'mode file has no "mode" field',
+      { file: path, offset: 0 },
+      MODE_HINT,
+    );
   }
   return {
     mode,

@@ -6,11 +6,11 @@ import type { Clock } from '../../base/env.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../key.js';
 import { shownKey } from '../shown-key.js';
 import type { FamilyName, Options } from '../options.js';
-import { type HotCounter, HotRing, type HotRingFigures } from './hot-ring.js';
+import { type HotCounter, HotRing, type HotRingMetrics } from './hot-ring.js';
 import { HotWrites } from './hot-writes.js';
 
 export interface HotKeyStats {
-  /** As text when it is printable ASCII, else 0x and hexadecimal; ends in "..." when it is longer than what is kept. */
+  /** The key as text if it is printable ASCII, else as 0x and hexadecimal. A truncated key ends in "...". */
   readonly key: string;
   readonly column_family: FamilyName;
   /** The estimated number of accesses in the window. */
@@ -19,7 +19,7 @@ export interface HotKeyStats {
   readonly per_second: number;
 }
 
-export interface HotRingStats extends HotRingFigures {
+export interface HotRingStats extends HotRingMetrics {
   /** Writes refused by the limit; 0 for reads. */
   readonly clamps: number;
   /** Wall time in seconds since 1970; 0: never. */
@@ -59,9 +59,9 @@ export class HotKeys {
     const { reads, writes } = this;
     return {
       write_keys: this.#keysOf(writes?.ring),
-      write_ring: this.#figuresOf(writes?.ring, writes?.refused ?? 0),
+      write_ring: this.#metricsOf(writes?.ring, writes?.refused ?? 0),
       read_keys: this.#keysOf(reads),
-      read_ring: this.#figuresOf(reads, 0),
+      read_ring: this.#metricsOf(reads, 0),
     };
   }
 
@@ -73,13 +73,13 @@ export class HotKeys {
     return known.map((counter) => keyStats(counter, seconds));
   }
 
-  #figuresOf(ring: HotRing | undefined, clamps: number): HotRingStats | null {
+  #metricsOf(ring: HotRing | undefined, clamps: number): HotRingStats | null {
     if (ring === undefined) return null;
-    const figures = ring.figures();
+    const metrics = ring.metrics();
     const decayedMs = ring.lastDecayMs;
     const agoMs = this.#clock.monotonicMs() - decayedMs;
     const unix = decayedMs === 0 ? 0 : Math.floor((this.#clock.nowMs() - agoMs) / 1000);
-    return { ...figures, clamps, last_decay_unix: unix };
+    return { ...metrics, clamps, last_decay_unix: unix };
   }
 }
 

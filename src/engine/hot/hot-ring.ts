@@ -46,7 +46,7 @@ export interface HotCounter {
   readonly error: number;
 }
 
-export interface HotRingFigures {
+export interface HotRingMetrics {
   readonly buckets: number;
   /** Counters in use, of `node_cap`. */
   readonly nodes: number;
@@ -192,7 +192,7 @@ export class HotRing {
     return this.#lastDecayMs;
   }
 
-  figures(): HotRingFigures {
+  metrics(): HotRingMetrics {
     this.#advance(this.#clock.monotonicMs());
     const touches = this.#drawn - this.#left;
     const arrays = [this.#hashes, this.#lengths, this.#weights, this.#errors, this.#recent];

@@ -231,7 +231,7 @@ const NO_WRITE: WorkdirStats['write'] = {
 function noRing(): WorkdirStats['hot']['write_ring'] {
   const clock = { monotonicMs: () => 0 };
   const ring = new HotRing(clock, { nodes: 8, sampling: 1, windowMs: 1000 });
-  return unknown({ ...ring.figures(), clamps: 0, last_decay_unix: 0 });
+  return unknown({ ...ring.metrics(), clamps: 0, last_decay_unix: 0 });
 }
 
 /** The names of the figures, none of them known. */

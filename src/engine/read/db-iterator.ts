@@ -146,7 +146,7 @@ export class DbIterator {
 
   #mustBeValid(): void {
     this.#mustBeOpen();
-    if (!this.valid) throw new RangeError('Cannot read iterator: it stands on no row');
+    if (!this.valid) throw new RangeError('Cannot read iterator: it is not positioned on a row');
   }
 }
 

@@ -238,12 +238,12 @@ export class PointReader {
     { seq, versionMax, atMs, isNewest, pinned }: ReadLimits,
   ): (Uint8Array | undefined)[] {
     const key = (this.#key ??= new KeyBuffer());
-    const momentMs = atMs || this.#nowMs();
+    const expiryAtMs = atMs || this.#nowMs();
     const pending: PendingValue[] = [];
     const values = keys.map((given, index) => {
       key.encode(family, given);
       if (pinned !== undefined) return this.getPinned(pinned, key, versionMax);
-      const found = this.borrow(state, key, seq, versionMax, momentMs, isNewest, true);
+      const found = this.borrow(state, key, seq, versionMax, expiryAtMs, isNewest, true);
       if (found === undefined) return undefined;
       if (found.kind !== KIND_VALUE_POINTER) return this.#valueOf(found);
       pending.push(pendingValue(index, found, isNewest ? key : undefined));

@@ -44,7 +44,7 @@ export class Snapshot {
   mustBeOpenOf(registry: SnapshotRegistry): void {
     if (this.#registry === registry) return;
     if (this.#registry === undefined) throw new ClosedError('read from this snapshot', 'snapshot');
-    throw new RangeError('Cannot read from this snapshot: it is one of another database');
+    throw new RangeError('Cannot read from this snapshot: it belongs to another database');
   }
 
   /** Releases the versions it pins. Idempotent. */
@@ -112,7 +112,7 @@ export class SnapshotRegistry {
   check(snapshot: Snapshot | undefined): void {
     if (snapshot === undefined) return;
     if (!(snapshot instanceof Snapshot)) {
-      throw new TypeError('Cannot read from this snapshot: it is none');
+      throw new TypeError('Cannot read from this snapshot: the value is not a snapshot');
     }
     snapshot.mustBeOpenOf(this);
   }

@@ -7,14 +7,14 @@ import { CorruptionError } from '../../base/errors.js';
 
 /** The warning that is logged when such a copy opens. */
 export const COPY_OF_LIVE =
-  'this directory was copied while a process had it open, or after that was killed; in the first case rows may be missing';
+  'this directory was copied while a process had it open, or after that process was killed; in the first case rows may be missing';
 
 const HINT =
-  'This directory is a copy, made while a process had it open: its files are of different moments. Throw it away, and copy the ' +
+  'This directory is a copy, made while a process had it open: its files are inconsistent. Delete it, and copy the ' +
   'original with "nokv backup create", which works while it is in use';
 
 /** If opening a copy failed with corruption, returns the error with a hint that names the likely cause. */
-export function withWordOfCopy(error: unknown): unknown {
+export function withCopyHint(error: unknown): unknown {
   if (!(error instanceof CorruptionError)) return error;
   const { file, offset, details } = error;
   const what = String(details['what']);

@@ -14,7 +14,7 @@ export function isCutOffRestore(fs: Fs, workdir: string): boolean {
 export function cutOffRestore(fs: Fs, workdir: string): CorruptionError | undefined {
   if (!isCutOffRestore(fs, workdir)) return undefined;
   const where = { file: fs.join(workdir, CURRENT_NAME), offset: 0 };
-  return new CorruptionError('the restore of a backup into this directory was cut off', where, {
-    hint: 'Run "nokv backup restore" again: it begins anew here',
+  return new CorruptionError('the restore of a backup into this directory was interrupted', where, {
+    hint: 'Run "nokv backup restore" again: it starts over in this directory',
   });
 }

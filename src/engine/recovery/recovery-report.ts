@@ -54,8 +54,8 @@ export function reportOf(
 /** Prints one `RECOVERY_METRIC key=value` line per metric if tracing is enabled. */
 export function traceRecovery(env: Env, report: RecoveryReport): void {
   if (env.trace === undefined) return;
-  const { steps, ...figures } = report;
-  for (const [name, value] of Object.entries(figures))
+  const { steps, ...metrics } = report;
+  for (const [name, value] of Object.entries(metrics))
     env.trace(`RECOVERY_METRIC ${name}=${String(value)}`);
   for (const { step, ms } of steps) env.trace(`RECOVERY_METRIC step_${step}_ms=${ms.toFixed(2)}`);
 }

@@ -14,7 +14,7 @@ import { runAll } from '../../base/run-all.js';
 import { BlockCache } from '../cache/block-cache.js';
 import { TableCache } from '../cache/table-cache.js';
 import { Core, type CoreParts } from '../core.js';
-import { COPY_OF_LIVE, withWordOfCopy } from './copied-workdir.js';
+import { COPY_OF_LIVE, withCopyHint } from './copied-workdir.js';
 import { cutOffRestore } from './cut-off-restore.js';
 import { makeDurableDirectory, syncDirectoryNames } from '../files/durable-directory.js';
 import {
@@ -115,7 +115,7 @@ async function openCore(
     return core;
   } catch (error) {
     lock.release();
-    throw lock.isOfCopy === true ? withWordOfCopy(error) : error;
+    throw lock.isOfCopy === true ? withCopyHint(error) : error;
   }
 }
 

@@ -30,7 +30,7 @@ export class StateFollower {
   /** The epoch of `state`, or 0 before the first state is installed. */
   epoch: number;
   /** Called when a message arrives between reads. */
-  onHeard: () => void;
+  onReceived: () => void;
   readonly #env: Env;
   readonly #handle: DbHandle;
   readonly #options: FollowerOptions;
@@ -49,7 +49,7 @@ export class StateFollower {
   constructor(env: Env, handle: DbHandle, options: FollowerOptions, control: ReadControl) {
     this.blockCache = new BlockCache(options.cacheBytes, env.memory);
     this.epoch = 0;
-    this.onHeard = () => undefined;
+    this.onReceived = () => undefined;
     this.#env = env;
     this.#handle = handle;
     this.#options = options;
@@ -73,12 +73,12 @@ export class StateFollower {
   }
 
   /** Handles a message that the event loop delivers from the channel. */
-  hear(message: unknown): void {
+  receive(message: unknown): void {
     this.#note(message);
-    this.onHeard();
+    this.onReceived();
   }
 
-  /** Notes a state that was posted. */
+  /** Records a posted state, which `takeOver` installs later. */
   #note(message: unknown): void {
     const next = message as StateMessage;
     if (typeof next !== 'object' || next.epoch === this.epoch) return;

@@ -12,7 +12,7 @@ import {
   freeReader,
   HASHES,
   HELD,
-  NOBODY,
+  NO_READER,
   numberAt,
   OWNER,
   PLANS,
@@ -32,7 +32,7 @@ import {
 } from './words.js';
 
 /** A consistent reading of the visible sequence number and of the counters that invalidate cached rows. */
-export interface Moment {
+export interface ReadPoint {
   seq: number;
   writes: number;
   clears: number;
@@ -49,12 +49,12 @@ export class ReadControl implements IndexGuard {
   /** The offset of this reader's slot. */
   #own: number;
   /** A scratch value for validating reads. */
-  readonly #later: Moment;
+  readonly #later: ReadPoint;
 
   constructor(memory: SharedArrayBuffer, isWriterAlive: () => boolean) {
     this.#words = new Int32Array(memory, 0, WORDS);
     this.#isWriterAlive = isWriterAlive;
-    this.#own = NOBODY;
+    this.#own = NO_READER;
     this.#later = { seq: 0, writes: 0, clears: 0 };
   }
 
@@ -75,7 +75,7 @@ export class ReadControl implements IndexGuard {
   /** Claims a reader slot for a thread, whose id must not be 0. Returns false if all slots are taken. */
   enter(thread: number): boolean {
     const words = this.#words;
-    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+    for (let at = READERS; at < NO_READER; at += READER_WORDS) {
       if (Atomics.compareExchange(words, at + THREAD, 0, thread) !== 0) continue;
       this.#own = at;
       return true;
@@ -85,8 +85,8 @@ export class ReadControl implements IndexGuard {
 
   /** Frees the slot and all its snapshots. Idempotent. */
   leave(): void {
-    if (this.#own !== NOBODY) freeReader(this.#words, this.#own);
-    this.#own = NOBODY;
+    if (this.#own !== NO_READER) freeReader(this.#words, this.#own);
+    this.#own = NO_READER;
   }
 
   /** Tells the other readers how many files this one keeps open. */
@@ -98,7 +98,7 @@ export class ReadControl implements IndexGuard {
   otherReaders(): OtherReaders {
     const words = this.#words;
     const others = { count: 0, files: 0 };
-    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+    for (let at = READERS; at < NO_READER; at += READER_WORDS) {
       if (at === this.#own || words[at + THREAD] === 0) continue;
       others.count++;
       others.files += words[at + FILES] as number;
@@ -145,19 +145,19 @@ export class ReadControl implements IndexGuard {
   }
 
   /** Fills `point` with a consistent reading of the current values. */
-  look(moment: Moment): void {
+  look(point: ReadPoint): void {
     const words = this.#words;
     let version: number;
     do {
       version = this.begin();
-      moment.seq = numberAt(words, VISIBLE);
-      moment.writes = words[WRITES] as number;
-      moment.clears = words[CLEARS] as number;
+      point.seq = numberAt(words, VISIBLE);
+      point.writes = words[WRITES] as number;
+      point.clears = words[CLEARS] as number;
     } while (!this.isStill(version));
   }
 
   /** Calls `take` with the hash of each key written between two read points. Returns false if they are no longer all known. */
-  written(from: Moment, to: Moment, take: (hash: number) => void): boolean {
+  written(from: ReadPoint, to: ReadPoint, take: (hash: number) => void): boolean {
     if (from.clears !== to.clears) return false;
     if (from.writes === to.writes && from.seq === to.seq) return true;
     // Each write has its own sequence number, so within this distance all hashes are certainly still in the ring.
@@ -174,7 +174,7 @@ export class ReadControl implements IndexGuard {
   }
 
   /** Pins the current state for a snapshot. Fills `point` and returns the slot, or undefined if all slots are taken. */
-  pin(nowMs: () => number, moment: { seq: number; createdMs: number }): number | undefined {
+  pin(nowMs: () => number, point: { seq: number; createdMs: number }): number | undefined {
     const words = this.#words;
     for (let at = SNAPSHOTS; at < RING; at += SNAPSHOT_WORDS) {
       // Until the slot is filled, its old contents may pin more than necessary, which is harmless.
@@ -183,10 +183,10 @@ export class ReadControl implements IndexGuard {
       do {
         plans = Atomics.load(words, PLANS);
         this.look(this.#later);
-        moment.seq = this.#later.seq;
-        moment.createdMs = nowMs();
-        putNumber(words, at + SEQ, moment.seq);
-        putNumber(words, at + CREATED, moment.createdMs);
+        point.seq = this.#later.seq;
+        point.createdMs = nowMs();
+        putNumber(words, at + SEQ, point.seq);
+        putNumber(words, at + CREATED, point.createdMs);
         // If the writer read the pins meanwhile, its flush or compaction may drop what this snapshot needs, so take a newer one.
       } while (Atomics.load(words, PLANS) !== plans);
       return at;

@@ -29,7 +29,7 @@ import { type Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import { ReusedMemory, ROW_BALLAST_WORDS, ValueMemory } from '../read/value-memory.js';
 import { StateFollower, type FollowerOptions } from './follower.js';
 import { type DbHandle, GREETING, SHARED_FORMAT } from './messages.js';
-import { type Moment, ReadControl } from './read-control.js';
+import { type ReadPoint, ReadControl } from './read-control.js';
 import { READERS_MAX, SNAPSHOTS_MAX } from './words.js';
 
 /** How long the thread of the database may take to answer a new reader. */
@@ -87,12 +87,12 @@ class PinnedSnapshots extends SnapshotRegistry {
 
   /** @throws BusyError */
   pin(nowMs: () => number): Snapshot {
-    const moment = { seq: 0, createdMs: 0 };
-    const place = this.#control.pin(nowMs, moment);
+    const point = { seq: 0, createdMs: 0 };
+    const place = this.#control.pin(nowMs, point);
     if (place === undefined) {
       throw busy('open snapshot', 'snapshots of other threads', SNAPSHOTS_MAX);
     }
-    const snapshot = this.create(moment.seq, moment.createdMs);
+    const snapshot = this.create(point.seq, point.createdMs);
     this.#places.set(snapshot, place);
     return snapshot;
   }
@@ -118,8 +118,8 @@ export class Reader {
   readonly #rowMemory: ValueMemory;
   readonly #holds: Set<EpochHold>;
   /** The read point of the last call. The row cache is valid as of this point. */
-  #moment: Moment;
-  #nextMoment: Moment;
+  #readPoint: ReadPoint;
+  #nextReadPoint: ReadPoint;
   readonly #forget: (hash: number) => void;
   #calls: number;
   /** The monotonic time at which the writer thread was last checked. */
@@ -147,13 +147,13 @@ export class Reader {
     this.#key = new KeyBuffer();
     this.#rowMemory = new ValueMemory(ROW_BALLAST_WORDS);
     this.#holds = new Set();
-    this.#moment = { seq: 0, writes: 0, clears: 0 };
-    this.#nextMoment = { seq: 0, writes: 0, clears: 0 };
+    this.#readPoint = { seq: 0, writes: 0, clears: 0 };
+    this.#nextReadPoint = { seq: 0, writes: 0, clears: 0 };
     this.#forget = (hash) => rows.remove(hash);
     this.#calls = 0;
     this.#aliveMs = env.clock.monotonicMs();
     this.#isClosed = false;
-    follower.onHeard = () => this.#refresh();
+    follower.onReceived = () => this.#refresh();
   }
 
   /**
@@ -178,7 +178,7 @@ export class Reader {
       const checked = checkKeys(keys);
       if (checked.length === 0) return [];
       const family = familyOf(options, NAMES.read);
-      return this.#points.getMany(state, family, checked, this.#momentOf(options));
+      return this.#points.getMany(state, family, checked, this.#limitsOf(options));
     } catch (error) {
       throw reasonOf(this.#control, 'getMany', error);
     } finally {
@@ -191,7 +191,7 @@ export class Reader {
     const state = this.#begin('has');
     try {
       this.#key.encode(familyOf(options, NAMES.read), key);
-      const { seq, atMs, versionMax } = this.#momentOf(options);
+      const { seq, atMs, versionMax } = this.#limitsOf(options);
       return this.#points.has(state, this.#key, seq, versionMax, atMs);
     } catch (error) {
       throw reasonOf(this.#control, 'has', error);
@@ -206,7 +206,7 @@ export class Reader {
     const plan = scanPlanOf(options);
     const state = this.#begin('scan');
     try {
-      const { seq, atMs } = this.#momentOf(options);
+      const { seq, atMs } = this.#limitsOf(options);
       const cursor = openVisible(state, options, seq, atMs === 0 ? this.#env.clock.nowMs() : atMs);
       const { epoch, tree } = this.#follower;
       const control = this.#control;
@@ -251,7 +251,7 @@ export class Reader {
   /** Installs a state that was posted between reads, so that the files of the previous state can be closed. */
   #refresh(): void {
     try {
-      if (!this.#isClosed) this.#begin('hear');
+      if (!this.#isClosed) this.#begin('refresh');
     } catch {
       // The next read hits the same error, and has a caller to report it to.
     } finally {
@@ -266,7 +266,7 @@ export class Reader {
     if (++this.#calls % ALIVE_CALLS === 0) this.#checkOtherThreads();
     if (this.#isClosed) throw readerClosed(call);
     if (control.isClosed) throw new ClosedError(call);
-    const next = this.#nextMoment;
+    const next = this.#nextReadPoint;
     try {
       do {
         control.hold(this.#lowestEpoch(follower.epoch));
@@ -279,10 +279,10 @@ export class Reader {
       throw reasonOf(control, call, error);
     }
     const { rows } = follower.blockCache;
-    if (!rows.isEmpty && !control.written(this.#moment, next, this.#forget)) rows.clear();
+    if (!rows.isEmpty && !control.written(this.#readPoint, next, this.#forget)) rows.clear();
     follower.refreshRangeTombstones();
-    this.#nextMoment = this.#moment;
-    this.#moment = next;
+    this.#nextReadPoint = this.#readPoint;
+    this.#readPoint = next;
     return follower.state;
   }
 
@@ -308,15 +308,15 @@ export class Reader {
   #get(state: ReadState, key: Key, options?: ReadOptions): Uint8Array | undefined {
     if (options === undefined) {
       this.#key.encode(FAMILY_DEFAULT, key);
-      return this.#points.get(state, this.#key, this.#moment.seq, SEQ_MAX, 0, true);
+      return this.#points.get(state, this.#key, this.#readPoint.seq, SEQ_MAX, 0, true);
     }
     this.#key.encode(familyOf(options, NAMES.read), key);
-    const { seq, atMs, versionMax, isNewest } = this.#momentOf(options);
+    const { seq, atMs, versionMax, isNewest } = this.#limitsOf(options);
     return this.#points.get(state, this.#key, seq, versionMax, atMs, isNewest);
   }
 
-  #momentOf(options: ReadOptions): ReadLimits {
-    return limitsOf(options, this.#snapshots, this.#moment.seq);
+  #limitsOf(options: ReadOptions): ReadLimits {
+    return limitsOf(options, this.#snapshots, this.#readPoint.seq);
   }
 }
 
@@ -352,7 +352,7 @@ export function attachWith(env: Env, handle: DbHandle, options: AttachOptions = 
     throw busy('attach', 'threads that read', READERS_MAX);
   }
   const follower = new StateFollower(env, handle, settings, control);
-  const channel = threads.join(handle.channel, (message) => follower.hear(message));
+  const channel = threads.join(handle.channel, (message) => follower.receive(message));
   try {
     greet(env.clock, threads, control, channel, follower);
     return new Reader(env, control, follower, channel, handle.workdir);
@@ -384,7 +384,7 @@ function greet(
     threads.hearAll();
     if (clock.monotonicMs() > deadlineMs) {
       throw new TimeoutError('Cannot attach: the thread of the database does not answer', {
-        hint: 'It must not wait for this thread without turns of its event loop',
+        hint: 'That thread must keep its event loop running while this one attaches',
         outcome: 'none',
       });
     }
@@ -402,7 +402,7 @@ function settingsOf(options: AttachOptions): FollowerOptions {
 
 function checkHandle(handle: DbHandle): void {
   if (!isSharedMemory((handle as DbHandle | null | undefined)?.control)) {
-    throw new TypeError('Cannot attach: the handle of a database is needed, db.handle');
+    throw new TypeError('Cannot attach: the first argument must be db.handle');
   }
   if (handle.nokv !== SHARED_FORMAT)
     throw invalid('the database was opened by another version of nokv');

@@ -50,7 +50,7 @@ export class SharedReads {
     this.#queue = queue;
     this.#state = state;
     this.#control = new WriteControl();
-    this.#channel = env.threads.join(channel, (message) => this.#hear(message));
+    this.#channel = env.threads.join(channel, (message) => this.#onMessage(message));
     this.#posted = [];
     this.#epoch = 0;
     this.#tables = new Set();
@@ -78,7 +78,7 @@ export class SharedReads {
     this.#channel.close();
   }
 
-  #hear(message: unknown): void {
+  #onMessage(message: unknown): void {
     const state = this.#state();
     if (message !== GREETING || state === undefined) return;
     this.#makeRoomFor(this.#control.threads().length);

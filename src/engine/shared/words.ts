@@ -42,8 +42,8 @@ export const SCRATCH = 2;
 export const FILES = 3;
 
 /** A dummy slot for readers that have not entered yet or have left. It is never read. */
-export const NOBODY = READERS + READERS_MAX * READER_WORDS;
-export const SNAPSHOTS = NOBODY + READER_WORDS;
+export const NO_READER = READERS + READERS_MAX * READER_WORDS;
+export const SNAPSHOTS = NO_READER + READER_WORDS;
 export const SNAPSHOT_WORDS = 8;
 /** Offsets within a snapshot's slot. */
 export const OWNER = 0;

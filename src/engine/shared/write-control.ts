@@ -10,7 +10,7 @@ import {
   freeReader,
   HASHES,
   HELD,
-  NOBODY,
+  NO_READER,
   numberAt,
   OWNER,
   PLANS,
@@ -98,7 +98,7 @@ export class WriteControl {
   lowestHeld(none: number): number {
     const words = this.#words;
     let lowest = none;
-    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+    for (let at = READERS; at < NO_READER; at += READER_WORDS) {
       const held = Atomics.load(words, at + HELD);
       if (held !== 0 && held < lowest) lowest = held;
     }
@@ -108,7 +108,7 @@ export class WriteControl {
   /** Returns the ids of the reader threads. */
   threads(): number[] {
     const threads: number[] = [];
-    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+    for (let at = READERS; at < NO_READER; at += READER_WORDS) {
       const thread = Atomics.load(this.#words, at + THREAD);
       if (thread !== 0) threads.push(thread);
     }
@@ -133,7 +133,7 @@ export class WriteControl {
   /** Frees the slots of a thread that has exited. */
   forget(thread: number): void {
     const words = this.#words;
-    for (let at = READERS; at < NOBODY; at += READER_WORDS) {
+    for (let at = READERS; at < NO_READER; at += READER_WORDS) {
       if (Atomics.load(words, at + THREAD) === thread) freeReader(words, at);
     }
   }

@@ -44,7 +44,7 @@ export function retriesOf(retries = RETRIES_DEFAULT): number {
 /** @throws TypeError */
 export function checkBody(fn: unknown): void {
   if (typeof fn !== 'function') {
-    throw new TypeError('Cannot run transaction: what is to run in it must be a function');
+    throw new TypeError('Cannot run transaction: its body must be a function');
   }
 }
 

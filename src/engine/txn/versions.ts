@@ -20,7 +20,7 @@ export interface VersionsOptions {
   /** The maximum number of versions. */
   readonly limit?: number;
   readonly columnFamily?: FamilyName;
-  /** As of this snapshot; default: now. */
+  /** Lists the versions that this snapshot sees. Default: the current state. */
   readonly snapshot?: Snapshot;
 }
 

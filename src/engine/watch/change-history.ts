@@ -138,7 +138,7 @@ export class ChangeHistory {
       }
       if (index !== undefined) this.#takeUp(index, recovered, lastSeq);
       this.#settle();
-      this.#removeStrangers();
+      this.#removeOrphans();
     });
   }
 
@@ -175,7 +175,9 @@ export class ChangeHistory {
 
   #giveUp(error: unknown): void {
     if (!(error instanceof NokvError)) throw error;
-    this.#parts.env.log.write('warn', 'changes not kept for watchers', { message: error.message });
+    this.#parts.env.log.write('warn', 'change history for watchers discarded', {
+      message: error.message,
+    });
     this.#clear();
   }
 
@@ -408,7 +410,7 @@ export class ChangeHistory {
     return fs.stat(path) === undefined ? undefined : decodeIndex(fs.readFile(path));
   }
 
-  #removeStrangers(): void {
+  #removeOrphans(): void {
     const { fs } = this.#parts.env;
     if (fs.stat(this.#directory) === undefined) return;
     const known = new Set([

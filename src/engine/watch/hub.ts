@@ -144,7 +144,7 @@ export class WatchHub implements Audience {
       const before = isSame ? this.visible.chain : this.#reader.start(log).chain;
       const end = start + RECORD_HEADER_BYTES + view.getUint32(start + 4, true);
       const record = { log, start, before, after: view.getUint32(start, true), end };
-      this.#tell(group, record);
+      this.#notify(group, record);
       this.#visible = behind(record);
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
@@ -152,7 +152,7 @@ export class WatchHub implements Audience {
     }
   }
 
-  #tell({ memtable, firstEntryAt, entries }: WriteGroup, record: LogRecord): void {
+  #notify({ memtable, firstEntryAt, entries }: WriteGroup, record: LogRecord): void {
     const { data, view } = memtable;
     this.#record = record;
     let at = firstEntryAt;
@@ -160,13 +160,13 @@ export class WatchHub implements Audience {
       this.#at = at;
       const keyStart = entryKeyStart(view, at);
       const keyLength = entryKeyLength(view, at);
-      if (entryKind(view, at) === KIND_RANGE_DELETE) this.#tellOfRange(memtable, at);
+      if (entryKind(view, at) === KIND_RANGE_DELETE) this.#notifyRange(memtable, at);
       else this.#listeners.find(data, keyStart, keyLength, this.#push);
       at += entryBytes(view, at);
     }
   }
 
-  #tellOfRange({ data, view }: LoggedMemtable, at: number): void {
+  #notifyRange({ data, view }: LoggedMemtable, at: number): void {
     const { lower, upper } = rangeAt(data, view, at);
     for (const listener of this.#listeners) if (meets(listener, lower, upper)) this.#push(listener);
   }

@@ -101,7 +101,7 @@ export class LogReader {
     const sum = checksum(header.checksumType, bytes, at + RECORD_HEADER_BYTES, length, chain);
     const isWhole = isHeader(view, at, chain, header) && view.getUint32(at + 16, true) === sum;
     if (!isWhole)
-      throw new CorruptionError('record is damaged', { file: this.#path(log), offset: start });
+      throw new CorruptionError('record is corrupt', { file: this.#path(log), offset: start });
   }
 
   /** Calls `visit` with each entry of a record. */
@@ -184,7 +184,7 @@ function isHeader(view: DataView, at: number, chain: number, header: LogHeader):
   return crc === view.getUint32(at, true) && typeAndTag >>> 8 === tagOf(header.chain);
 }
 
-export const GONE = 'changes since then are not all kept any more';
+export const GONE = 'some changes since then are no longer retained';
 
 /** Returns the memtable of a WAL segment, or undefined if it has been flushed. */
 export function memtableOf(

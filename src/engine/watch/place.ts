@@ -58,25 +58,25 @@ const TOKEN = /^([0-9a-z]{1,11})\.([0-9a-z]{1,7})\.([0-9a-z]{1,7})\.([0-9a-z]{1,
 
 /** Parses a token. @throws TypeError unless it is a string; NokvError NOKV_INVALID if it is malformed */
 export function placeOf(token: string): Place {
-  if (typeof token !== 'string') throw new TypeError('Cannot watch: a token is text');
+  if (typeof token !== 'string') throw new TypeError('Cannot watch: a token must be a string');
   const numbers = (TOKEN.exec(token) ?? []).slice(1).map((digits) => parseInt(digits, 36));
   const [log = 0, bytes = 0, chain = 0, skip = 0] = numbers;
   const isOffset = bytes === 0 || (bytes >= LOG_HEADER_BYTES && bytes <= LOG_BYTES_MAX);
   const isPlace = log >= 1 && log <= FILE_NUMBER_MAX && isOffset;
   if (isPlace && chain <= 0xffff_ffff && skip <= LOG_BYTES_MAX) return { log, bytes, chain, skip };
-  throw foreignToken('it is none of a change');
+  throw foreignToken('it is not a change token');
 }
 
 /** Returns the error for a token that is malformed or belongs to another database. */
 export function foreignToken(why: string): NokvError {
-  return new NokvError('NOKV_INVALID', `Cannot watch behind this token: ${why}`, {
-    hint: 'Give the token as it came with a change of this database',
+  return new NokvError('NOKV_INVALID', `Cannot watch after this token: ${why}`, {
+    hint: 'Pass the token of a change from this database, unmodified',
   });
 }
 
 /** Returns the error for a position whose subsequent changes are no longer all available. */
 export function historyGone(place: Place, why: string): NokvError {
-  return new NokvError('NOKV_HISTORY_GONE', `Cannot go on behind this token: ${why}`, {
+  return new NokvError('NOKV_HISTORY_GONE', `Cannot resume after this token: ${why}`, {
     details: { token: tokenOf(place) },
   });
 }

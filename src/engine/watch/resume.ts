@@ -10,8 +10,8 @@ export function placeAfter(parts: DbParts, reader: LogReader, token: string): Pl
   if (isBefore(place, history.wholeFrom)) throw historyGone(place, GONE);
   const end = endOf(parts, place.log);
   if (end === undefined) throw historyGone(place, GONE);
-  if (place.bytes > end) throw historyGone(place, 'what it was told of was lost with the power');
-  if (!isIn(parts, reader, place, end)) throw foreignToken('it is one of another database');
+  if (place.bytes > end) throw historyGone(place, 'its change was lost in a power failure');
+  if (!isIn(parts, reader, place, end)) throw foreignToken('it belongs to another database');
   return place;
 }
 

@@ -68,7 +68,7 @@ export class Watcher implements Watch, Listener {
    */
   #place: Place | undefined;
   /** True if the hub pushes entries to this watcher, false while it reads the log itself. */
-  #isTold: boolean;
+  #receivesPushes: boolean;
   #queue: Found[];
   #queued: number;
   /** True while entries from the queue or the log are being delivered. */
@@ -104,7 +104,7 @@ export class Watcher implements Watch, Listener {
     this.#onAbort = () => {
       this.end(signal?.reason);
     };
-    this.#isTold = after === undefined;
+    this.#receivesPushes = after === undefined;
     this.#place = undefined;
     this.#loop = this.#run();
     hub.add(this);
@@ -128,7 +128,7 @@ export class Watcher implements Watch, Listener {
 
   /** True if every visible change in the range has been delivered. */
   get #isIdle(): boolean {
-    return this.#isTold && !this.#isEnded && this.#queue.length === 0 && !this.#isHanding;
+    return this.#receivesPushes && !this.#isEnded && this.#queue.length === 0 && !this.#isHanding;
   }
 
   next(): Promise<IteratorResult<Change, undefined>> {
@@ -145,7 +145,7 @@ export class Watcher implements Watch, Listener {
   }
 
   push(record: LogRecord, at: number): void {
-    if (!this.#isTold) return;
+    if (!this.#receivesPushes) return;
     let last = this.#queue.at(-1);
     if (last?.record !== record) {
       if (this.#isIdle) this.#place = this.#hub.visible;
@@ -159,7 +159,7 @@ export class Watcher implements Watch, Listener {
 
   readOn(): void {
     if (this.#isIdle) this.#place = this.#hub.visible;
-    this.#isTold = false;
+    this.#receivesPushes = false;
     this.#queue = [];
     this.#queued = 0;
     this.#wake();
@@ -181,7 +181,7 @@ export class Watcher implements Watch, Listener {
     while (!this.#isEnded) {
       try {
         const found = this.#next();
-        if (found === undefined) await this.#news();
+        if (found === undefined) await this.#waitForChanges();
         else if ('ingest' in found) yield* this.#handOutIngest(found.ingest);
         else yield* this.#handOut(found);
       } catch (error) {
@@ -195,16 +195,16 @@ export class Watcher implements Watch, Listener {
   }
 
   #next(): Found | FoundIngest | undefined {
-    if (!this.#isTold) return this.#readLog();
+    if (!this.#receivesPushes) return this.#readLog();
     const next = this.#queue.shift();
     if (next !== undefined) this.#queued -= next.at.length;
     return next;
   }
 
-  /** Resolves when there may be more. */
-  async #news(): Promise<void> {
+  /** Waits until there may be more changes to deliver. */
+  async #waitForChanges(): Promise<void> {
     this.#readBytes = 0;
-    if (!this.#isTold) await this.#parts.env.clock.nextTurn();
+    if (!this.#receivesPushes) await this.#parts.env.clock.nextTurn();
     else await new Promise<void>((resolve) => void (this.#wake = resolve));
   }
 
@@ -291,7 +291,7 @@ export class Watcher implements Watch, Listener {
       if (at.length > 0) return { record, at };
       place = this.#place = behind(record);
     }
-    this.#isTold = true;
+    this.#receivesPushes = true;
     this.#reader.free();
     return undefined;
   }

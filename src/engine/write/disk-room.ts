@@ -87,7 +87,7 @@ export function reserveFor(stored: number): number {
 }
 
 /** Returns the disk metrics: the free bytes (null if the operating system does not report them) and the reserve. */
-export function diskFigures(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>): {
+export function diskStats(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>): {
   readonly free_bytes: number | null;
   readonly reserve_bytes: number;
 } {

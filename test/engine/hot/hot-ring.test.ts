@@ -88,7 +88,7 @@ describe('HotRing', () => {
     expect(counts(ring)).toEqual([]);
     touch('k', 3);
     expect(counts(ring)).toEqual(['k=3']);
-    expect(ring.figures().decay_runs).toBe(250_000);
+    expect(ring.metrics().decay_runs).toBe(250_000);
   });
 
   it('lets a key that was hot give way to one that is: weights are halved with time', () => {
@@ -104,15 +104,15 @@ describe('HotRing', () => {
 
   it('keeps its memory whatever the number of keys', () => {
     const { ring, touch } = newRing();
-    const { bytes } = ring.figures();
+    const { bytes } = ring.metrics();
     for (let i = 0; i < 50_000; i++) touch(`${'k'.repeat(i % 300)}${i}`);
-    const figures = ring.figures();
-    expect(figures.bytes).toBe(bytes);
+    const metrics = ring.metrics();
+    expect(metrics.bytes).toBe(bytes);
     expect(bytes).toBeLessThan(256 * 1024);
-    expect(figures.nodes).toBe(1024);
-    expect(figures.load_factor).toBe(1);
-    expect(figures.inserts - figures.removes).toBe(1024);
-    expect(figures.touches).toBe(50_000);
+    expect(metrics.nodes).toBe(1024);
+    expect(metrics.load_factor).toBe(1);
+    expect(metrics.inserts - metrics.removes).toBe(1024);
+    expect(metrics.touches).toBe(50_000);
   });
 
   it('has every key above its share in a zipfian stream, within the stated error', () => {
@@ -166,9 +166,9 @@ describe('HotRing', () => {
       if (found === undefined) continue;
       expect(Math.abs(found.count - touches)).toBeLessThanOrEqual(found.error);
     }
-    const figures = ring.figures();
-    expect(figures.touches).toBe(1_000_000);
-    const counted = figures.touches - figures.sample_drops;
+    const metrics = ring.metrics();
+    expect(metrics.touches).toBe(1_000_000);
+    const counted = metrics.touches - metrics.sample_drops;
     expect(Math.abs(counted - 1_000_000 / 16)).toBeLessThan(2000);
   });
 

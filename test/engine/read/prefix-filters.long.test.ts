@@ -99,7 +99,8 @@ describe('the option prefixFilters', () => {
       { prefix: 'ab', length: 2 },
       { prefix: 'a', delimiter: ':' },
     ];
-    const apart = '"prefixFilters[1].prefix" must be none that begins like that of another rule';
+    const apart =
+      '"prefixFilters[1].prefix" must be a prefix that does not overlap the prefix of another rule';
     expect(refusal(nested)).toBe(apart);
     expect(refusal([...nested].reverse())).toBe(apart);
     expect(refusal([{ length: 2 }, { columnFamily: 'lock', length: 2 }])).toBe(apart);
@@ -107,7 +108,9 @@ describe('the option prefixFilters', () => {
     const length = '"prefixFilters[0].length" must be';
     expect(refusal([{}])).toBe(`${length} an integer from 1 to 255`);
     expect(refusal([{ prefix: 'abc', length: 2 }])).toBe(`${length} an integer from 3 to 255`);
-    expect(refusal([{ length: 2, delimiter: ':' }])).toBe(`${length} left out beside a delimiter`);
+    expect(refusal([{ length: 2, delimiter: ':' }])).toBe(
+      `${length} omitted when a delimiter is given`,
+    );
     expect(refusal([{ delimiter: '::' }])).toContain('one printable ASCII character');
     expect(refusal([{ delimeter: ':' }])).toContain('did you mean "delimiter"?');
   });

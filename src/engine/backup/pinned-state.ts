@@ -20,7 +20,7 @@ import type { OpenTable } from '../tree-version.js';
 const SEGMENT_WORTH_ENDING = 4 * MIB;
 
 /** An empty cursor for a Hold, which reports when the hold is released. */
-class Watch extends MergingCursor {
+class ReleaseListener extends MergingCursor {
   readonly #onClose: () => void;
 
   constructor(onClose: () => void) {
@@ -57,7 +57,7 @@ export interface HeldSegment extends Pick<
   readonly isSealed: boolean;
 }
 
-export class Moment {
+export class PinnedState {
   readonly seq: number;
   readonly createdMs: number;
   /** The tables of each level. */
@@ -126,10 +126,10 @@ export class Moment {
   }
 
   #newHold(state: ReadState): Hold {
-    const watch = new Watch(() => {
+    const listener = new ReleaseListener(() => {
       if (!this.#isReleased) this.#onEnd();
     });
-    return new Hold(state, watch, this.#parts.holds);
+    return new Hold(state, listener, this.#parts.holds);
   }
 
   #segmentsOf({ tree }: ReadState): Map<number, HeldSegment> {
@@ -167,16 +167,16 @@ export class Moment {
 }
 
 /** Flushes if possible, then pins the current state. A read-only database is brought up to date with `refresh` instead. */
-export async function takeMoment(
+export async function pinState(
   parts: DbParts,
   refresh: () => void,
   onEnd: () => void,
-): Promise<Moment> {
+): Promise<PinnedState> {
   if (parts.options.readOnly) refresh();
   else await settleInTables(parts);
   const state = parts.state();
   if (state === undefined) throw new ClosedError('back up');
-  return new Moment(parts, state, onEnd);
+  return new PinnedState(parts, state, onEnd);
 }
 
 /** Tries to flush. If the disk is full or failing, the backup takes the data from the memtables instead. */
@@ -187,7 +187,7 @@ async function settleInTables(parts: DbParts): Promise<void> {
     await parts.flush();
   } catch (error) {
     if (!(error instanceof NokvError) || hasCode(error, 'NOKV_CLOSED')) throw error;
-    parts.env.log.write('warn', 'backup without a flush', {
+    parts.env.log.write('warn', 'flush before backup failed; backing up from memory', {
       message: error.message,
     });
   }
