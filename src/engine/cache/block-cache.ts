@@ -1,29 +1,28 @@
 /**
- * Cache of verified blocks, and of rows (row-cache.ts), under one byte budget that holds for the process:
- * memory is slabs ("chunks") of 1 MiB, not one allocation per block. A chunk holds rows, or is cut into slots of
- * one size class. Chunks, the slot arrays and the rows' index together stay below the budget.
+ * A cache of verified blocks and of rows (row-cache.ts) under one byte budget. The memory consists of slabs ("chunks") of 1 MiB
+ * instead of one allocation per block, so the budget bounds real memory use. A chunk holds rows, or is divided into slots of one
+ * size class. The chunks, the slot arrays and the row index together stay below the budget.
  *
  *   slot number = chunk * slotsPerChunk + index;  bytes at chunks[chunk][index * slot size]
  *
- * Lookup needs no hashing: every table owns an Int32Array block -> slot (BlockOwner.slots), which the cache
- * clears on eviction.
+ * A lookup needs no hashing: every table owns an Int32Array from block to slot (BlockOwner.slots), which the cache clears on
+ * eviction.
  *
- * Policy, per size class: S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP
- * 2023). New blocks enter a small queue (a tenth of the class); those hit there move to the main
- * queue, the others leave and are remembered by fingerprint, and return straight to main. The main queue
- * gives every block as many more rounds as it was hit, up to three. So a scan passes through the small
- * queue only, and a hit is one byte written, without links to move.
+ * Each size class evicts by S3-FIFO (Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023). New blocks enter
+ * a small queue (a tenth of the class). Blocks that are hit there move to the main queue. The others are evicted but remembered
+ * in a ghost list, and go straight to the main queue if they return. The main queue gives a block one more round per hit, up to
+ * three. A scan therefore passes only through the small queue, and a hit writes one byte without relinking anything.
  *
- * A class without free memory takes a chunk from another when it has none, or when a chunk of the other one
- * is empty or hit less than its own (sampled once per chunk's worth of evictions). Rows do the same.
+ * A class without free memory steals a chunk from another class if it has no chunk yet, or if that chunk is empty or has fewer
+ * hits than its own (sampled once per chunk's worth of evictions). The row cache competes in the same way.
  *
- * A block that a point read wants, which keeps the row, enters when it is wanted again soon (`reserveAgain`). So does
- * one that a scan wants, once all memory is in use: most are not worth the copy and what would have to leave for them.
- * A *dense* one holds pointers to values many times its size: it enters at once, and a hit counts DENSE_WORTH times, since as
- * many bytes of rows would have to be here for as many hits.
+ * Admission: a point read caches its row, so the block is admitted only on a second request soon afterwards (`reserveAgain`). The
+ * same applies to scans once memory is full, because most blocks are not worth the copy and the eviction. A *dense* block holds
+ * pointers to values many times its size. It is admitted at once and its hits count DENSE_WORTH times, because the row cache
+ * would need that much more memory for the same hits.
  *
- * Owned by one thread, synchronous. No pins: bytes of a slot are *borrowed* until the next reserve, drop
- * or put of a row, and callers that keep them longer copy.
+ * The cache is synchronous and belongs to one thread. There is no pinning: the bytes of a slot are *borrowed* until the next
+ * reserve, drop or row insertion, and a caller that needs them longer must copy them.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
 import type { Memory } from '../../base/env.js';
@@ -38,7 +37,7 @@ import { type ChunkLender, RowCache, rowIndexBytes } from './row-cache.js';
 const NONE = -1;
 const CHUNK_BYTES_MAX = MIB;
 const CHUNK_BYTES_MIN = 64 * KIB;
-/** Chunks wanted at least, before chunks get smaller. */
+/** The chunk size is halved until the budget holds at least this many chunks. */
 const CHUNKS_WANTED = 16;
 /** Slot arrays and fingerprints per slot: 5 * 4 + 1 + 4 bytes; a chunk counts as its bytes plus these. */
 const META_BYTES_PER_SLOT = 25;
@@ -47,7 +46,7 @@ const META_BYTES_PER_SLOT = 25;
 const HITS = 0x03;
 const MAIN = 0x04;
 const USED = 0x10;
-/** Of a dense table. */
+/** Marks a block of a dense table. */
 const DENSE = 0x20;
 /** What a hit of a dense block counts, against one of as many bytes of rows. */
 const DENSE_WORTH = 32;
@@ -59,9 +58,9 @@ const ROWS = 0xff;
 const PROMOTION_HITS = 1;
 /** Second chances looked at in one eviction, so that it stays short when everything is hot. */
 const EVICTION_STEPS_MAX = 128;
-/** Chunks' worth of blocks that point reads want again before a class gets its first chunk. */
+/** How many chunks' worth of repeated block requests a class must see before it takes its first chunk. */
 const START_CHUNKS = 8;
-/** Chunks of its own and of others that a class looks at when it wants one more. */
+/** The number of chunks, its own and of other classes, that a class samples before it steals one. */
 const STEAL_SAMPLES = 8;
 
 /** Counters since the cache was made, and its memory; plain data. */
@@ -100,7 +99,7 @@ export class BlockCache implements ChunkLender {
   readonly chunkBytes: number;
   readonly chunksMax: number;
   readonly rows: RowCache;
-  /** Buffers of those who read past the cache. */
+  /** Buffers for reads that bypass the cache. */
   readonly buffers: BufferPool;
   readonly #slotsPerChunk: number;
   readonly #slotShift: number;
@@ -113,7 +112,7 @@ export class BlockCache implements ChunkLender {
   readonly #chunkSlotBytes: Uint32Array;
   /** Slots in use of each chunk. */
   readonly #chunkUsed: Uint16Array;
-  /** This and those behind it, per slot: made with the first chunk. */
+  /** This array and the following ones are indexed by slot. They are allocated with the first chunk. */
   #state: Uint8Array;
   /** Block owner's id. */
   #owner: Uint32Array;
@@ -136,8 +135,8 @@ export class BlockCache implements ChunkLender {
   #stealHand: number;
 
   /**
-   * A budget below one chunk of 64 KiB and its bookkeeping disables the cache: everything is rejected. `memory`: what
-   * prepares chunks before they are wanted, if anything does.
+   * A budget below one 64 KiB chunk and its bookkeeping disables the cache. `memory`, if given, pre-faults chunks before they are
+   * needed.
    */
   constructor(budgetBytes: number, memory?: Memory) {
     let chunkBytes = CHUNK_BYTES_MAX;
@@ -253,9 +252,7 @@ export class BlockCache implements ChunkLender {
     state.free = slot;
   }
 
-  /**
-   * As `reserve`, for a point read, which keeps the row, or a scan: -1 also when the block was not wanted lately.
-   */
+  /** Like `reserve`, but also returns -1 unless the block was requested recently. Point reads and scans use it. */
   reserveAgain(owner: BlockOwner, block: number, length: number): number {
     if (owner.isDense) return this.reserve(owner, block, length);
     const print = fingerprint(owner.id, block);
@@ -268,7 +265,7 @@ export class BlockCache implements ChunkLender {
     return this.reserve(owner, block, length);
   }
 
-  /** There is memory that nobody uses yet. */
+  /** True if the budget still has an unused chunk. */
   get hasRoom(): boolean {
     return this.#source.hasChunk;
   }
@@ -325,15 +322,15 @@ export class BlockCache implements ChunkLender {
     this.#item[slot] = item;
     this.#length[slot] = length;
     const isReturning = this.#ghosts.take(fingerprint(owner, item));
-    // One that is dense begins as if hit: a chunk of them would be taken away before the first.
+    // A dense block starts with one hit. Otherwise a chunk of such blocks could be stolen before its first hit.
     this.#state[slot] = USED | (isReturning ? MAIN : 0) | (isDense ? DENSE | 1 : 0);
     this.#push(slot);
     return slot;
   }
 
   /**
-   * False for a class that would have to take its first chunk from another, mostly: random reads want blocks again
-   * now and then, too, and each chunk taken costs a thousand rows. True once for several chunks' worth of asking.
+   * Throttles a class that would have to steal its first chunk: returns true only once per START_CHUNKS chunks' worth of
+   * requests. Even random reads repeat a block now and then, and each stolen chunk costs a thousand cached rows.
    */
   #mayStart(length: number): boolean {
     const index = this.#classes.classOf(length);
@@ -350,7 +347,7 @@ export class BlockCache implements ChunkLender {
     const wanted = this.#classes.classOf(length);
     let index = wanted;
     if ((this.#states[wanted] as ClassState).slots === 0 && !this.hasRoom) {
-      // Rather a slot one or two classes larger than a chunk taken for a rare size.
+      // Prefer a slot that is one or two classes larger to stealing a chunk for a rare size.
       for (let i = wanted + 1; i <= wanted + 2 && i < this.#states.length; i++) {
         if ((this.#states[i] as ClassState).slots > 0) {
           index = i;
@@ -407,9 +404,9 @@ export class BlockCache implements ChunkLender {
   }
 
   /**
-   * Takes a chunk of another class when this one has none, or is worth more: an empty one, or one hit less
-   * than its own. Looking at others' chunks ages them, since a class without inserts has no clock of its own;
-   * a class without hits (a scan) neither takes nor ages.
+   * Steals a chunk of another class if this class has none, or if that chunk is empty or has fewer hits than this class's own.
+   * Sampling a chunk also ages it, because a class without inserts never ages its own blocks. A class without hits, as during a
+   * scan, neither steals nor ages chunks.
    */
   #maybeSteal(index: number, state: ClassState): void {
     const perChunk = Math.floor(this.chunkBytes / (this.#classes.sizes[index] as number));

@@ -6,7 +6,7 @@ export class BlockOwner {
   levelClass: number;
   /** The cache's number for it, -1 when not attached. */
   id: number;
-  /** Its blocks hold pointers to values of many times their size. */
+  /** True if the table's blocks hold pointers to values of many times their own size. */
   readonly isDense: boolean;
 
   constructor(levelClass: number, isDense = false) {

@@ -10,10 +10,10 @@ const BUFFER_BYTES_MIN = 16 * KIB;
 const BUFFER_BYTES_MAX = 320 * KIB;
 const SCRATCH_BYTES_MAX = 4 * MIB;
 
-/** Reads of cursors, which take neighbours along. */
+/** Counters of cursor reads, which include readahead. */
 export interface CursorReads {
   reads: number;
-  /** Blocks read, and those of them that were taken along. */
+  /** The number of blocks read, and how many of them were read ahead. */
   blocks: number;
   blocksAhead: number;
 }

@@ -1,24 +1,24 @@
 /**
- * Where a cache gets its memory: chunks of one size, each handed out once, up to a bound.
+ * Allocates the memory of a cache as equal-sized chunks, up to a limit. Each chunk is handed out once.
  *
- * They are parts of regions: one chunk, since a small database needs no other, then a few, then all the rest at once. Every
- * 32 MiB of new array buffers start a full collection of the application's heap, and after a large one V8 starts some more. A
- * cache of 512 MiB that doubled its memory again and again had 14 of them while it filled. Memory of a region that no chunk
- * has used need not be resident. Where the process may not have so many addresses, regions get smaller.
+ * Chunks are cut from regions: first a single chunk, which is all that a small database needs, then a few, then all the rest at
+ * once. Few allocations matter because every 32 MiB of new array buffers triggers a full garbage collection, and a large
+ * allocation triggers several: a 512 MiB cache that grew by doubling caused 14. Unused parts of a region need not be resident. If
+ * the address space is limited, regions get smaller.
  *
- * The first touch of a page costs 2.4 us (a fault, zeroing, accounting), for rows of 4 KiB as much as reading one: a filling
- * cache paid a fifth of its time for it. So the chunks wanted next are prepared off this thread (Memory), some at a time,
- * as one piece: the answer comes in a later turn of the loop, and there may be thousands of reads in a turn. Those under
- * preparation are nobody's until it is done; who wants one before gets another, behind them.
+ * The first touch of a page costs 2.4 us (fault, zeroing, accounting), as much as reading a 4 KiB row, or a fifth of the time of
+ * a filling cache. Upcoming chunks are therefore pre-faulted off this thread (Memory). Several are prepared at once, because
+ * completion is reported in a later turn of the event loop and one turn may serve thousands of reads. A chunk is unavailable
+ * while it is being prepared; a request during that time gets a later chunk.
  */
 import type { Memory } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 
-/** Of the second region. */
+/** The number of chunks in the second region. */
 const SECOND_REGION_CHUNKS = 16;
-/** Larger array buffers are not for every machine. */
+/** Some machines cannot allocate larger array buffers. */
 const REGION_BYTES_MAX = 1024 * MIB;
-/** Chunks prepared at once, at most, and at most this part of all. */
+/** At most this many chunks, and at most 1/PIECE_PART of all chunks, are prepared at once. */
 const PIECE_CHUNKS_MAX = 8;
 const PIECE_PART = 16;
 
@@ -30,7 +30,7 @@ export class ChunkSource {
   /** Chunks cut from regions so far: handed out, ready, or under preparation. */
   #cut: number;
   #taken: number;
-  /** Of the next region, at most. */
+  /** The maximum number of chunks in the next region. */
   #regionChunksMax: number;
   /** Chunks [#regionStart, #regionEnd). */
   #region: ArrayBuffer;
@@ -60,11 +60,11 @@ export class ChunkSource {
     return this.#ready.length > 0 || this.#cut < this.#chunksMax;
   }
 
-  /** The next chunk, content arbitrary; the caller's for good. Requires `hasChunk`. */
+  /** Returns the next chunk, with arbitrary content. The caller keeps it permanently. Requires `hasChunk`. */
   take(): Uint8Array {
     const chunk = this.#ready.shift() ?? this.#cutPiece(1);
     this.#taken++;
-    // Who needs one chunk only, a command that reads one row, is not made to have more.
+    // Do not prepare ahead after the first chunk, which is all that a command that reads one row needs.
     if (this.#taken > 1) this.#maybePrepare();
     return chunk;
   }
@@ -104,7 +104,7 @@ export class ChunkSource {
     this.#regionEnd += this.#region.byteLength / this.#chunkBytes;
   }
 
-  /** Of so many chunks, or of half as many, and so on. */
+  /** Allocates a region of `chunks` chunks, halving the count until the allocation succeeds. */
   #allocate(chunks: number): ArrayBuffer {
     for (;;) {
       try {

@@ -1,23 +1,23 @@
 /**
- * Cache of rows for point reads: the newest entry of a key with its value, found by the hash of the key, so
- * that a hit passes by memtables, filters, index and blocks. A row is what the key holds, not where it lies:
- * flush, compaction and value-log collection leave it warm. Whoever makes a write visible removes its key.
+ * A row cache for point reads. It holds the newest entry of a key with its value, indexed by the key's hash, so a hit bypasses
+ * memtables, filters, indexes and blocks. A row does not record where its entry is stored, so flush, compaction and value-log GC
+ * do not invalidate it. The code that makes a write visible must remove the key.
  *
- *   index   buckets of 8 (hash, place) pairs, one cache line each; a full bucket gives up one of its rows
+ *   index   buckets of 8 (hash, place) pairs, one cache line each; a full bucket evicts one of its rows
  *   place   1 + chunk << 16 | offset / 16; 0 is none
- *   chunks  rows one behind the other, in order of arrival:
+ *   chunks  consecutive rows, in order of insertion:
  *
  *     0 hash u32 | 4 key length u16 | 6 hits u8 | 7 unused | 8 value length u32 | 12 epoch u32
  *     16 seq f64 | 24 version f64 | 32 expiresAt f64 | 40 key | value | to the next multiple of 16
  *
- * Memory is chunks of the block cache, which lends them as long as they are worth more here (ChunkLender). They get
- * numbers of their own here, small enough for a place: the lender's may be any, and rows use at most 65,535 chunks.
- * When there is none to be had, the oldest chunk of rows is used again: rows hit since they came or since the last
- * round stay, moved to its front, the others leave. So it is a CLOCK over a log, without size classes or links.
+ * The memory consists of chunks that the block cache lends while they get more hits here (ChunkLender). Chunks are renumbered so
+ * that they fit into a place: the lender's numbers are arbitrary, and rows use at most 65,535 chunks. If no chunk can be
+ * borrowed, the oldest one is recycled: rows that were hit since their insertion or the last round move to its front, and the
+ * others are evicted. This is CLOCK over a log, without size classes or links.
  *
- * A removed row stays in its chunk as dead bytes until the chunk is used again. `clear` is a new epoch.
+ * A removed row remains as dead bytes until its chunk is recycled. `clear` starts a new epoch.
  *
- * Owned by one thread. Bytes of a row are *borrowed* until the next `put`.
+ * The cache belongs to one thread. The bytes of a row are *borrowed* until the next `put`.
  */
 import { assert } from '../../base/assert.js';
 import { copyBytes } from '../../base/bytes.js';
@@ -31,7 +31,7 @@ export interface ChunkLender {
   /** At most 1 MiB, a multiple of 16. */
   readonly chunkBytes: number;
   readonly chunksMax: number;
-  /** A chunk's number; one in use elsewhere is taken only when it is worth much less than `use`. -1: none. */
+  /** Returns the number of a chunk, or -1. A chunk in use is reassigned only if its hit score is well below `use`. */
   lend(use: number): number;
   /** The memory of a lent chunk. */
   bytesOfChunk(chunk: number): Uint8Array;
@@ -51,7 +51,7 @@ export interface RowCacheStats {
   readonly hits: number;
   readonly misses: number;
   readonly inserts: number;
-  /** Rows that left for others. */
+  /** The number of rows evicted to make room. */
   readonly evictions: number;
 }
 
@@ -72,7 +72,7 @@ const HEADER_BYTES = 40;
 const KEY_BYTES_MAX = 0xffff;
 const HITS_AT = 6;
 const HITS_MAX = 3;
-/** Own chunks looked at to tell what memory is worth here. */
+/** The number of chunks sampled to estimate the hit score of the row cache. */
 const SAMPLES = 8;
 
 const EMPTY = new Uint8Array(0);
@@ -88,11 +88,11 @@ export function rowIndexBytes(budgetBytes: number): number {
 
 export class RowCache {
   readonly #lender: ChunkLender;
-  /** One bucket without anything in it until there is a row. */
+  /** Until the first row arrives, this is a single empty bucket. */
   #index: Uint32Array;
   #bucketMask: number;
   readonly #indexBytes: number;
-  /** The number here of each chunk of the lender; NONE of those not held. */
+  /** Maps the lender's chunk numbers to local ones; NONE for a chunk that is not held. */
   readonly #chunkOf: Int32Array;
   /** Numbers of chunks given back. */
   readonly #free: number[];
@@ -103,7 +103,7 @@ export class RowCache {
   readonly #views: (DataView | undefined)[];
   /** Where the rows of a chunk end. */
   readonly #ends: Uint32Array;
-  /** Bytes of rows hit, each row at most HITS_MAX times: what a chunk is worth. */
+  /** The hit score of each chunk: the bytes of its rows that were hit, with each row counted at most HITS_MAX times. */
   readonly #use: Float64Array;
   /** Chunks held, oldest first; rows are added to the last one. */
   readonly #order: number[];
@@ -117,7 +117,7 @@ export class RowCache {
   #inserts: number;
   #evictions: number;
 
-  /** `indexBytes` as of rowIndexBytes. */
+  /** `indexBytes` is a result of rowIndexBytes. */
   constructor(lender: ChunkLender, indexBytes: number) {
     assert(lender.chunkBytes <= 1 << (OFFSET_BITS + GRAIN_BITS), 'row cache: chunk too large');
     this.#lender = lender;
@@ -144,7 +144,7 @@ export class RowCache {
     this.#evictions = 0;
   }
 
-  /** True when no row can be found: whoever writes need not hash its keys. */
+  /** True if the cache is empty, in which case writers need not hash their keys to invalidate rows. */
   get isEmpty(): boolean {
     return this.#count === 0;
   }
@@ -244,7 +244,7 @@ export class RowCache {
     if (this.#epoch === 0) this.#index.fill(0);
   }
 
-  /** What a lent chunk is worth: bytes of rows hit, each up to three times. Halves it for the next time. */
+  /** Returns the hit score of a lent chunk, and halves it so that old hits decay. */
   useOf(lent: number): number {
     const chunk = this.#chunkOf[lent] as number;
     const use = this.#use[chunk] as number;
@@ -301,7 +301,7 @@ export class RowCache {
       this.#index = new Uint32Array(this.#indexBytes / 4);
       this.#bucketMask = this.#index.length / BUCKET_WORDS - 1;
     }
-    // Without free numbers those in use are the first ones.
+    // If no number is free, the numbers in use are exactly 0 to length - 1.
     const chunk = this.#free.pop() ?? this.#order.length;
     const bytes = this.#lender.bytesOfChunk(lent);
     this.#chunkOf[lent] = chunk;
@@ -314,17 +314,17 @@ export class RowCache {
     return chunk;
   }
 
-  /** The highest use among some of the chunks, the oldest ones: they had the time to be hit. */
+  /** Returns the highest hit score among the oldest chunks, which have had time to collect hits. */
   #worth(): number {
     let worth = 0;
     for (let i = 0; i < SAMPLES && i < this.#order.length; i++) {
       worth = Math.max(worth, this.#use[this.#order[i] as number] as number);
     }
-    // Without any rows the first chunk is asked for like a class's first one.
+    // An empty row cache gets its first chunk unconditionally.
     return this.#order.length === 0 ? Number.MAX_SAFE_INTEGER : worth;
   }
 
-  /** Takes the rows of a chunk out, all but those hit, as far as they fit in `keptBytesMax`: they move to its front. */
+  /** Evicts the rows of a chunk. Rows that were hit move to its front and stay, up to `keptBytesMax`. */
   #retire(chunk: number, keptBytesMax: number): void {
     const bytes = this.#bytes[chunk] as Uint8Array;
     const words = this.#words[chunk] as Uint32Array;
@@ -367,7 +367,7 @@ export class RowCache {
     return -1;
   }
 
-  /** Enters a place: instead of a row with the same hash, in a free pair, or instead of another row. */
+  /** Adds a place to the index. It replaces a row with the same hash, or else takes a free pair, or else evicts another row. */
   #point(hash: number, place: number): void {
     const index = this.#index;
     const start = (hash & this.#bucketMask) * BUCKET_WORDS;

@@ -1,14 +1,14 @@
 /**
- * The byte budget of indexes and filters over the open tables of a database. File handles stay open; index and
- * filter of tables not used lately (a clock: one flag set per use) leave memory when the budget is passed,
- * and are read again at the next use. The one just loaded stays, so that a read always comes through.
+ * Keeps the indexes and filters of the open tables within a byte budget. File handles stay open. Over budget, the CLOCK algorithm
+ * evicts the index and filter of a table that was not used recently, and the next use reloads them. The index that was just
+ * loaded is never evicted, so a read always makes progress.
  *
- * Owned by one thread. Readers are opened and closed by the caller, who knows which versions refer to them; they
- * are added after opening and removed before closing.
+ * The cache belongs to one thread. The caller opens and closes the readers, adding each after opening and removing it before
+ * closing.
  *
- * The memory of an index that was dropped is kept for the next one, as far as the budget goes. An index of a table
- * of 64 MiB takes some hundred KiB outside of V8's heap, whose collector lets up to 64 MB of such garbage lie, and
- * where the freed pieces lie between others the system does not get them back.
+ * The memory of an evicted index is reused, within the budget. The index of a 64 MiB table takes several hundred KiB outside the
+ * V8 heap. The garbage collector lets up to 64 MB of such buffers pile up, and fragmentation keeps freed ones from returning to
+ * the system.
  */
 import { assert } from '../../base/assert.js';
 import { KIB } from '../../base/limits.js';
@@ -27,16 +27,16 @@ export interface TableCacheStats {
   readonly indexDrops: number;
 }
 
-/** Smaller memory is not kept: it is no burden to the collector. */
+/** Smaller buffers are not pooled, because they do not burden the garbage collector. */
 const FREE_BYTES_MIN = 64 * KIB;
-/** Free memory that is this many times too large is left for others. */
+/** A free buffer is not used for a request that it exceeds by more than this factor. */
 const FREE_RATIO_MAX = 2;
 
 export class TableCache implements IndexBudget {
   readonly #indexBytesMax: number;
   /** Readers with a loaded index, in clock order. */
   readonly #loaded: TableReader[];
-  /** Memory of dropped indexes, the one dropped last behind. */
+  /** The buffers of evicted indexes, oldest first. */
   readonly #free: ArrayBuffer[];
   #freeBytes: number;
   #tables: number;
@@ -104,12 +104,12 @@ export class TableCache implements IndexBudget {
       if (size >= bytes && size < bestBytes) [best, bestBytes] = [i, size];
     }
     if (best >= 0) return this.#unfree(best);
-    // What is too small for this one makes room for it.
+    // No free buffer fits, so release some of them to make room for the new one.
     this.#shrink(Math.min(max - this.#indexBytes, this.#freeBytes) - wanted);
     return new ArrayBuffer(wanted);
   }
 
-  /** IndexBudget: the memory of an index that nobody holds any more. */
+  /** Implements IndexBudget: takes back the buffer of an index after its last reference was released. */
   giveMemory(memory: ArrayBuffer): void {
     const size = memory.byteLength;
     if (size < FREE_BYTES_MIN || this.#indexBytes + size > this.#indexBytesMax) return;
@@ -153,7 +153,7 @@ export class TableCache implements IndexBudget {
   }
 }
 
-/** To an eighth of the next power of two, so that tables of about the same size can use the same memory. */
+/** Rounds up to an eighth of the next power of two, so that tables of similar size can reuse each other's buffers. */
 function roundUp(bytes: number): number {
   if (bytes < FREE_BYTES_MIN) return bytes;
   const step = 2 ** (28 - Math.clz32(bytes));

@@ -59,7 +59,7 @@ export class Claims {
     return this.#files.has(meta.fileNumber);
   }
 
-  /** Does a running job read from or write to this range of the level? */
+  /** Returns true if a running job reads or writes this range of the level. */
   hasRange(level: number, range: KeyRange): boolean {
     for (const claim of this.#claims.values()) {
       for (const held of claim.ranges) {

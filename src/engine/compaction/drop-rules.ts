@@ -35,7 +35,7 @@ export const KEEP = 0;
 export const KEEP_AS_DELETE = 1;
 /** A delete that may vanish: write it (as a DELETE) only if a later entry of the key is kept. */
 export const HOLD = 2;
-/** As HOLD, for an entry that has expired. */
+/** Like HOLD, but for an expired entry. */
 export const HOLD_EXPIRED = 3;
 /** A newer entry of the key hides it from every reader. */
 export const DROP_SHADOWED = 4;
@@ -69,7 +69,7 @@ export interface Retention {
   readonly tombstoneFloor: number;
   /** Wall milliseconds of the oldest reader, or now: what expired by then is gone for all readers. */
   readonly nowMs: number;
-  /** Versions and time move on by themselves: tables tell what that frees. Default: no. */
+  /** True if the safe point and the time advance by themselves. Tables then record a forecast of future garbage. Default: false. */
   readonly movesOn?: boolean;
 }
 
@@ -81,15 +81,15 @@ export class DropRules {
   readonly #older: RangeWalk;
   readonly #vacated: RangeWalk;
   #keyIsBottom: boolean;
-  /** Nothing of the current key stays. */
+  /** True if the current key lies in a vacated range, where all entries are dropped. */
   #isVacated: boolean;
-  /** Of the current key's newer entries. */
+  /** The minimum sequence numbers among the newer entries of the current key. */
   readonly #hiding: HidingSeqs;
-  /** Would the entry just decided be dropped if there were no snapshots? */
+  /** True if the entry just decided is kept only for a snapshot. */
   isStale: boolean;
-  /** Where the retention moves on: the entry just decided goes when `keepVersionsFrom` is here. NEVER: it stays, as far as is known. */
+  /** With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is known. */
   goesFrom: number;
-  /** The same of `nowMs`. */
+  /** Like goesFrom, but the value of `nowMs` at which the entry becomes garbage. */
   goesAtMs: number;
 
   /**
@@ -161,7 +161,7 @@ export class DropRules {
     return kind === KIND_DELETE ? KEEP : KEEP_AS_DELETE;
   }
 
-  /** One under a range delete with a version surely goes when the newest of these does. */
+  /** An entry under versioned range deletes becomes garbage, at the latest, when the safe point reaches the newest of them. */
   #noteCovered(
     keyBytes: Uint8Array,
     keyStart: number,
@@ -174,7 +174,7 @@ export class DropRules {
       this.goesFrom = Math.min(this.goesFrom, tombstones.newestVersion);
   }
 
-  /** By a tombstone that every reader up from `seqMax` who sees the entry sees, too. */
+  /** Returns true if a range tombstone covers the entry for every reader at or above `seqMax` that sees the entry. */
   #isCovered(
     keyBytes: Uint8Array,
     keyStart: number,
@@ -197,7 +197,7 @@ export class DropRules {
   }
 }
 
-/** Asks of ascending keys whether they lie in one of several ranges; these are sorted and disjoint. */
+/** Tests keys, in ascending order, for membership in a list of sorted, disjoint ranges. */
 class RangeWalk {
   readonly #ranges: readonly KeyRange[];
   /** The first range whose upper bound is above the last key. */
@@ -225,7 +225,7 @@ class RangeWalk {
  */
 class HidingSeqs {
   readonly #keepVersionsFrom: number;
-  /** Least seq of ordinary ones. */
+  /** The lowest seq among the ordinary entries. */
   #ofOrdinary: number;
   /** Least seq of those with version <= keepVersionsFrom. */
   #ofUnkept: number;
@@ -248,12 +248,12 @@ class HidingSeqs {
     this.#version = -1;
   }
 
-  /** Of the entry before: the least of all so far. NEVER: there is none. */
+  /** The version of the previous entry, which is the lowest so far. NEVER if there is none. */
   get lastVersion(): number {
     return this.#version < 0 ? NEVER : this.#version;
   }
 
-  /** Least seq of what every reader of an entry with this version prefers to it, when it sees it; Infinity: none. */
+  /** Returns the lowest seq among the entries that could shadow an entry of this version, or Infinity if there are none. */
   least(isManaged: boolean, version: number): number {
     if (!isManaged) return Math.min(this.#ofOrdinary, this.#ofUnkept);
     if (version <= this.#keepVersionsFrom) return this.#ofUnkept;
@@ -283,7 +283,7 @@ function leastReaderOf(pinned: readonly number[], seq: number): number {
   return low < pinned.length ? (pinned[low] as number) : seq;
 }
 
-/** Of a fragment those that are to be written, newest first; the lists run in parallel. */
+/** The tombstones of a fragment that must be written, newest first, as parallel arrays. */
 export interface KeptTombstones {
   readonly versions: readonly number[];
   readonly seqs: readonly number[];
@@ -292,9 +292,9 @@ export interface KeptTombstones {
 }
 
 /**
- * The range tombstones to be written: per fragment, those that another one shadows are left out.
- * Neighbours with equal lists are joined. Lists are made when they are asked for: those of many that overlap, none of
- * which may go, would fill the memory.
+ * The range tombstones to write. Within each fragment, shadowed tombstones are omitted, and adjacent fragments with equal lists
+ * are merged. The lists are computed on demand, because those of many overlapping tombstones that must all be kept could exhaust
+ * memory.
  */
 export class KeptFragments {
   readonly #walk: PieceWalk;
@@ -306,7 +306,7 @@ export class KeptFragments {
   #madeAt: number;
   #made: KeptTombstones;
 
-  /** `tombstones`: nothing is added to them any more. */
+  /** `tombstones` must not change afterwards. */
   constructor(tombstones: RangeTombstones, retention: Retention, olderRanges: readonly KeyRange[]) {
     this.#walk = tombstones.walk();
     this.#retention = retention;

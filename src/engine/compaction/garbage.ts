@@ -16,7 +16,10 @@ const IDLE_L0_RATIO = 0.2;
 
 export class GarbageJudge {
   readonly #retention: Retention;
-  /** Of a forecast, what is worth a rewrite: under a load much of the rest goes by itself when new data comes down. */
+  /**
+   * The forecast share of garbage that justifies a rewrite. It is higher under load, when ordinary compactions remove much of it
+   * anyway.
+   */
   readonly #worthDue: number;
   readonly #isIdle: boolean;
 
@@ -40,7 +43,10 @@ export class GarbageJudge {
     return Math.max(earliestExpiry, createdMs) + EXPIRY_DELAY_MS <= nowMs;
   }
 
-  /** Many bytes to drop; or some, and range tombstones, which cost every read, are kept because of them. */
+  /**
+   * Returns true if a rewrite would drop many bytes, or would drop stale entries that keep range tombstones, which slow every
+   * read, alive.
+   */
   isWorthCleanup(table: TableMeta): boolean {
     const isWorth = table.rangeTombstones > 0 || table.staleBytes >= STALE_RATIO * table.rawBytes;
     if (isWorth && this.#hasStale(table)) return true;
@@ -48,26 +54,27 @@ export class GarbageJudge {
     return due >= (table.rangeTombstones > 0 ? SOME : this.#worthDue);
   }
 
-  /** Is there anything that a rewrite in the last level is sure to remove? */
+  /** Returns true if a rewrite in the last level is certain to remove something. */
   hasGarbage(table: TableMeta): boolean {
     const { earliestExpiry } = table;
     if (earliestExpiry !== 0 && earliestExpiry <= this.#retention.nowMs) return true;
     return this.#hasStale(table) || this.#due(table) >= SOME;
   }
 
-  /** Nobody writes: is L0, newest first, worth a compaction for the sake of space? */
+  /** Returns true if the database is idle and compacting L0 would reclaim enough space. */
   isL0Worth(tree: Tree): boolean {
     const runs = tablesOf(tree, 0);
     if (!this.#isIdle || runs.length === 0) return false;
     const below = tree.levels.slice(1).flat();
     const isHeavy = tablesBytes(runs) >= IDLE_L0_RATIO * tablesBytes(below);
     if (this.#retention.movesOn !== true) return runs.length > 1 && isHeavy;
-    // What the safe point has not passed would be written twice. A delete is small beside the row that it hides.
+    // Data above the safe point would have to be rewritten again. Entries count as well as bytes, because a delete is smaller
+    // than its row.
     const isPassed = runs.every((run) => run.maxVersion <= this.#retention.keepVersionsFrom);
     return isPassed && (isHeavy || entriesOf(runs) >= IDLE_L0_RATIO * entriesOf(below));
   }
 
-  /** The same of the active memtable, which began with versions up to `began`: is it worth a flush? */
+  /** Like isL0Worth, but for flushing the active memtable. `began` is the highest version at the time the memtable was created. */
   isMemoryWorth(tree: Tree, { entries }: MemtableFigures, began: number): boolean {
     const { movesOn, keepVersionsFrom } = this.#retention;
     const isPassed = movesOn === true && began <= keepVersionsFrom;
@@ -75,14 +82,14 @@ export class GarbageJudge {
   }
 
   /**
-   * Does the table hold entries that it would not hold without snapshots, and is no snapshot left that
-   * needs them? A rewrite then removes every one of them, so it is not picked again.
+   * Returns true if the table holds entries that were kept only for snapshots that have since been released. A rewrite then
+   * removes all of those entries, so the table is not picked again.
    */
   #hasStale(table: TableMeta): boolean {
     return table.staleBytes > 0 && this.#isUnpinned(table);
   }
 
-  /** As forecast when it was written. */
+  /** Returns the share of the table that is garbage by now, according to the forecast made when it was written. */
   #due(table: TableMeta): number {
     const { forecast } = table;
     if (forecast === undefined || !this.#isUnpinned(table)) return 0;

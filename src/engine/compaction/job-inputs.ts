@@ -25,7 +25,7 @@ export class JobInputs {
     return sumOfBytes(this.#inputs.map((input) => input.meta));
   }
 
-  /** What of them lies outside of `vacated`. */
+  /** Returns the range tombstones of the inputs, without the parts inside `vacated`. */
   rangeTombstones(vacated: readonly KeyRange[]): RangeTombstones {
     const list: RangeTombstone[] = [];
     for (const input of this.#inputs) {
@@ -64,7 +64,7 @@ export class JobInputs {
     this.#open.clear();
   }
 
-  /** A job only moves forward: what it has passed need not keep its index. */
+  /** Returns a cursor over one level. A job only moves forward, so each table is closed as soon as the cursor has passed it. */
   #runOf(inputs: readonly CompactionJobInput[]): RunCursor {
     let current: CompactionJobInput | undefined;
     return new RunCursor(

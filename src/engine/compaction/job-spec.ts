@@ -17,7 +17,7 @@ export interface TableSettings {
   /** 0 writes no filter. */
   readonly filterBitsPerKey: number;
   readonly compression: 'none' | 'lz4';
-  /** Parts of keys that filters hold, too; absent: none. */
+  /** The rules for the key prefixes that filters hold besides whole keys. Default: none. */
   readonly prefixRules?: readonly PlainPrefixRule[];
 }
 
@@ -83,7 +83,7 @@ export interface CompactionJob extends RewriteJob {
   readonly fileNumbers: { readonly first: number; readonly count: number };
   /** Where tables that are not inputs may hold older data of the same keys; sorted, disjoint. */
   readonly olderRanges: readonly KeyRange[];
-  /** Nothing of these keys stays, neither entries nor range tombstones; sorted, disjoint. Default: none. */
+  /** Sorted, disjoint ranges in which all entries and range tombstones are dropped. Default: none. */
   readonly vacated?: readonly KeyRange[] | undefined;
   readonly valueLog?:
     { readonly sources: readonly ValueLogSource[]; readonly target: ValueLogTarget } | undefined;

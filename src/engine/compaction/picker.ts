@@ -1,12 +1,12 @@
 /**
- * Chooses the next compaction. Pure: a tree, options and the claims of running jobs in, a plan out;
- * nothing is claimed or done. docs/internals/compaction.md tells the policy and its figures.
+ * Chooses the next compaction. It is a pure function of the tree, the options and the claims of running jobs, and claims nothing.
+ * docs/internals/compaction.md describes the policy.
  *
- * Order that every plan keeps: of two tables that share keys, the one with older data lies deeper
- * (in L0: further from the front). Hence
- *  - L0 runs go down only together with every older run that overlaps them;
- *  - L0 runs are merged within L0 only when they are neighbours in age;
- *  - an output range at a level is written by one job at a time.
+ * Every plan preserves this invariant: of two overlapping tables, the one with older data lies deeper (in L0, further from the
+ * front). Therefore:
+ *  - an L0 run moves down only together with every older run that overlaps it;
+ *  - runs are merged within L0 only if they are adjacent in age;
+ *  - only one job at a time writes to a given range of a level.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { LEVEL_COUNT } from '../../base/limits.js';
@@ -42,11 +42,11 @@ export type CompactionReason =
   | 'last-level-cleanup'
   /** Tables that refer to value-log files to be emptied. */
   | 'value-log'
-  /** Neighbours in a level that are small beside a full table become one. */
+  /** Small adjacent tables of a level are merged into one. */
   | 'small-tables'
-  /** Nothing else to do, and L0 is large beside the rest. */
+  /** The database is idle, and L0 is large relative to the other levels. */
   | 'idle'
-  /** Asked for. */
+  /** The user requested the compaction. */
   | 'manual';
 
 export interface PickOptions extends ScoreOptions {
@@ -55,7 +55,7 @@ export interface PickOptions extends ScoreOptions {
   readonly tableBytes: number;
 }
 
-/** What the moment is like. */
+/** The current state that the choice depends on, besides the tree. */
 export interface PickContext {
   readonly claims: Claims;
   readonly retention: Retention;
@@ -94,7 +94,7 @@ const INPUT_TABLES_MAX = 25;
 const GRANDPARENT_TABLES_MAX = 10;
 /** Runs that are worth a merge within L0. */
 const L0_MERGE_RUNS_MIN = 4;
-/** A run joins a tier when it is at most this many times as large as the newer ones together. */
+/** A run joins a tier if it is at most this many times as large as the newer runs together. */
 const TIER_RATIO = 2;
 /** Tiered policy: L0 goes down when it holds this share of what lies below. */
 const TIERED_DOWN_RATIO = 0.5;
@@ -102,7 +102,7 @@ const TIERED_DOWN_RATIO = 0.5;
 const HYBRID_SCORE = 2;
 /** Tables that one value-log rewrite takes. */
 const VALUE_LOG_TABLES_MAX = 4;
-/** A compaction for the sake of range deletes reads at most so many bytes for each one that they hide. */
+/** A compaction triggered by range deletes reads at most this many bytes per byte that they cover. */
 const READ_PER_HIDDEN_MAX = 4;
 const NO_CUT = Number.MAX_SAFE_INTEGER;
 
@@ -116,9 +116,9 @@ export function pickCompaction(
 }
 
 /**
- * The next step of compacting a range of keys by hand: from the top, whatever the scores, until its data
- * lies in the last level without garbage. Tables with nothing up to `seqMax` are left alone: who writes on would never
- * see the end. undefined: done, or blocked by running jobs (claims.count > 0).
+ * Picks the next step of a manual range compaction. It works from the top down, ignoring scores, until the range lies in the last
+ * level without garbage. Tables that are entirely newer than `seqMax` are skipped, or the compaction would never end under
+ * continuous writes. Returns undefined if it is done, or blocked by running jobs (claims.count > 0).
  */
 export function pickManual(
   tree: Tree,
@@ -130,7 +130,10 @@ export function pickManual(
   return new Picker(tree, options, context).pickRange(range, seqMax);
 }
 
-/** One of the tables goes a level down, if that is cheap beside the bytes that its range deletes hide. `hidden`: by file number. */
+/**
+ * Picks a table to compact one level down if that is cheap relative to the bytes its range deletes cover (`hidden`, by file
+ * number).
+ */
 export function pickHiding(
   tree: Tree,
   options: PickOptions,
@@ -239,7 +242,7 @@ class Picker {
     return this.#planL0('l0-runs', score, tablesOf(this.#tree, 0), bytesMax) ?? this.#pickL0Merge();
   }
 
-  /** Does L0 hold at least this share of what lies below? */
+  /** Returns true if the size of L0 is at least `ratio` times that of the lower levels. */
   #isL0Heavy(ratio: number): boolean {
     let below = 0;
     for (let level = 1; level < LEVEL_COUNT; level++)
@@ -268,7 +271,7 @@ class Picker {
     return undefined;
   }
 
-  /** Newest last; empty when the run at `first` cannot go. */
+  /** Returns the runs to compact, newest last. The result is empty if the run at `first` cannot be compacted. */
   #growL0(byAge: readonly TableMeta[], first: number, bytesMax: number): TableMeta[] {
     const chosen = new Set<TableMeta>();
     let bytes = 0;
@@ -302,7 +305,7 @@ class Picker {
     return group;
   }
 
-  /** Neighbouring small runs become one, while the base level is busy. */
+  /** Picks an intra-L0 compaction of small adjacent runs, for use while the base level is busy. */
   #pickL0Merge(): CompactionPick | undefined {
     const small = 2 * this.#options.tableBytes;
     let group: TableMeta[] = [];
@@ -317,7 +320,7 @@ class Picker {
     return this.#planWithin('l0-merge', group.toReversed());
   }
 
-  /** The newest group of neighbours in which every run is small enough beside the newer ones together. */
+  /** Picks the newest group of adjacent runs in which no run exceeds TIER_RATIO times the newer runs together. */
   #pickTier(): CompactionPick | undefined {
     const runs = tablesOf(this.#tree, 0);
     const bytesMax = INPUT_TABLES_MAX * this.#options.tableBytes;
@@ -343,7 +346,7 @@ class Picker {
     return this.#plan(reason, this.#scores[0] as number, inputs, 0, false);
   }
 
-  /** The table that takes the fewest bytes of the next level along per byte of garbage-weighted size. */
+  /** Picks the table with the lowest ratio of overlapping bytes in the next level to its own garbage-weighted size. */
   #pickLevel(level: number): CompactionPick | undefined {
     const ranked = tablesOf(this.#tree, level).map((table) => {
       const below = this.#overlapping(level + 1, table);
@@ -357,7 +360,7 @@ class Picker {
     return undefined;
   }
 
-  /** A table, with neighbours that add no table of the next level, one level down. */
+  /** Plans to compact a table one level down, along with any neighbours that overlap no additional table of that level. */
   #planDown(reason: CompactionReason, level: number, table: TableMeta): CompactionPick | undefined {
     const score = this.#scores[level] as number;
     const below = this.#overlapping(level + 1, table);
@@ -503,7 +506,10 @@ class Picker {
     return undefined;
   }
 
-  /** Neighbours in `level`, of `tables`, become one table, however the estimate was: two would be picked again, for ever. */
+  /**
+   * Plans to merge small neighbours into exactly one table, even if the size estimate was wrong. Two outputs could be picked
+   * again forever.
+   */
   #planSmall(
     reason: CompactionReason,
     level: number,

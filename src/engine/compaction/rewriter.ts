@@ -169,7 +169,7 @@ export class Rewriter {
     }
   }
 
-  /** The entry just written is garbage already, or will be. `separated`: bytes that it has in the value log. */
+  /** Records that the entry just written is or will become garbage. `separated` is the size of its value-log record. */
   #noteGarbage(bytes: number, separated = 0): void {
     const { isStale, goesFrom, goesAtMs } = this.#rules;
     if (isStale) this.#outputs.noteStale(bytes);

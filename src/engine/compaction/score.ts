@@ -29,7 +29,7 @@ export interface ScoreOptions {
 
 export interface LevelScore {
   readonly level: number;
-  /** From 1 on the level wants to be compacted. The last level has 0. */
+  /** A level with a score of 1 or more needs compaction. The last level always has 0. */
   readonly score: number;
   /** All tables, claimed ones included. */
   readonly bytes: number;

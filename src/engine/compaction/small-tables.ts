@@ -1,6 +1,6 @@
 /**
- * Which neighbours in a level should become one table. Tables that come down one by one, such as those of a process that
- * opens, writes little and closes, stay as small as they came: each costs a file, an index and time at every open.
+ * Finds small adjacent tables of a level that should be merged. Tables that move down one by one, such as those of a process that
+ * opens, writes a little and closes, would otherwise stay small. Each costs a file, an index and time at every open.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { GIB } from '../../base/limits.js';
@@ -11,26 +11,26 @@ const GROUP_MAX = 64;
 /** What an entry may take in a table beside its key and value, bytes. */
 const ENTRY_OVERHEAD_MAX = 48;
 
-/** Of tables that are merged into one, wherever it is not cut. */
+/** The maximum total size of tables that are merged into a single output. */
 const MERGED_BYTES_MAX = 3 * GIB;
 
 export interface JoinRule {
-  /** Tables that make a group. */
+  /** The minimum number of tables in a group. */
   readonly countMin: number;
-  /** The share of the group that one of them may have. */
+  /** The maximum share of the group's size that one table may have. */
   readonly largestMax: number;
 }
 
-/** A byte goes along only into a table of twice the size: it is rewritten as often as its table can double. */
+/** The automatic rule. A merge at least doubles the size of a byte's table, which bounds write amplification logarithmically. */
 export const WORTH_IT: JoinRule = { countMin: 8, largestMax: 0.5 };
-/** Asked for. */
+/** The rule for manual compaction. */
 export const ALL: JoinRule = { countMin: 2, largestMax: 1 };
 
 /**
- * Groups of neighbours of `tables`, which are sorted and of one level, that fit one table of `tableBytes`. Each is as
- * long as the rule allows from where it starts; groups may overlap. The tables of `below`, the deeper levels, that lie
- * between members come to no more than one table: apart, the members would pass them by on their way down; the joined
- * table meets them, and what it meets is written again.
+ * Yields groups of adjacent `tables` (sorted, from one level) that fit into one table of `tableBytes`. Each group is the longest
+ * that the rule allows from its first table, and groups may overlap. The tables of the deeper levels (`below`) in the gaps
+ * between members may total at most one table: the merged table will overlap them and force their rewrite, which the separate
+ * members would not.
  */
 export function* smallNeighbours(
   tables: readonly TableMeta[],
@@ -38,7 +38,7 @@ export function* smallNeighbours(
   tableBytes: number,
   { countMin, largestMax }: JoinRule,
 ): Generator<TableMeta[], void, void> {
-  // Of most levels, whose tables are full, nobody asks for them.
+  // Computed lazily, because most levels have full tables and never need it.
   let gaps: number[][] | undefined;
   for (let first = 0; first + countMin <= tables.length; first++) {
     let bytes = 0;
@@ -61,7 +61,7 @@ export function* smallNeighbours(
   }
 }
 
-/** Of each table: bytes of the tables of `below` that lie between it and the one before it and meet neither. */
+/** Returns, for each table, the bytes of the tables of `below` that lie entirely in the gap between it and its predecessor. */
 function gapsBefore(tables: readonly TableMeta[], below: readonly TableMeta[]): number[] {
   let at = 0;
   return tables.map(({ lower }, i) => {
@@ -75,12 +75,15 @@ function gapsBefore(tables: readonly TableMeta[], below: readonly TableMeta[]): 
   });
 }
 
-/** May they become one table, whatever is dropped on the way? A table ends at 3.5 GiB, filter and index included. */
+/** Returns true if the tables fit into one even if nothing is dropped. A table is limited to 3.5 GiB, including filter and index. */
 export function fitOneTable(tables: readonly TableMeta[]): boolean {
   return tables.reduce((sum, table) => sum + bytesAtMost(table), 0) <= MERGED_BYTES_MAX;
 }
 
-/** Also when it is written again with less compression: what is joined is not cut, and should not be far above a full table. */
+/**
+ * An upper bound for the table's size after a rewrite, even without compression. A merged table is never split, so it must not
+ * grow large.
+ */
 function bytesAtMost(table: TableMeta): number {
   const entries = table.entries + table.rangeTombstones;
   return Math.max(table.bytes, table.rawBytes + ENTRY_OVERHEAD_MAX * entries);

@@ -7,7 +7,7 @@ import type { EntryCursor } from '../iterators/entry-cursor.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableMeta } from '../table-meta.js';
 
-/** A table being written; methods as of TableBuilder. */
+/** A table being written. The methods are those of TableBuilder. */
 export interface TableSink {
   readonly estimatedBytes: number;
   add(

@@ -24,7 +24,7 @@ import type { KeptFragments, KeptTombstones } from './drop-rules.js';
 import type { TableAccess, TableSink } from './table-access.js';
 import { TombstoneJoiner } from './tombstone-joiner.js';
 
-/** Of an oldest entry: there is none. */
+/** Marks a fragment in which no entry has been added. */
 const NONE = Number.POSITIVE_INFINITY;
 
 export interface TableOutputsPlan {
@@ -41,7 +41,7 @@ export class TableOutputs {
   readonly #plan: TableOutputsPlan;
   readonly #random: Prng;
   readonly #tables: TableMeta[];
-  /** Files that exist because of this object. */
+  /** The files that this object has created. */
   readonly #created: string[];
   #file: FsFile | undefined;
   #sink: TableSink | undefined;
@@ -74,7 +74,7 @@ export class TableOutputs {
     this.entries = 0;
   }
 
-  /** Before the first entry of every key that has one. Cuts here when the table is large enough. */
+  /** Called before the first output entry of each key. Starts a new table here if the current one is large enough. */
   startKey(keyBytes: Uint8Array, keyStart: number, keyLength: number): void {
     if (this.#sink === undefined || this.#sink.estimatedBytes < this.#plan.targetTableBytes) return;
     if (this.#created.length === this.#plan.fileNumbers.count) return; // the last one takes the rest
@@ -118,7 +118,7 @@ export class TableOutputs {
     this.#sink?.noteStale(bytes);
   }
 
-  /** The entry just added goes in due time; see ForecastBuilder.note. */
+  /** Records that the entry just added will become garbage later. See ForecastBuilder.note. */
   noteLeaving(bytes: number, version: number, atMs: number): void {
     this.#sink?.noteLeaving(bytes, version, atMs);
   }
@@ -199,7 +199,7 @@ export class TableOutputs {
     this.#oldestSeqs[this.#entryAt] = seq;
   }
 
-  /** Is there a tombstone to be written that is not? */
+  /** Returns true if a needed range tombstone has not been written yet. */
   #hasTombstones(): boolean {
     const { fragments } = this.#plan;
     for (let at = this.#fragmentAt; at < fragments.count; at++) {
@@ -243,7 +243,7 @@ export class TableOutputs {
   }
 }
 
-/** Is (version, seq) above the other one? */
+/** Returns true if (version, seq) is newer than the other pair. */
 function isNewer(
   version: number | undefined,
   seq: number | undefined,

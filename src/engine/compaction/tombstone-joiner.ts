@@ -12,7 +12,7 @@ import { compareArrays } from '../../base/bytes.js';
 import type { RangeTombstone } from '../range-tombstones.js';
 import type { TableSink } from './table-access.js';
 
-/** One that may go on in the next fragment. */
+/** A tombstone that may continue in the next fragment. */
 type OpenTombstone = Omit<RangeTombstone, 'upper'>;
 
 export class TombstoneJoiner {
@@ -27,8 +27,8 @@ export class TombstoneJoiner {
   }
 
   /**
-   * The next fragment: those of `versions` and `seqs` (in parallel, newest first, each once) that `isNeeded`. Fragments
-   * come in ascending order. Bounds are kept until `finish`.
+   * Adds the tombstones of the next fragment for which `isNeeded` is true. `versions` and `seqs` are parallel, newest first,
+   * without duplicates. Fragments must come in ascending order. The bounds are retained until `finish`.
    */
   add(
     lower: Uint8Array,

@@ -42,7 +42,7 @@ export class ValueRelocation {
     this.pointer = new Uint8Array(VALUE_POINTER_SIZE);
   }
 
-  /** Is the value of this pointer to be moved, and is there room for it? */
+  /** Returns true if the value lies in a file that is being emptied and the new file has room for it. */
   wants(pointerBytes: Uint8Array, at: number): boolean {
     if (!this.#sources.has(pointerFileNumber(pointerBytes, at))) return false;
     if (this.#writer === undefined) return true; // the first value always fits: a job makes progress

@@ -1,4 +1,4 @@
-/** An external table as its makers describe it to the caller: plain data. */
+/** The description of an external table that a table writer or an export returns. */
 import { FAMILY_LOCK, FAMILY_WRITE } from '../key.js';
 import type { FamilyName } from '../options.js';
 import { keyRangeOf } from '../inspect/findings.js';
@@ -13,7 +13,7 @@ export interface BuiltTable {
   readonly last: Uint8Array;
   /** Rows and deletes. */
   readonly entries: number;
-  /** Of them deletes. */
+  /** How many of the entries are deletes. */
   readonly deletes: number;
   readonly rangeDeletes: number;
 }

@@ -1,13 +1,13 @@
 /**
- * Writes what a replica has of key ranges to external tables, for another replica: every version that somebody may still read. A job: it
- * reads tables only, so memtables are flushed before.
+ * Exports key ranges of a replica to external tables for a Raft snapshot, with every version that a reader may still need. It
+ * runs as a background job and reads only tables, so the caller flushes the memtables first.
  *
- * Sequence numbers differ from replica to replica, so none of them travels. Entries with versions keep these. An ordinary one, which
- * the database had before it joined a cluster, becomes an entry with its sequence number as version: it lies below every timestamp.
- * Of each key nothing follows behind the first entry that every reader sees: one at or below the safe point, an ordinary one, or
- * one under a range delete. Range deletes themselves stay behind: a cluster writes none, so each counts for every reader.
+ * Sequence numbers differ between replicas and are not exported. Managed entries keep their versions. An ordinary entry, which
+ * dates from before the database joined a cluster, gets its sequence number as its version, which is below every timestamp. The
+ * export of a key ends at the first entry that every reader sees: one at or below the safe point, an ordinary one, or one under a
+ * range delete. Range deletes themselves are not exported: a cluster writes none, so each of them applies to every reader.
  *
- * All or nothing: on any error what was created is removed.
+ * On any error, all created files are removed.
  */
 import { compareBytes, copyBytes } from '../../base/bytes.js';
 import type { JobEnv } from '../../base/env.js';
@@ -31,14 +31,14 @@ export interface ExportJob {
   readonly plan: OutputPlan;
   /** Identities of the tables are derived from it. */
   readonly identitySeed: number;
-  /** Newest first, as of a compaction: all that may hold keys of the ranges. */
+  /** All tables that may hold keys of the ranges, newest first, like the inputs of a compaction. */
   readonly inputs: readonly CompactionJobInput[];
   readonly valueLog: readonly ValueLogSource[];
   /** Sorted, disjoint. */
   readonly ranges: readonly KeyRange[];
-  /** Entries above are newer than the copy. */
+  /** Entries above this sequence number are newer than the snapshot and are skipped. */
   readonly seqMax: number;
-  /** Nobody reads below it. */
+  /** No read uses a timestamp below the safe point. */
   readonly safePoint: number;
   /** One Int32; not zero asks the job to stop. It ends with ClosedError. */
   readonly cancel: SharedArrayBuffer;
@@ -109,9 +109,9 @@ class HistoryWalk {
   #key: Uint8Array;
   #keyLength: number;
   #lastVersion: number;
-  /** What follows of the key is seen by nobody. */
+  /** True if no reader can see the remaining entries of the current key. */
   #isSettled: boolean;
-  /** Since the caller last set it. */
+  /** The work done since the caller last reset this counter. */
   work: number;
 
   constructor(
@@ -146,7 +146,7 @@ class HistoryWalk {
       return;
     }
     this.#isSettled = version === seq || version <= this.#safePoint;
-    // It would hide nothing.
+    // The delete is not needed, because no older entry follows it.
     if (this.#isSettled && kind === KIND_DELETE) return;
     this.#write(cursor);
     this.#foretell(cursor, newer);
@@ -165,7 +165,7 @@ class HistoryWalk {
     return tombstones.covers(keyBytes, keyStart, keyLength, version, seq, this.#seqMax, SEQ_MAX);
   }
 
-  /** As in drop-rules.ts: the entry goes with the next newer version, a delete by itself; nothing will lie below. */
+  /** Forecasts when the entry becomes garbage (see drop-rules.ts): at the next newer version or, for a delete, at its own version. */
   #foretell(
     { keyLength, valueLength, version, kind, expiresAt }: EntryCursor,
     newer: number,
@@ -190,7 +190,7 @@ class HistoryWalk {
       keyStart,
       keyLength,
       version,
-      // With the number of its version it would be an ordinary one.
+      // An entry whose sequence number equals its version would count as ordinary.
       version === ROW_SEQ ? ROW_SEQ + 1 : ROW_SEQ,
       kind,
       expiresAt,

@@ -1,20 +1,19 @@
 /**
- * Writes the rows of a key range, as of one moment, to external tables: what is visible, or everything that is stored
- * (all versions, deletes, range deletes). One pass over the merged sources; memory is that of the tables being
- * built (external-outputs.ts), whatever the range. Values from the value log are written in line.
+ * Exports a key range at one snapshot to external tables: either the visible rows, or everything stored (all versions, deletes
+ * and range deletes). It makes one pass over the merged sources and needs only the memory of the table being built
+ * (external-outputs.ts). Values from the value log are written inline.
  *
- * Numbers. An ingest gives all entries new sequence numbers; what has to survive is their order. With all versions,
- * the range deletes cut history into epochs; per epoch EPOCH numbers are set aside:
+ * An ingest assigns new sequence numbers, so only their order must be preserved. With all versions, the range deletes divide the
+ * history into epochs, and each epoch gets EPOCH numbers:
  *
  *   epoch 0           epoch 1            entries of a key take numbers downward from the top of their epoch, one each
  *   |------------- D1 ------------- D2   (managed entries with different versions may share one); a range delete lies
  *   0             16384            32768 between the epochs that it divides
  *
- * So numbers stay small: tables that wander between databases do not use them up.
+ * The numbers thus stay small, and moving tables between databases does not exhaust them.
  *
- * An ordinary write and a managed one are ordered by numbers that have nothing to do with each other, and the ordinary one
- * changes its number. Where both kinds meet, in one key or as a range delete over a key, what is covered is left out;
- * what is not is refused.
+ * The order between an ordinary and a managed write compares unrelated numbers, and an ingest changes that of the ordinary write.
+ * Where both kinds meet, in one key or as a range delete over a key, a covered entry is omitted and any other is an error.
  */
 import { compareArrays, compareBytes, detach } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -45,7 +44,7 @@ import {
   type TableWriterOptions,
 } from './table-writer.js';
 
-/** Bounds as of a scan. */
+/** The range to export, with the same bounds as a scan. */
 export type ExportRange = Pick<
   ScanOptions,
   'columnFamily' | 'gte' | 'gt' | 'lte' | 'lt' | 'prefix'
@@ -54,9 +53,9 @@ export type ExportRange = Pick<
 export interface ExportTablesOptions extends TableWriterOptions {
   /** Everything that is stored: all versions, deletes and range deletes. Default false: what a scan shows. */
   readonly allVersions?: boolean;
-  /** As of this snapshot; default: now. */
+  /** The snapshot to export. Default: the current state. */
   readonly snapshot?: Snapshot;
-  /** Called now and then; what it throws ends the export. */
+  /** Called periodically. If it throws, the export fails with that error. */
   readonly onProgress?: (entries: number, bytes: number) => void;
 }
 
@@ -118,7 +117,7 @@ class ExportRun {
   readonly #divides: readonly number[];
   /** Fragments before it were written. */
   #fragmentAt: number;
-  /** Of the current key. */
+  /** The current key, and the numbering state of its entries. */
   #lastKey: Uint8Array;
   #taken: number;
   #lastVersion: number;
@@ -280,7 +279,10 @@ class ExportRun {
     }
   }
 
-  /** Covered by a range delete of the other kind. @throws NokvError when it is under one that does not cover it */
+  /**
+   * Returns true if a range delete of the other kind covers the entry. @throws NokvError if one spans the key without covering
+   * the entry
+   */
   #isLeftOut({ keyBytes, keyStart, keyLength, version, seq }: EntryCursor): boolean {
     const fragment = this.#fragments[this.#fragmentAt - 1];
     if (fragment === undefined) return false;
@@ -306,7 +308,7 @@ class ExportRun {
   }
 }
 
-/** Those of several sets, whose ranges may overlap, that a reader at `seqMax` sees, cut to [lower, upper). */
+/** Returns the range tombstones of all sets that are visible at `seqMax`, clipped to [lower, upper). */
 function seenAt(
   sets: readonly TombstoneSet[],
   lower: Uint8Array,

@@ -47,7 +47,7 @@ export class ExternalOutputs {
   readonly #plan: OutputPlan;
   readonly #isJob: boolean;
   readonly #files: ExternalFile[];
-  /** Files that exist because of this object. */
+  /** The files that this object has created. */
   readonly #created: string[];
   readonly #syncs: Promise<void>[];
   /** What a sync in the background failed with. */
@@ -132,7 +132,7 @@ export class ExternalOutputs {
     if (isNewKey) this.#keepKey(keyBytes, keyStart, keyLength);
   }
 
-  /** The entry just added goes in due time; see ForecastBuilder.note. */
+  /** Records that the entry just added will become garbage later. See ForecastBuilder.note. */
   noteLeaving(bytes: number, version: number, atMs: number): void {
     this.#builder?.noteLeaving(bytes, version, atMs);
   }
@@ -171,7 +171,7 @@ export class ExternalOutputs {
     return this.end();
   }
 
-  /** Of a job: as `finish`. @throws IoError */
+  /** The blocking form of `finish`, for jobs. @throws IoError */
   end(): readonly ExternalFile[] {
     if (this.#builder !== undefined) this.#closeTable(undefined);
     if (this.#syncFailure !== undefined) throw this.#syncFailure;
@@ -185,7 +185,7 @@ export class ExternalOutputs {
     this.remove();
   }
 
-  /** Of a job: as `abort`. */
+  /** The blocking form of `abort`, for jobs. */
   remove(): void {
     this.#file?.close();
     this.#file = undefined;
@@ -254,7 +254,7 @@ export class ExternalOutputs {
         },
       );
     }
-    // An ordinary and a managed write would change places with the number that the ordinary one is given.
+    // The order of an ordinary and a managed write would depend on the sequence number that the ingest assigns.
     const isOrdinary = version === seq;
     if (this.#tombstones.some((t) => (t.version === t.seq) !== isOrdinary))
       throw mixed(shownKey(detach(keyBytes, keyStart, keyLength)));

@@ -1,9 +1,8 @@
 /**
- * The first half of an ingest, in a worker: checks external tables and gives each of them a place in the workdir, under
- * a number of its own: a second name for the file, or a copy. Nothing refers to them yet; recovery takes them for orphans.
+ * The first step of an ingest, which runs in a worker. It verifies external tables and hard-links or copies each into the workdir
+ * under a new file number. Nothing refers to these files yet, so recovery would remove them as orphans.
  *
- * All or nothing: on any error what was created is removed, and the sources are as they were. On success files and
- * directory are durable.
+ * On any error, the created files are removed and the sources are unchanged. On success, the files and the directory are durable.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { FsFile, JobEnv } from '../../base/env.js';
@@ -25,11 +24,11 @@ export interface IngestJob {
   readonly kind: 'ingest';
   readonly directory: string;
   readonly sources: readonly IngestSource[];
-  /** A second name instead of a copy, where the file system can do it. */
+  /** Uses a hard link instead of a copy if the file system allows it. */
   readonly isLinked: boolean;
   /** Every checksum and the order of all entries; else footer and properties only. */
   readonly isVerified: boolean;
-  /** Rows of the system, too: tables that a store of a cluster made. Default false. */
+  /** Allows system rows, as in the tables that a store of a cluster makes. Default false. */
   readonly mayBeSystem?: boolean;
   /** One Int32; not zero asks the job to stop. It ends with ClosedError. */
   readonly cancel?: SharedArrayBuffer | undefined;
@@ -37,13 +36,13 @@ export interface IngestJob {
 
 /** An external table in the workdir. */
 export interface PlacedTable extends IngestSource {
-  /** As the file has it: relative numbers, no file number. */
+  /** The metadata as stored in the file, with relative sequence numbers and no file number. */
   readonly meta: TableMeta;
   readonly facts: ExternalFacts;
 }
 
 const PIECE_BYTES = MIB;
-/** What a file system says that has no second names, or not there, or not for a symlink. */
+/** The errors of link() for which a copy is made instead: hard links are unsupported or not allowed, or the source is a symlink. */
 const NO_LINK: ReadonlySet<string> = new Set([
   'EXDEV',
   'EPERM',
@@ -151,7 +150,10 @@ function checkDisjoint(placed: readonly PlacedTable[]): void {
   }
 }
 
-/** False where the file system has no second names, and for a symlink: its file is not given away, so it is copied. */
+/**
+ * Tries to hard-link the source. Returns false if that is impossible or the source is a symlink, whose target must be copied
+ * instead.
+ */
 function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[]): boolean {
   const { fs } = env;
   try {
@@ -166,7 +168,7 @@ function maybeLink(env: JobEnv, { path, target }: IngestSource, created: string[
     file = fs.open(target, 'update');
   } catch (error) {
     if (!(error instanceof IoError) || !NO_LINK.has(error.errno)) throw error;
-    // Somebody else's file, which may be read only: a copy can be synced.
+    // The file may be read-only or belong to another user, so it cannot be synced. A copy can.
     fs.remove(target);
     created.pop();
     return false;

@@ -1,4 +1,4 @@
-/** Where an ingest puts its tables, and how their numbers count there. Pure: metadata in, metadata out. */
+/** Chooses the levels and the sequence number base of ingested tables. It is a pure function of metadata. */
 import { NokvError } from '../../base/errors.js';
 import { LEVEL_COUNT, SEQ_MAX } from '../../base/limits.js';
 import type { Claims } from '../compaction/claims.js';

@@ -1,22 +1,24 @@
 /**
- * Takes external tables into an open database, all of them at one moment.
+ * Ingests external tables into an open database atomically.
  *
- * 1. A job checks the files and places them in the workdir under new numbers, durably (ingest-job.ts).
- * 2. If memtables hold keys of their ranges, they are flushed while writes go on: this leaves less for step 4.
- * 3. The write queue is held: every write before has its number, and later ones wait. What was written is made durable and
- *    visible, so that the ingest is not the survivor of a power loss that took older writes.
- * 4. Memtables that hold keys of the ranges are flushed: an ingested table may then lie in any level without older
- *    data of its keys coming down on top of it.
- * 5. Numbers above all others are taken, levels chosen, the key ranges claimed there, and one edit adds all tables. When
- *    it is durable the tables are current, though not seen yet.
- * 6. In one turn the numbers become visible, cached rows go, transactions that are open learn of the ranges, and writes go on.
- * 7. With `move` the sources are removed.
+ * 1. A job verifies the files and places them durably in the workdir under new file numbers (ingest-job.ts).
+ * 2. Memtables that overlap the tables are flushed while writes continue, which shortens step 4.
+ * 3. The write queue is paused: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made durable
+ * and
+ *    visible, so that the ingest cannot survive a power loss that they do not.
+ * 4. Overlapping memtables are flushed again. An ingested table can then go to any level without older data landing on top of it.
+ * 5. The tables get sequence numbers above all others, their levels are chosen and claimed, and one manifest edit adds them all.
+ *    Once the edit is durable, the tables are part of the current version, but not yet visible.
+ * 6. In one turn of the event loop, the sequence numbers are published, the row cache is invalidated, open transactions learn of
+ * the
+ *    ranges, and writes resume.
+ * 7. With `move`, the source files are removed.
  *
- * An abort by `signal` is a failure until step 2 begins, and passed over from there on.
+ * An abort through `signal` fails the ingest during step 1 and is ignored afterwards.
  *
- * Crashes: before the edit is durable the placed files are orphans, which the next open removes; the sources are untouched.
- * Afterwards the ingest has happened; at most sources that should have gone are still there. A failure undoes
- * step 1, unless nobody knows whether the edit is durable (the manifest is latched then): the next open judges the files.
+ * After a crash before the edit is durable, the placed files are orphans that the next open removes, and the sources are
+ * untouched. After a later crash the ingest has happened, though sources may remain. A failure undoes step 1, unless it is
+ * unknown whether the edit is durable. The manifest is latched in that case, and the next open keeps or removes the files.
  */
 import { compareBytes } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -38,18 +40,21 @@ import { type IngestJob, type PlacedTable, removeTables } from './ingest-job.js'
 import { type IngestPlan, planIngest } from './ingest-plan.js';
 
 export interface IngestOptions {
-  /** Takes the files themselves, by a second name where the file system can, and removes them at the end. Default false. */
+  /**
+   * Moves the files instead of copying them: they are hard-linked if possible, and the sources are removed at the end. Default
+   * false.
+   */
   readonly move?: boolean;
   /** Checks every checksum and the order of all entries first. Default true. */
   readonly verify?: boolean;
-  /** Ends it early, with the signal's reason and nothing changed: while files are checked and copied, not afterwards. */
+  /** Aborts the ingest with the signal's reason, changing nothing. It has an effect only while the files are verified and copied. */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface IngestedTable {
-  /** As it was given. */
+  /** The path as the caller passed it. */
   readonly file: string;
-  /** In the workdir. */
+  /** The table's file number in the workdir. */
   readonly fileNumber: number;
   readonly level: number;
   readonly bytes: number;
@@ -67,7 +72,7 @@ export interface IngestResult {
   readonly leftBehind: readonly string[];
 }
 
-/** Of the write queue (write-queue.ts), what an ingest needs. */
+/** The part of the write queue (write-queue.ts) that an ingest needs. */
 export interface IngestQueue {
   readonly lastSeq: number;
   readonly active: { readonly logNumber: number; readonly cursor: number };
@@ -76,11 +81,11 @@ export interface IngestQueue {
   hold(): Promise<() => void>;
   sync(): Promise<void>;
   jumpTo(seq: number, ranges: readonly KeyRange[]): void;
-  /** No write is taken any more. */
+  /** Makes the queue reject all further writes. */
   fail(error: unknown): void;
 }
 
-/** Of what is kept for watchers (watch/change-history.ts). */
+/** The part of the change history (watch/change-history.ts) that an ingest needs. */
 interface History {
   readonly isOn: boolean;
   readonly audience: { ingested(log: number, ranges: readonly KeyRange[]): void } | undefined;
@@ -93,7 +98,7 @@ interface History {
   dropIngest(seq: number): void;
 }
 
-/** What the database does for it. */
+/** The services of the database that an ingest uses. */
 export interface IngestHost {
   readonly core: { readonly history: History; readonly format: FormatGate };
   readonly env: Env;
@@ -118,7 +123,7 @@ const OPTION_NAMES = new Set(['move', 'verify', 'signal']);
 export class Ingester {
   readonly #host: IngestHost;
   readonly #running: Set<Promise<unknown>>;
-  /** Ends when nobody replaces a range: two neighbours may lie in one table. */
+  /** Resolves when no replacement is running. Replacements are serialized because adjacent ranges may share a table. */
   #replacing: Promise<unknown>;
 
   constructor(host: IngestHost) {
@@ -143,9 +148,9 @@ export class Ingester {
   }
 
   /**
-   * Puts the rows of these tables in the place of all rows of `ranges`, at one moment and in one edit: snapshots that are open see the
-   * change, too. Nobody may write or ingest there meanwhile. Takes the files, and tables with system rows.
-   * @throws NokvError NOKV_BUSY when somebody writes there; as Db.ingest
+   * Atomically replaces all rows of `ranges` with the rows of these tables, in one manifest edit. Open snapshots see the change
+   * too. The caller must prevent writes and ingests in the ranges meanwhile. The files are moved, and may contain system rows.
+   * @throws NokvError NOKV_BUSY if a write touches the ranges; otherwise as Db.ingest
    */
   replace(ranges: readonly KeyRange[], paths: readonly string[]): Promise<IngestResult> {
     return this.#track(this.#ingest(paths, { move: true }, ranges));
@@ -167,7 +172,7 @@ export class Ingester {
     this.#host.mustWrite();
     if (paths.length + replaced.length === 0)
       return { tables: [], seq: this.#host.mustWrite().lastSeq, leftBehind: [] };
-    // Files are looked for where they are now, and reported as the caller calls them.
+    // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const firstNumber = tree.reserveFileNumbers(given.length);
     const job: IngestJob = {
@@ -193,7 +198,7 @@ export class Ingester {
           ? await this.#install(placed, firstNumber)
           : await this.#replaceNext(() => this.#replace(placed, firstNumber, replaced));
     } catch (error) {
-      // Of a latched manifest nobody knows whether the edit is durable: the next open removes the tables, or has them.
+      // If the manifest is latched, the edit may be durable. Leave the tables for the next open to keep or remove.
       if (tree.manifest.failure === undefined)
         removeTables(
           env,
@@ -228,7 +233,7 @@ export class Ingester {
   }
 
   /**
-   * A table of this very workdir, however the path to it is written, would lose its name to `move`.
+   * Rejects a source that is a live table of this workdir, under any path, because `move` would delete it.
    * @throws NokvError NOKV_INVALID
    */
   #checkForeign({ path, meta }: PlacedTable): void {
@@ -253,7 +258,7 @@ export class Ingester {
       await queue.sync();
       if (this.#isInMemory(ranges)) await this.#host.flush();
       const { history } = this.#host.core;
-      // Watchers find it at the beginning of a log.
+      // Watchers expect an ingest at the beginning of a WAL segment.
       while (history.isOn && !queue.rotate()) await this.#host.flush();
       const plan = await this.#apply(placed, firstNumber, queue);
       queue.jumpTo(plan.lastSeq, ranges);
@@ -264,14 +269,14 @@ export class Ingester {
     }
   }
 
-  /** One after the other. */
+  /** Runs replacements one at a time. */
   #replaceNext(replace: () => Promise<IngestPlan>): Promise<IngestPlan> {
     const replaced = this.#replacing.then(replace);
     this.#replacing = replaced.catch(() => undefined);
     return replaced;
   }
 
-  /** Tables are written again before writes are held: others go on for as long as that takes. */
+  /** Rewrites the overlapping tables before it pauses the write queue, so that other writes continue during the rewrite. */
   async #replace(
     placed: readonly PlacedTable[],
     firstNumber: number,
@@ -319,9 +324,10 @@ export class Ingester {
     const { env, tree } = this.#host;
     const { cut, cutter } = replaced ?? {};
     const { claims } = this.#host.compaction;
-    // The version that the edit follows: one that waits for its sync counts.
+    // Build on the manifest's latest version, including edits that are not synced yet.
     const version = versionWith(tree.manifest.version, cut);
-    // Its own claims do not count for where tables go; but until the edit is durable nobody else may have those that it removes.
+    // Release the cutter's claims while choosing levels. Then take them again, to protect the removed tables until the edit is
+    // durable.
     cutter?.release();
     const plan = planIngest(placed, firstNumber, queue.lastSeq, version, claims);
     cutter?.claim();
@@ -343,7 +349,7 @@ export class Ingester {
       await tree.apply(withCut(edit, cut));
       return plan;
     } catch (error) {
-      // The rows may be there at the next open, with the numbers that a write behind them would be given.
+      // The edit may be durable, and later writes would then reuse the sequence numbers of the ingested rows.
       if (tree.manifest.failure !== undefined) queue.fail(error);
       else history.dropIngest(plan.lastSeq);
       throw error;
@@ -359,7 +365,7 @@ export class Ingester {
     return memtables.some((memtable) => ranges.some((range) => hasKeyIn(memtable, range)));
   }
 
-  /** The sources have another name by now, or were copied. */
+  /** Removes the source files, which have been linked or copied by now. */
   async #removeSources(
     placed: readonly PlacedTable[],
     given: readonly string[],

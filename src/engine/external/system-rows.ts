@@ -1,4 +1,4 @@
-/** Rows of the system that come with a copy of a region: written to a table of their own, to be installed in the same edit. */
+/** Writes the system rows of a Raft snapshot to a table of their own, so that the same manifest edit installs them with the data. */
 import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import type { BatchOperation } from '../batch.js';

@@ -110,7 +110,7 @@ export class TableWriter {
     this.#add(family, key, checkVersion(options.version), KIND_PUT, expiresAt, bytes);
   }
 
-  /** Adds a delete of what the database held before. @throws as put */
+  /** Adds a delete, which applies to the data that the database holds before the ingest. @throws as put */
   del(key: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('del');
     const family = familyOf(options, NAMES.laterDelete);
@@ -119,8 +119,8 @@ export class TableWriter {
   }
 
   /**
-   * Adds a delete of everything that the database held in [start, end) before; rows of the same tables stay. Before the
-   * rows at and behind `start`. @throws as put
+   * Adds a delete of everything that the database holds in [start, end) before the ingest. Rows of the same tables are not
+   * affected. Call it before adding any row at or after `start`. @throws as put
    */
   deleteRange(start: Key, end: Key, options: TableDeleteOptions = {}): void {
     this.#mustBeOpen('deleteRange');
@@ -143,7 +143,7 @@ export class TableWriter {
     }
   }
 
-  /** Removes what was written. Idempotent, and nothing after `finish`. */
+  /** Removes the written files. It is idempotent, and does nothing after `finish`. */
   async abort(): Promise<void> {
     if (this.#isDone) return;
     this.#isDone = true;

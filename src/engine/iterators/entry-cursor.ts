@@ -1,11 +1,11 @@
 /**
- * The cursor that every sorted source offers: memtables, tables, runs of tables, merges of them.
- * Entries come in internal order (encoded key ascending, version descending, sequence descending),
- * all versions, tombstones included; range tombstones are not among them (they are kept aside).
+ * The cursor interface of every sorted source: memtables, tables, levels, and merges of them. It yields all versions, including
+ * tombstones, in internal order (encoded key ascending, version descending, sequence descending). Range tombstones are kept
+ * separately.
  *
- * Synchronous. Fields describe the current entry while `valid`; the buffers are *borrowed* until the
- * next move of this cursor. Reads of damaged files throw CorruptionError from any move. Where the cursor stands then is
- * not defined; seek, seekBefore, first and last start anew.
+ * All calls are synchronous. While `valid` is true, the fields describe the current entry, and its buffers are *borrowed* until
+ * the next move. Any move may throw CorruptionError. The position is then undefined until the next seek, seekBefore, first or
+ * last.
  */
 import type { RowBatch } from './row-batch.js';
 
@@ -39,9 +39,8 @@ export interface EntryCursor {
   /** Forward over the remaining versions of the current key, to the newest entry of the next one. Requires valid. */
   nextKey(): void;
   /**
-   * As nextKey, and over as many keys as it can add to the batch: to the first one that it did not add, or, when the
-   * batch is full, to the last one that it did: of that entry the value is not to be used any more. Requires valid, and a batch that
-   * is not full.
+   * Like nextKey, but also adds as many keys as possible to the batch. It stops at the first key that it did not add or, if the
+   * batch fills up, at the last key added, whose value must not be used. Requires a valid cursor and a batch that is not full.
    */
   nextKeyInto(batch: RowBatch): void;
   /** Releases what the cursor pins. Idempotent; the cursor is unusable afterwards. */

@@ -201,7 +201,7 @@ export class MergingCursor implements EntryCursor {
     this.#settle(winner);
   }
 
-  /** The first source runs up to where the second one stands. */
+  /** Lets the winning source fill the batch up to the runner-up's key. */
   nextKeyInto(batch: RowBatch): void {
     assert(this.valid, 'merging cursor: nextKeyInto needs a current entry');
     const winner = this.#winner as Head;
@@ -293,7 +293,7 @@ export class MergingCursor implements EntryCursor {
     return leftWins ? left : right;
   }
 
-  /** Does another source stand at the identical entry? It then is a loser on the winner's path. */
+  /** Returns true if another source is at the identical entry. Such a source is a loser on the winner's path. */
   #hasTwin(winner: Head): boolean {
     if (this.#runnerUp !== undefined) return sameEntry(winner, this.#runnerUp);
     const losers = this.#losers;
@@ -303,7 +303,7 @@ export class MergingCursor implements EntryCursor {
     return false;
   }
 
-  /** Does another source stand at the same key? One that does is a loser on the winner's path. */
+  /** Returns true if another source is at the same key. Such a source is a loser on the winner's path. */
   #isKeyShared(winner: Head): boolean {
     if (this.#runnerUp !== undefined) return sameKey(winner, this.#runnerUp);
     const losers = this.#losers;

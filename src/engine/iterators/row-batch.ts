@@ -1,12 +1,12 @@
 /**
- * Rows on their way from the cursors to a scan: cursors add what they pass, several per call, so that a row does not
- * climb through every layer by itself.
+ * Collects the rows of one forward scan. Cursors add several rows per call, so that each row need not pass through every cursor
+ * layer.
  *
- * One batch serves one forward scan. It is filled by runs: the reader says what it sees, a merge up to where no other
- * source has a key, and its first source adds the entries that need no second look: plain values that the reader sees.
- * Whoever meets anything else stops there, and that entry takes the way of all.
+ * A batch is filled in runs. The VisibleCursor sets the snapshot, the merge limits the run to the keys that no other source has,
+ * and the leading source adds its plain, visible values. A source stops at any other kind of entry, which then takes the general
+ * path.
  *
- * Rows are owned by the receiver from the moment they are added.
+ * The receiver owns a row as soon as it is added.
  */
 import { compareBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -35,12 +35,12 @@ interface Entry {
   readonly valueLength: number;
 }
 
-/** Where values of pointers are: the value log. */
+/** Resolves value pointers through the value log. */
 interface PointerReader {
   read(bytes: Uint8Array, at: number): Uint8Array;
 }
 
-/** A batch with so many bytes of values is full: rows are read ahead of who wants them. */
+/** The value bytes at which a batch is full. This bounds how far a scan reads ahead of its consumer. */
 const BATCH_BYTES_MAX = 64 * KIB;
 const EMPTY = new Uint8Array(0);
 
@@ -52,7 +52,7 @@ export class RowBatch {
   readonly #isKeysOnly: boolean;
   #rowsMax: number;
   #bytes: number;
-  /** What the reader sees. */
+  /** The snapshot: the highest visible sequence number and version. */
   #seqMax: number;
   #versionMax: number;
   /** Where the run ends: keys from here on are out of bounds, or another source may have them. */
@@ -116,8 +116,8 @@ export class RowBatch {
   }
 
   /**
-   * Adds the newest entry of a key of a source. False when it needs another look, or is behind the end of the run.
-   * Requires that the batch is not full.
+   * Adds the newest entry of a key. Returns false if the entry needs the general path or lies past the end of the run. The batch
+   * must not be full.
    */
   addPlain(entry: Entry): boolean {
     if (entry.kind !== KIND_PUT || entry.expiresAt !== NO_EXPIRY) return false;

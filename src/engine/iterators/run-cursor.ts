@@ -1,15 +1,13 @@
 /**
- * One level below L0 as a single cursor: its tables are sorted and disjoint, so at most one of them has an
- * open cursor at any time, and tables that a scan never reaches are never opened.
+ * A single cursor over one level below L0. The tables are sorted and disjoint, so at most one has an open cursor, and tables that
+ * a scan never reaches are never opened.
  *
- * The versions of a key never straddle two tables, so nextKey stays inside a table or moves to the
- * first entry of the next one.
+ * The versions of a key never straddle two tables, so nextKey stays inside a table or moves to the first entry of the next one.
  *
- * A move that fails leaves it not valid: it is so from the begin of a move until it stands. A table that could not be
- * opened leaves none open, and a seek, first or last opens one anew.
+ * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid. If a table could not be opened, the
+ * next seek, first or last tries again.
  *
- * Ownership: `openCursor` hands over a cursor that this one closes. Tables must outlive this cursor (a
- * pinned version, or the inputs of a job).
+ * This cursor closes the cursors that `openCursor` returns. The tables must outlive it, as those of a pinned version or a job do.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes.js';

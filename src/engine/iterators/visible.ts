@@ -1,26 +1,23 @@
 /**
- * What a reader sees: one entry per user key, in either direction.
+ * The user-level view of a snapshot: one entry per user key, in either direction.
  *
- * Per key the first entry in internal order with seq <= seqMax and version <= versionMax decides. The
- * key is shown unless that entry is a delete, is expired at the snapshot's time, or is covered by a
- * range tombstone that the reader sees.
+ * For each key, the first entry in internal order with seq <= seqMax and version <= versionMax decides. The key is "gone" if that
+ * entry is a delete, has expired at the snapshot's time, or is covered by a visible range tombstone. Otherwise the key is shown.
  *
- * Forward, the deciding entry comes first, and the rest of the key is skipped as a whole. In reverse a
- * key's versions come oldest first: the cursor walks over all of them, keeps the last one that the
- * reader may see, and so has to copy it before moving on. After a reverse move the merge stands before
- * the shown key; turning round seeks.
+ * Going forward, the deciding entry comes first and the rest of the key is skipped. In reverse, versions come oldest first, so
+ * the cursor walks over all of them and must copy the last visible one. After a reverse move the merge is positioned before the
+ * shown key, and changing direction needs a seek.
  *
  *     forward   k@9 k@7 k@2 | m@4      merge at the shown entry
  *     reverse   h@3 | k@2 k@7 k@9      merge at h@3, the shown entry is a copy
  *
- * A forward move may be told how many keys that are gone it may pass (goneMax). Then it stops at the next one of them, not
- * valid, and `goOn` leads on.
+ * `goneMax` limits how many gone keys forward moves may skip. At the limit the cursor stops, invalid, and `goOn` resumes the
+ * move.
  *
- * A move that fails leaves it not valid: it is so from the begin of a move until it stands. Where the merge is then is
- * not known, so only a seek, first or last leads on.
+ * `valid` is false while a move is in progress, so a failed move leaves the cursor invalid until the next seek, first or last.
  *
- * Ownership: owns the merge and closes it. Buffers are borrowed until the next move. The range
- * tombstones must hold at least those that the reader sees, of every source; they may grow meanwhile.
+ * The cursor owns the merge and closes it. Buffers are borrowed until the next move. The range tombstones must include all
+ * visible ones of every source, and may grow meanwhile.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes, copyBytes, equalBytes } from '../../base/bytes.js';
@@ -58,9 +55,9 @@ export class VisibleCursor implements EntryCursor {
   valueBytes: Uint8Array;
   valueStart: number;
   valueLength: number;
-  /** Keys that are gone which the next forward moves may pass, all together. */
+  /** The total number of gone keys that forward moves may still skip. */
   goneMax: number;
-  /** It has passed as many, and stands at the next: only the key counts. */
+  /** True if the cursor stopped at a gone key because goneMax ran out. Only the key fields are meaningful then. */
   isAtGone: boolean;
 
   readonly #merge: MergingCursor;
@@ -163,9 +160,9 @@ export class VisibleCursor implements EntryCursor {
     this.#findBackward();
   }
 
-  /** From where goneMax was reached. Requires isAtGone, and that goneMax is set anew. */
+  /** Resumes a move that stopped at goneMax. Requires isAtGone, and that the caller has reset goneMax. */
   goOn(): void {
-    // The one that it stands at was told.
+    // The current key has been reported already, so it does not count against the new limit.
     this.goneMax++;
     this.#findForward();
   }
@@ -175,14 +172,14 @@ export class VisibleCursor implements EntryCursor {
     this.next();
   }
 
-  /** Adds nothing: who reads over a reader judges each row. */
+  /** Adds nothing to the batch, because a cursor stacked on this one must examine each row. */
   nextKeyInto(_batch: RowBatch): void {
     this.next();
   }
 
   /**
-   * Moves on over rows and adds them to the batch until it is full; then it stands on the last one of them, and else
-   * behind the end. Requires valid, a forward move before, and a batch that is not full.
+   * Adds the following rows to the batch. It stops on the last row added if the batch fills up, and otherwise past the end.
+   * Requires a valid cursor after a forward move, and a batch that is not full.
    */
   take(batch: RowBatch): void {
     assert(this.valid, 'visible cursor: take needs a current entry');
@@ -239,7 +236,7 @@ export class VisibleCursor implements EntryCursor {
     }
   }
 
-  /** At a key that is gone. */
+  /** Counts a gone key against goneMax, and returns true if the cursor must stop at it. */
   #stopsHere(): boolean {
     if (this.goneMax-- > 0) return false;
     const merge = this.#merge;
@@ -272,8 +269,8 @@ export class VisibleCursor implements EntryCursor {
   }
 
   /**
-   * Walks over the versions of the saved key, oldest first; the newest one that the reader sees decides. True when it is
-   * shown: not before, since a newer one may be out of reach.
+   * Walks the versions of the saved key, oldest first, and returns true if the newest visible one is a live value. The answer is
+   * known only at the end, because any later version may override it.
    */
   #decideBackward(length: number): boolean {
     const merge = this.#merge;
@@ -292,7 +289,7 @@ export class VisibleCursor implements EntryCursor {
     return isShown;
   }
 
-  /** Is the merge's entry, which decides its key, a delete, expired or covered? */
+  /** Returns true if the merge's entry, which decides its key, is a delete, expired or covered. */
   #isGone(): boolean {
     const merge = this.#merge;
     if (merge.kind === KIND_DELETE) return true;

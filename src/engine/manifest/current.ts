@@ -51,8 +51,8 @@ export function readCurrent(fs: Fs, workdir: string): number | undefined {
 }
 
 /**
- * Writes CURRENT.tmp and makes its content durable: all of the swap that can be given up. A left-over
- * of an earlier crash is replaced. Requires that the manifest and its directory entry are durable.
+ * Writes and syncs CURRENT.tmp, the part of the swap that can still be abandoned. A leftover from an earlier crash is replaced.
+ * Requires that the manifest and its directory entry are durable.
  * @throws IoError
  */
 export function prepareCurrent(fs: Fs, workdir: string, fileNumber: number): void {

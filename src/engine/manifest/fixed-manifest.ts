@@ -1,6 +1,6 @@
 /**
- * The manifest of a database that is open read-only: a version that another process wrote. It takes no
- * edit; `replace` moves it on when the other process has.
+ * The manifest of a read-only database: a version that another process wrote. It accepts no edits. `replace` installs a later
+ * version.
  */
 import { ReadOnlyError } from '../../base/errors.js';
 import { FORMAT_VERSION } from '../../log/format-version.js';

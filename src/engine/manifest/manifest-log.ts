@@ -42,7 +42,7 @@ import { decodeEdit, encodeEdit, type VersionEdit } from './version-edit.js';
 /** Default of `rewriteBytes`: a manifest is worth rewriting when it is longer than that and than twice its snapshot. */
 export const MANIFEST_REWRITE_BYTES = 4 * MIB;
 
-/** What a new manifest is called and stamped with. */
+/** The file number and header fields of a new manifest. */
 export type ManifestInit = Omit<LogHeaderInit, 'continues'>;
 
 interface Started {
@@ -59,9 +59,9 @@ export class ManifestLog {
   /** Length after the snapshot. */
   #snapshotBytes: number;
   readonly #rewriteBytes: number;
-  /** The file began under another boot or had a torn tail: a rewritten one is judged strictly again. */
+  /** True if the file is from an earlier boot or had a torn tail. Rewriting it lets recovery apply the strict tail rule again. */
   #isWorn: boolean;
-  /** Set when nobody can say which manifest CURRENT will name after a power loss. */
+  /** Set if it is unknown which manifest CURRENT would name after a power loss. */
   #failure: IoError | undefined;
 
   private constructor(
@@ -85,8 +85,9 @@ export class ManifestLog {
   }
 
   /**
-   * Makes the first manifest of a workdir, and CURRENT. A left-over of the same number is replaced: without
-   * CURRENT nothing can refer to it. Requires that there is no CURRENT. `start`: what the workdir has already, durably.
+   * Creates the first manifest of a workdir, and CURRENT, which must not exist. A leftover manifest of the same number is
+   * replaced, because nothing can refer to it without CURRENT. `start` describes the files that the workdir already holds
+   * durably.
    * @throws IoError; the workdir then counts as never created
    */
   static create(
@@ -136,7 +137,7 @@ export class ManifestLog {
     const file = fs.open(loaded.path, 'update');
     try {
       if (tail.tornBytes > 0) file.truncate(tail.bytes);
-      // Of another boot it is rewritten as a whole, and what was closed in order was synced.
+      // Skip this for a manifest of an earlier boot, which is replaced anyway, and for a cleanly closed one, which was synced.
       if (!loaded.isOtherBoot && !loaded.version.isCleanClose) writeAgain(file, 0);
       file.syncBlocking();
       fs.syncDirectory(workdir);
@@ -205,7 +206,7 @@ export class ManifestLog {
     return this.#writer.syncedPosition();
   }
 
-  /** Much longer than what it says, begun under another boot or in a format that this build does not write, or mended. */
+  /** True if the file is much longer than its snapshot, is from an earlier boot or an outdated format, or had a torn tail. */
   get isRewriteDue(): boolean {
     return this.#isWorn || this.bytes > Math.max(this.#rewriteBytes, 2 * this.#snapshotBytes);
   }
@@ -298,7 +299,7 @@ export class ManifestLog {
     }
   }
 
-  /** Both files stay and hold the same state; a later edit in either could go with the next power loss. */
+  /** Stops all further edits. Both manifests stay and hold the same state; an edit to either could be lost in a power failure. */
   #latch(started: RecordLogWriter, error: unknown): void {
     started.close();
     if (error instanceof IoError) this.#failure = error;
@@ -364,7 +365,7 @@ function appendEdit(writer: RecordLogWriter, edit: VersionEdit): void {
   writer.append(record, viewOf(record), 0, payload.length, MANIFEST_EDIT);
 }
 
-/** An edit that no reader accepts would make the workdir unreadable: found here, it is only a bug. */
+/** Verifies that an edit decodes before it is written. A bug would otherwise make the workdir unreadable. */
 function checkReadable(payload: Uint8Array, writer: RecordLogWriter): void {
   try {
     decodeEdit(payload, 0, payload.length, writer.path, writer.bytes);

@@ -20,7 +20,7 @@ import { readCurrent } from './current.js';
 import { applyEdit, EMPTY_VERSION, ImpossibleEditError, type Version } from './version.js';
 import { decodeEdit, type VersionEdit } from './version-edit.js';
 
-/** A manifest lives for megabytes of edits: so many swaps in a row under one reader do not happen. */
+/** How often a reader retries after CURRENT was swapped. A manifest lasts for megabytes of edits, so this limit is not reached. */
 const MOVED_ON_TRIES = 20;
 
 /** The only record type of a manifest; on disk, frozen. */
@@ -33,17 +33,17 @@ export interface LoadedManifest {
   readonly header: LogHeader;
   readonly version: Version;
   readonly edits: number;
-  /** Those behind the snapshot that named tables taken in by an ingest. */
+  /** The number of edits after the snapshot that added ingested tables. */
   readonly ingests: number;
   /** Offset after the snapshot, the first record. */
   readonly snapshotEnd: number;
   /** Offset of the last record, whose first four bytes prove everything before it. */
   readonly lastRecordAt: number;
-  /** Where the valid part ends and how much was torn behind it: not cut yet (ManifestLog.open). */
+  /** The end of the valid part and the size of the torn tail, which ManifestLog.open truncates later. */
   readonly tail: Tail;
   /** Offset after each record (and after the file header, first) -> chain value there. Shared by all readings of one file. */
   readonly chains: Map<number, number>;
-  /** The header's boot id is not known to be that of now. */
+  /** True unless the header's boot id is known to be the current one. */
   readonly isOtherBoot: boolean;
 }
 
@@ -76,8 +76,8 @@ export function loadManifest(
 }
 
 /**
- * The same manifest later: only what was appended is read. undefined when that does not tell, and loadManifest does:
- * CURRENT names another one, or the file does not go on as a living process continues it.
+ * Updates a loaded manifest by reading only the records appended since. Returns undefined if the caller must use loadManifest
+ * instead: CURRENT names another file, or the file is not a plain continuation by a live writer.
  * @throws CorruptionError, IoError
  */
 export function readOnManifest(
@@ -88,7 +88,7 @@ export function readOnManifest(
   const { fileNumber, path, header, tail, lastRecordAt } = before;
   if (before.isOtherBoot || readCurrent(fs, workdir) !== fileNumber) return undefined;
   const bytes = readBehind(fs, path, lastRecordAt, tail.bytes);
-  // A workdir that was begun anew numbers its files from 1 again; one that was copied back went on another way.
+  // A recreated workdir reuses file numbers, and one restored from a copy may have diverged. The chain values detect both.
   if (bytes === undefined || headerOf(bytes, fileNumber, path).chain !== header.chain)
     return undefined;
   if (readU32(bytes, lastRecordAt) !== tail.chain) return undefined;
@@ -100,8 +100,8 @@ export function readOnManifest(
 }
 
 /**
- * The file at its own offsets, with zeros between its header and `start`, but for the four bytes at `chainAt`;
- * undefined when it is gone, or shorter than that.
+ * Reads the header, the four bytes at `chainAt` and everything from `start` on, each at its file offset, leaving zeros between
+ * them. Returns undefined if the file is gone or too short.
  */
 function readBehind(fs: Fs, path: string, chainAt: number, start: number): Uint8Array | undefined {
   if (fs.stat(path) === undefined) return undefined;
@@ -119,8 +119,8 @@ function readBehind(fs: Fs, path: string, chainAt: number, start: number): Uint8
 }
 
 /**
- * Tells manifests of a workdir apart, and later states of one: changes with every edit, and when the workdir is begun
- * anew, though file numbers and lengths are the same then.
+ * Returns a string that identifies the state of the manifest. It changes with every edit, and also when the workdir is recreated
+ * with the same file numbers and lengths.
  */
 export function manifestStamp(fs: Fs, workdir: string): string {
   const fileNumber = readCurrent(fs, workdir);
@@ -178,7 +178,7 @@ function replayEdits(scanner: RecordScanner, before: Replayed): Replayed {
   return { path, version, edits: scanner.count, ingests, snapshotEnd, lastRecordAt, chains };
 }
 
-/** The file that CURRENT names; looks again when a writer at work swapped CURRENT and removed it meanwhile. */
+/** Reads the file that CURRENT names. Retries if a live writer swapped CURRENT and removed that file meanwhile. */
 function readNamedBytes(
   fs: Fs,
   workdir: string,
@@ -306,7 +306,7 @@ export function checkManifestContinues(manifest: LoadedManifest, wal: LogHeader)
   }
 }
 
-/** Something that is not as it should be; `tail`: what a crash (or a writer at work) leaves. */
+/** A problem found in the manifest. `tail` is an incomplete last record, left by a crash or a live writer. */
 export interface ManifestFinding {
   readonly kind: 'damage' | 'format' | 'tail';
   readonly file: string;

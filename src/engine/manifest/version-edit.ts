@@ -78,7 +78,7 @@ export interface VersionEdit {
   readonly addTables?: readonly AddTable[];
   readonly addWal?: readonly AddWal[];
   readonly sealWal?: readonly SealWal[];
-  /** Segments that recovery dropped: what came before them was lost. */
+  /** WAL segments that recovery dropped because earlier writes were lost. */
   readonly removeWal?: readonly number[];
   readonly addValueLog?: readonly AddValueLog[];
   readonly sealValueLog?: readonly SealValueLog[];

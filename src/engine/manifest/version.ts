@@ -16,7 +16,7 @@ export interface ValueLogState {
   readonly identity: string;
   /** Exact length of the file; undefined while it is written to. */
   readonly sealedBytes: number | undefined;
-  /** Records that compactions found dead, headers included: a hint, never more than advice. */
+  /** The size, including headers, and count of the records that compactions found dead. These are only hints. */
   readonly discardBytes: number;
   readonly discardCount: number;
 }
@@ -195,7 +195,7 @@ function applyValueLog(version: Version, edit: VersionEdit): ReadonlyMap<number,
   }
   for (const { fileNumber, bytes, count } of discard) {
     const state = files.get(fileNumber);
-    // A hint about a file that is gone is worth nothing and harms nothing.
+    // Ignore discard statistics for a file that has been removed.
     if (state === undefined) continue;
     files.set(fileNumber, {
       ...state,

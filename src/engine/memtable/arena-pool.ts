@@ -18,7 +18,7 @@ export interface Arena {
   readonly data: SharedArrayBuffer;
   /** Skip list or radix tree. */
   readonly index: SharedArrayBuffer;
-  /** Of the keys: memtable.ts. */
+  /** The Bloom filter of the keys (memtable.ts). */
   readonly filter: SharedArrayBuffer;
 }
 
@@ -61,7 +61,7 @@ export class ArenaPool {
     return arena;
   }
 
-  /** Takes an arena back. Requires that nobody uses it any more, in any thread. */
+  /** Takes an arena back. No thread may use it afterwards. */
   release(arena: Arena): void {
     assert(
       this.#used.delete(arena),
@@ -87,10 +87,10 @@ export class ArenaPool {
 
 const FILTER_WORDS_LOG_MIN = 1;
 const FILTER_WORDS_LOG_MAX = 20;
-/** One word of the filter for this many bytes of data: 0.3 % of the lookups in vain pass it for rows of this size, 1.1 % for half. */
+/** The bytes of data per filter word. The false-positive rate is 0.3 % for rows of this size, and 1.1 % for rows of half of it. */
 const BYTES_PER_FILTER_WORD = 1024;
 
-/** Of the filter of a memtable with a data arena of `dataBytes`; a power of two. */
+/** Returns the filter size, a power of two, for a data arena of `dataBytes`. */
 export function filterBytesFor(dataBytes: number): number {
   const log = 31 - Math.clz32(Math.max(1, dataBytes / BYTES_PER_FILTER_WORD));
   return 4 << Math.min(FILTER_WORDS_LOG_MAX, Math.max(FILTER_WORDS_LOG_MIN, log));
@@ -105,11 +105,11 @@ function newArena(dataBytes: number, indexBytes: number): Arena {
 }
 
 /**
- * Memory straight from the system, of which only what is used is there. One that could grow comes that way; others come from the
- * allocator of the process, which has to fill the pieces with zeros that it gives out again: 30 ms and 30 MB for an index.
+ * Allocates memory whose pages become resident only when used. V8 maps a growable buffer directly from the operating system. A
+ * fixed one comes from the process allocator, which must zero reused memory: that costs 30 ms and 30 MB for an index.
  */
 function systemMemory(bytes: number): SharedArrayBuffer {
-  // As Node 20 has it, and the types of ES2024.
+  // Node 20 has this constructor, but its type is declared only from ES2024 on.
   const GrowableMemory = SharedArrayBuffer as new (
     bytes: number,
     options: { readonly maxByteLength: number },

@@ -22,7 +22,7 @@ import {
 } from './art-node.js';
 import { entryKeyMismatch } from './entry-chain.js';
 
-/** 64 bytes: as many stay on the JavaScript heap, where an allocation costs a tenth. */
+/** 64 bytes: V8 keeps a typed array of up to this size on its heap, where allocation costs a tenth. */
 const STACK_WORDS_INITIAL = 16;
 
 export class ArtPath {
@@ -153,7 +153,7 @@ export class ArtPath {
   /** Pushes (node, position); returns the reference there. */
   #enter(node: number, position: number): number {
     if (this.#top === this.#stack.length) {
-      // Who reads while another thread writes may be led round in circles.
+      // A reader that races with the writer may run into a cycle, so the depth is bounded.
       assert(this.#top <= 2 * ENCODED_KEY_BYTES_MAX, 'art: no way is longer than a key');
       const grown = new Int32Array(2 * this.#stack.length);
       grown.set(this.#stack);

@@ -115,7 +115,7 @@ export class Art {
     while (ref > 0) {
       const header = words[ref] as number;
       const depth = nodeDepth(header);
-      // Who reads while another thread writes may be led back up.
+      // A reader that races with the writer may follow a reused node back up the tree. The depth check ends such a walk.
       if (depth >= length || depth <= parentDepth) return 0;
       const slot = childSlot(words, bytes, ref, header, key[start + depth] as number);
       if (slot === 0) return 0;

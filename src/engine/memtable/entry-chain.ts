@@ -52,7 +52,7 @@ export function entryKeyEquals(
 ): boolean {
   if (entryKeyLength(view, at) !== length) return false;
   const ownStart = entryKeyStart(view, at);
-  // Backwards: keys that meet here share their beginning more often than their end.
+  // Compare backwards, because the keys that are compared here usually share a prefix.
   for (let i = length - 1; i >= 0; i--) if (data[ownStart + i] !== key[start + i]) return false;
   return true;
 }

@@ -1,7 +1,7 @@
 /**
- * Cursor over a memtable that another thread writes. A move during which the index changed may have gone anywhere, or failed:
- * it is made again from the entry where it began, which never moves. So none may take long, or it would never end beside a busy
- * writer: the way through many versions of a key has steps.
+ * A cursor over a memtable that another thread writes, synchronized like a seqlock reader. If the index changed during a move,
+ * the result is discarded and the move is retried from its starting entry, which never moves in memory. Each attempt must be
+ * short, or a busy writer could starve it, so a long version chain is walked in steps.
  */
 import { entryKeyLength, entryKeyStart } from '../entry.js';
 import type { ArtPath } from './art-path.js';
@@ -9,7 +9,7 @@ import type { IndexGuard } from './index-guard.js';
 import { type EntrySource, MemtableCursor } from './memtable-cursor.js';
 import type { SkipListPath } from './skiplist.js';
 
-/** Entries passed between two looks at whether the index has changed. */
+/** The number of chain entries walked between two checks of the guard. */
 export const CHAIN_STEPS = 64;
 
 export class GuardedCursor extends MemtableCursor {
@@ -17,7 +17,7 @@ export class GuardedCursor extends MemtableCursor {
   readonly #guard: IndexGuard;
   readonly #noteVersion: (version: number) => void;
 
-  /** Made by Memtable.openCursor. `noteVersion` makes paths from before another version stale. */
+  /** Made by Memtable.openCursor. `noteVersion` invalidates paths that were built under another guard version. */
   constructor(
     source: EntrySource,
     artPath: ArtPath | undefined,

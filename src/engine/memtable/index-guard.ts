@@ -1,7 +1,7 @@
-/** Of a memtable that another thread writes: tells whether its index changed while it was read. */
+/** The reader side of a seqlock on a memtable that another thread writes. It detects changes of the index during a read. */
 export interface IndexGuard {
   /** Waits until no change is under way. */
   begin(): number;
-  /** Has nothing changed since `begin` returned this? */
+  /** Returns true if nothing has changed since `begin` returned `version`. */
   isStill(version: number): boolean;
 }

@@ -35,7 +35,7 @@ export interface EntrySource {
 const NO_BYTES = new Uint8Array(0);
 const NO_WORDS = new Uint32Array(0);
 const NEWER_INITIAL = 16;
-/** Of #newerCount: the stack does not hold the newer entries of the current key. */
+/** The value of #newerCount when the stack does not hold the newer entries of the current key. */
 const UNKNOWN = -1;
 
 export class MemtableCursor implements EntryCursor {
@@ -174,7 +174,7 @@ export class MemtableCursor implements EntryCursor {
     this.#load(head);
   }
 
-  /** `prev` stays with this key, whose newer entries are known: it looks at nothing that changes. */
+  /** True if `prev` stays on this key and can use the stack, without reading anything that a writer changes. */
   protected get hasNewer(): boolean {
     return this.#newerCount > 0;
   }
@@ -184,15 +184,15 @@ export class MemtableCursor implements EntryCursor {
     return this.#newerCount;
   }
 
-  /** Back to an entry of the key that the path is at. */
+  /** Repositions the cursor on an entry of the key that the path is at. */
   protected standAt(at: number, newerCount = UNKNOWN): void {
     this.#newerCount = newerCount;
     this.#load(at);
   }
 
   /**
-   * So many entries towards the oldest of the key; false when it is further away. Requires the newest one, or that this was
-   * called before.
+   * Moves up to `steps` entries towards the oldest version of the key. Returns false if it has not arrived yet. The cursor must
+   * be on the newest version, or where an earlier call stopped.
    */
   protected goOlder(steps = Infinity): boolean {
     if (this.#newerCount === UNKNOWN) this.#newerCount = 0;
@@ -208,7 +208,7 @@ export class MemtableCursor implements EntryCursor {
     return older === 0;
   }
 
-  /** Fills the stack for the current entry, entries inserted meanwhile included, unless it is full. */
+  /** Fills the stack with the entries newer than the current one, including recent inserts, unless it is filled already. */
   protected findNewer(): void {
     if (this.#newerCount !== UNKNOWN) return;
     this.#newerCount = 0;

@@ -1,19 +1,18 @@
 /**
- * Memtable: the entries of one log segment, in memory, in order. The entries lie in the data arena,
- * where the write queue encodes them (entry.ts) as parts of log records; the index, a radix tree or a
- * skip list over encoded keys, lies in the index arena. An entry becomes visible by `insert`.
+ * A memtable holds the entries of one WAL segment in memory, in sorted order. The entries lie in the data arena, where the write
+ * queue encodes them (entry.ts) as parts of log records. The index, a radix tree or skip list over encoded keys, lies in the
+ * index arena. `insert` makes an entry visible.
  *
- * Ownership: the thread that created it writes and reads. Its descriptor may go to other threads, which attach and read
- * it. When it takes no more inserts, the message orders memory, so no word needs to be atomic. Before, they need a guard,
- * which tells what they have read while the index changed, and is read again. Entries never change once they are visible, but for
- * the links between them. The arenas belong to the memtable until the last reader is done; the creator then releases them to
- * the pool.
+ * Only the creating thread writes. Other threads can attach to the memtable's descriptor and read. For an immutable memtable,
+ * posting the descriptor orders the memory accesses, so no atomics are needed. Readers of an active memtable need an IndexGuard
+ * and retry a read during which the index changed. A visible entry never changes, except for its link to the next one. The
+ * creator releases the arenas to the pool after the last reader is done.
  *
- * Range tombstones are not indexed: `rangeTombstones` lists their offsets in order of insertion. For other threads they are
- * a list through their `next` fields, which begins in the first word of the index arena.
+ * Range tombstones are not indexed: `rangeTombstones` lists their offsets in insertion order. Other threads find them through a
+ * linked list of their `next` fields, which begins in the first word of the index arena.
  *
- * Cost of history: the versions of one key form a list, newest first. A read below the newest
- * versions walks past them, and so does a managed write of an old version.
+ * The versions of a key form a list, newest first. A read at an old snapshot walks past the newer versions, and so does a managed
+ * write of an old version.
  */
 import { assert, unreachable } from '../../base/assert.js';
 import type { Random } from '../../base/env.js';
@@ -51,9 +50,9 @@ export interface MemtableFigures {
   readonly tombstones: number;
   /** Different keys. */
   readonly keys: number;
-  /** Of entries and range tombstones; SEQ_MAX when there are none. */
+  /** The lowest sequence number of any entry or range tombstone; SEQ_MAX if there are none. */
   readonly minSeq: number;
-  /** Of entries and range tombstones; 0 when there are none. */
+  /** The highest sequence number of any entry or range tombstone; 0 if there are none. */
   readonly maxSeq: number;
   readonly maxVersion: number;
   /** Earliest expiry of an entry, wall milliseconds; NO_EXPIRY when none expires. */
@@ -75,7 +74,7 @@ export function indexBytesFor(kind: MemtableKind, entries: number): number {
   return kind === 'art' ? artBytesFor(entries) : skipListBytesFor(entries);
 }
 
-/** Index arenas are sized for entries of this many bytes; one that fills up first ends its memtable. */
+/** The entry size for which index arenas are dimensioned. If the index fills up first, the memtable is rotated early. */
 const ENTRY_BYTES_USUAL = 100;
 
 /** A pool of arenas that take a memtable as the options ask for it, of which `freeMax` are kept for reuse. */
@@ -86,7 +85,7 @@ export function arenaPoolFor(options: Options, freeMax: number): ArenaPool {
 
 /** What `insert` returns for a range delete; no hash. */
 export const NO_KEY = -1;
-/** One of so many entries is noted. A prime: writes that come in patterns keep no step with it. */
+/** One in this many entries is sampled. It is a prime so that periodic write patterns do not bias the sample. */
 export const SAMPLE_ENTRIES = 61;
 
 /** Three bits of a word, from bits of the hash that do not choose the word. */
@@ -104,10 +103,13 @@ export class Memtable {
   readonly view: DataView;
   /** Offsets of the range tombstones, in order of insertion. Read only for others. */
   readonly rangeTombstones: number[];
-  /** Offsets of entries, one of SAMPLE_ENTRIES: they tell which keys it has. Of an attached one: none. Read only for others. */
+  /**
+   * The offsets of every SAMPLE_ENTRIES-th entry, as a sample of the keys. Empty in an attached memtable. Callers must not modify
+   * it.
+   */
   readonly samples: number[];
   readonly #isAttached: boolean;
-  /** Of an attached one that may take inserts from its creator. */
+  /** Set in an attached memtable whose creator may still insert. */
   readonly #guard: IndexGuard | undefined;
   /** The last range tombstone, or 0. */
   readonly #tombstoneWord: Int32Array;
@@ -154,7 +156,7 @@ export class Memtable {
     this.#keys = from?.keys ?? 0;
     this.#minSeq = from?.minSeq ?? SEQ_MAX;
     this.#maxSeq = from?.maxSeq ?? 0;
-    // Of what still comes nothing is known.
+    // With a guard, inserts may still arrive, so there is no known upper bound.
     this.#maxVersion = guard === undefined ? (from?.maxVersion ?? 0) : SEQ_MAX;
     this.#earliestExpiry = from?.earliestExpiry ?? NO_EXPIRY;
   }
@@ -170,8 +172,8 @@ export class Memtable {
   }
 
   /**
-   * The memtable of a descriptor, in another thread or this one. It takes no inserts; while its creator's does, it needs the
-   * guard, and its figures are not those of now.
+   * Returns a read-only memtable over a descriptor, in any thread. While the creator still inserts, a guard is required and the
+   * counts are stale.
    */
   static attach(descriptor: MemtableDescriptor, guard?: IndexGuard): Memtable {
     const { data, index, filter } = descriptor;
@@ -271,7 +273,7 @@ export class Memtable {
     if (((this.#filter[key.hash >>> this.#filterShift] as number) & bits) !== bits) return 0;
     const guard = this.#guard;
     if (guard === undefined) return this.#findVisible(key, seqMax, versionMax);
-    // In steps: what takes long never meets an index that stays as it is. Entries passed by then stay where they are.
+    // Walk the chain in short steps, because a busy writer would invalidate every long attempt. Completed steps stay valid.
     for (let from = 0; ;) {
       const version = guard.begin();
       let at: number;
@@ -297,7 +299,10 @@ export class Memtable {
     return at;
   }
 
-  /** The first entry that both limits admit, from `from` on, or 0; after CHAIN_STEPS others, the next one to look at, negative. */
+  /**
+   * Returns the first entry from `from` on within both limits, or 0. After CHAIN_STEPS entries, it returns the negated offset to
+   * resume at.
+   */
   #passInvisible(from: number, seqMax: number, versionMax: number): number {
     const view = this.view;
     let at = from;
@@ -314,16 +319,16 @@ export class Memtable {
     return new MemtableCursor(this, this.#artPath(), this.#listPath());
   }
 
-  /** As `newCursor`, of any memtable, also one that another thread writes. */
+  /** Like `newCursor`, but also safe for a memtable that another thread writes. */
   openCursor(): EntryCursor {
     if (this.#guard === undefined) return this.newCursor();
     return new GuardedCursor(this, this.#artPath(), this.#listPath(), this.#guard, (version) => {
-      // Paths are stale when it is another one.
+      // A path is stale if `keys` has changed, so store the guard version there.
       if (this.#art !== undefined) this.#art.keys = version;
     });
   }
 
-  /** Takes over the range tombstones that its creator has added since; those that are not visible yet may be among them. */
+  /** Picks up the range tombstones that the creator has added since the last call. Some of them may not be visible yet. */
   refreshRangeTombstones(): void {
     const guard = this.#guard as IndexGuard;
     const known = this.rangeTombstones;
@@ -338,7 +343,7 @@ export class Memtable {
       while (at > newest) {
         added.push(at);
         const next = entryNext(this.view, at);
-        // Links lead back, unless this one is not written yet.
+        // Links point to lower offsets. Any other value is a link that has not been written yet.
         at = next < at ? next : 0;
       }
     } while (!guard.isStill(version));

@@ -52,7 +52,7 @@ export class SkipList {
   readonly #view: DataView;
   readonly #words: Int32Array;
   readonly #random: Random;
-  /** Of the last search, per level: the last node whose key is less than the target, or START. */
+  /** For each level, the last node that the latest search found below its target, or START. */
   readonly #before: Int32Array;
   #keys: number;
   /** First word never allocated. */
@@ -111,7 +111,7 @@ export class SkipList {
     return true;
   }
 
-  /** First node whose key is >= the target (any byte string), or 0. Leaves #before behind. */
+  /** Returns the first node whose key is >= the target (any byte string), or 0. Also sets #before. */
   seek(key: Uint8Array, start: number, length: number): number {
     const words = this.#words;
     const shared = words[SHARED_AT] as number;

@@ -56,7 +56,7 @@ export abstract class BlockCursor {
   /** The last entry parsed has the key of the one parsed before it in the block: it is an older version. */
   protected isSameKey = false;
 
-  /** Added to stored sequence numbers; 0 but in external tables. */
+  /** Added to stored sequence numbers. It is 0 except in external tables. */
   protected readonly seqBase: number;
 
   constructor(seqBase = 0) {
@@ -144,7 +144,7 @@ export abstract class BlockCursor {
     return false;
   }
 
-  /** As nextKeyInto of cursors; false at the end of the block. */
+  /** Implements EntryCursor.nextKeyInto within this block. Returns false at the end of the block. */
   protected nextKeysInBlock(batch: RowBatch): boolean {
     while (this.parseEntry()) {
       if (this.isSameKey) continue;
@@ -191,7 +191,7 @@ export abstract class BlockCursor {
     return true;
   }
 
-  /** To before the entry of the restart point noted at `at`. */
+  /** Positions the cursor just before the entry of the restart point stored at `at`. */
   #toRestart(at: number): void {
     const entryAt = this.blockStart + readU32(this.valueBytes, at);
     if (entryAt >= this.limit) this.damaged('restart point runs past its block');

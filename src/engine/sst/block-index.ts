@@ -23,7 +23,7 @@ export class IndexBuilder {
   #last: Uint8Array;
   #lastLength: number;
 
-  /** `buffer`: where the index is gathered, any content. */
+  /** The index is built in `buffer`, whose content is arbitrary. */
   constructor(buffer: Uint8Array = new Uint8Array(4096)) {
     this.#bytes = buffer;
     this.#at = 0;
@@ -36,7 +36,7 @@ export class IndexBuilder {
     return this.#count;
   }
 
-  /** That of the constructor, or a larger one that has taken its place. */
+  /** The buffer passed to the constructor, or the larger one that replaced it. */
   get buffer(): Uint8Array {
     return this.#bytes;
   }
@@ -81,9 +81,9 @@ export class IndexBuilder {
 
 /** Bytes of a separator that a head holds. */
 const HEAD_BYTES = 6;
-/** Of a head: the separator is longer. */
+/** The head length that marks a separator as longer than its head. */
 const LONG = HEAD_BYTES + 1;
-/** Heads for one of the tops: two cache lines. */
+/** The number of heads per entry of #tops. They fill two cache lines. */
 const SPAN = 16;
 
 /** Where `decode` puts an index: a buffer of at least this many bytes at a multiple of eight, content arbitrary. */
@@ -99,7 +99,7 @@ export class BlockIndex {
   /** Memory held in the buffer that was allocated, from its start on. */
   readonly bytes: number;
   readonly #prefix: Uint8Array;
-  /** What follows the prefix, its first bytes (headOf), and every SPAN-th of them. */
+  /** For each separator, the first bytes after the prefix (headOf). #tops samples every SPAN-th head. */
   readonly #heads: Float64Array;
   readonly #tops: Float64Array;
   /** Bytes of the separator in its head; LONG: it goes on in #rests. */
@@ -150,7 +150,7 @@ export class BlockIndex {
     return index;
   }
 
-  /** As `decode`, without separators: a third of the memory, for one who reads all blocks in order and never searches. */
+  /** Like `decode`, but omits the separators. It needs a third of the memory and suits a sequential reader that never seeks. */
   static decodeOffsets(
     payload: Uint8Array,
     dataEnd: number,
@@ -164,7 +164,7 @@ export class BlockIndex {
     return index;
   }
 
-  /** Takes over the blocks of a payload. */
+  /** Fills the arrays from a parsed payload. */
   #fill(
     payload: Uint8Array,
     { count, prefix, offsets, continues, shared, lengths, at }: List,
@@ -213,7 +213,7 @@ export class BlockIndex {
     const tail = start + prefixLength;
     const tailLength = length - prefixLength;
     const head = headOf(key, tail, tailLength);
-    // Heads below the target's are told apart by the tops, which stay in the processor's cache.
+    // Narrow the search with the tops first, because they stay in the CPU cache.
     const tops = this.#tops;
     let low = 0;
     let high = tops.length;
@@ -222,7 +222,8 @@ export class BlockIndex {
       if ((tops[middle] as number) < head) low = middle + 1;
       else high = middle;
     }
-    // tops[low - 1] < head <= tops[low]: the answer is behind the one, and not behind the first head above the target's.
+    // Now tops[low - 1] < head <= tops[low]. The answer lies after the former, and at or before the first head above the
+    // target's.
     const heads = this.#heads;
     const first = low === 0 ? 0 : (low - 1) * SPAN + 1;
     let above = low;
@@ -303,10 +304,10 @@ interface List {
   readonly count: number;
   /** Common to all separators; owned. */
   readonly prefix: Uint8Array;
-  /** As of BlockIndex. */
+  /** These two fields have the same meaning as in BlockIndex. */
   readonly offsets: Uint32Array;
   readonly continues: Uint8Array;
-  /** Of each separator, how many bytes it shares with the one before, and its length. */
+  /** For each separator, the number of bytes shared with the previous one, and its length. */
   readonly shared: Uint32Array;
   readonly lengths: Uint32Array;
   /** Where the bytes that it does not share are in the payload. */
@@ -336,7 +337,10 @@ function scratchArrays(count: number): Omit<List, 'count' | 'prefix'> {
   };
 }
 
-/** Takes the payload of an index apart and checks it, in one pass: the first in a process is interpreted. @throws CorruptionError */
+/**
+ * Parses and validates an index payload. It uses one pass because the first call runs in V8's interpreter. @throws
+ * CorruptionError
+ */
 function parse(
   payload: Uint8Array,
   dataEnd: number,
@@ -351,7 +355,7 @@ function parse(
   if (count !== blockCount || count > payload.length) throw bad();
   const { offsets, continues, shared, lengths, at } = scratchArrays(count);
   offsets[0] = 0;
-  // Separators are sorted: what each shares with the one before, all share.
+  // Separators are sorted, so their common prefix is the shortest prefix that any two neighbours share.
   let prefixLength = 0;
   let length = 0;
   let end = 0;

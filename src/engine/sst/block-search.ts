@@ -86,7 +86,7 @@ function compareRestart(
   return compareBytes(bytes, next, length, key, keyStart, keyLength);
 }
 
-/** Where the last restart point whose key is below the target is noted, or the first one. Requires isDataBlock. */
+/** Returns the offset of the last restart point whose key is below the target, or of the first one. Requires isDataBlock. */
 export function findRestart(
   bytes: Uint8Array,
   start: number,

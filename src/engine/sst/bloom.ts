@@ -24,7 +24,7 @@ export function filterProbes(bitsPerKey: number): number {
   return Math.max(1, Math.min(PROBES_MAX, Math.round(bitsPerKey * 0.62)));
 }
 
-/** Makes a payload of any content one that passes every key. */
+/** Overwrites a payload with a filter that passes every key. */
 export function openFilter(payload: Uint8Array): void {
   payload.fill(0xff);
   payload[payload.length - 1] = 1;

@@ -1,7 +1,7 @@
 /**
- * The buffers that a table builder grew, for the next one: a builder of its own needs some MiB per table, which the
- * worker's heap does not weigh and its allocator gives back late. A builder takes them out and brings them back when it
- * has finished; what one that failed had is lost. Larger ones than usual tables need are not kept.
+ * Passes the buffers of one table builder on to the next. Each builder needs several MiB, which the worker's garbage collector
+ * does not account for and its allocator releases late. A builder takes the buffers and returns them when it finishes; a failed
+ * builder does not return them. Unusually large buffers are not kept.
  */
 import { KIB, MIB } from '../../base/limits.js';
 
@@ -21,7 +21,7 @@ export class BuilderMemory {
     this.#hashes = undefined;
   }
 
-  /** Any content, as all of them; owned by the caller until `give`. */
+  /** Returns the output buffer. Like the other buffers, it has arbitrary content and belongs to the caller until `give`. */
   takeOutput(): Uint8Array {
     const output = this.#output ?? new Uint8Array(OUTPUT_BYTES_FIRST);
     this.#output = undefined;
@@ -40,7 +40,7 @@ export class BuilderMemory {
     return hashes;
   }
 
-  /** Takes back what was taken, or what has taken its place; nobody else uses it any more. */
+  /** Takes back the buffers, or the larger ones that replaced them. The caller must not use them afterwards. */
   give(output: Uint8Array, index: Uint8Array, hashes: Uint32Array): void {
     if (output.byteLength <= BYTES_MAX) this.#output = output;
     if (index.byteLength <= BYTES_MAX) this.#index = index;

@@ -1,30 +1,30 @@
 /**
- * What makes a table external: it was written outside of any database, before anybody knew which sequence numbers
- * its entries would get. Its stored numbers are relative. The ingest that takes it in picks a base, notes it in the
- * manifest's entry of the table (`seqBase`), and readers add it:
+ * An external table is written outside any database, before the sequence numbers of its entries are known, so it stores relative
+ * numbers. An ingest picks a base and records it in the table's manifest entry (`seqBase`), and readers add it:
  *
  *   sequence number = stored number + seqBase
- *   version         = sequence number, of an ordinary entry (stored without a version)
- *                     the stored one, of a managed entry
+ *   version         = the sequence number, for an ordinary entry (stored without a version)
+ *                     the stored version, for a managed entry
  *
- * "Version equals sequence number" is how an ordinary entry is told from a managed one, so the base must not
- * make a managed entry's number equal to its version: the facts say which bases never do. Pure.
- * Pages: docs/internals/formats/sst.md, docs/guides/external-tables.md.
+ * An entry counts as ordinary if its version equals its sequence number. The base therefore must not make the two equal for any
+ * managed entry, and the table's "facts" tell which bases are safe. See docs/internals/formats/sst.md and
+ * docs/guides/external-tables.md.
  *
- * Invariant of the file: a key has either ordinary entries or managed ones. Only then does every base keep the order.
+ * Invariant: within a file, a key has either ordinary or managed entries, never both. Only then does every base preserve the
+ * order.
  */
 import type { RangeTombstone } from '../range-tombstones.js';
 
 export interface ManagedFacts {
   readonly maxVersion: number;
-  /** Least and greatest of version - stored number: a base below or above them makes no two equal. */
+  /** The minimum and maximum of (version - stored number). Any base outside this interval is safe. */
   readonly minOffset: number;
   readonly maxOffset: number;
 }
 
-/** Of entries and range tombstones together. In the properties of the table, as JSON. */
+/** A summary of a table's entries and range tombstones, stored as JSON in its properties. */
 export interface ExternalFacts {
-  /** Highest stored number of an ordinary one, 0 when there is none. */
+  /** The highest stored number of an ordinary entry or range tombstone, or 0. */
   readonly maxOrdinarySeq: number;
   /** null when nothing is managed. */
   readonly managed: ManagedFacts | null;
@@ -38,7 +38,7 @@ export class FactCounter {
   #minOffset: number;
   #maxOffset: number;
 
-  /** `seqBase`: what `note` has to take away from sequence numbers to have the stored ones. */
+  /** `note` subtracts `seqBase` from sequence numbers to recover the stored numbers. */
   constructor(seqBase = 0) {
     this.#seqBase = seqBase;
     this.#maxOrdinarySeq = 0;
@@ -78,7 +78,7 @@ export class FactCounter {
   }
 }
 
-/** The facts in a table's properties; undefined when they are none. */
+/** Parses the facts in a table's properties. Returns undefined if they are absent or malformed. */
 export function decodeExternalFacts(json: unknown): ExternalFacts | undefined {
   const { maxOrdinarySeq, managed } = (json ?? {}) as Record<string, unknown>;
   if (!isNumber(maxOrdinarySeq) || managed === undefined) return undefined;
@@ -105,8 +105,8 @@ export function sameFacts(a: ExternalFacts, b: ExternalFacts): boolean {
 }
 
 /**
- * The least base, at or above `base`, that leaves managed entries managed in every one of the tables. It jumps over
- * the versions of a table rather than look for a gap between them: numbers are plenty.
+ * Returns the lowest base at or above `base` that is outside the offset interval of every table, so managed entries stay managed.
+ * It does not look for gaps inside an interval, because sequence numbers are plentiful.
  */
 export function freeBase(base: number, tables: readonly ExternalFacts[]): number {
   let free = base;
@@ -121,7 +121,7 @@ export function freeBase(base: number, tables: readonly ExternalFacts[]): number
   return free;
 }
 
-/** Range tombstones as they count in the tree. */
+/** Returns the range tombstones with `seqBase` applied. */
 export function rebased(
   tombstones: readonly RangeTombstone[],
   seqBase: number,

@@ -14,9 +14,9 @@ import { crc32 } from '../../base/crc32.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 
 export const TABLE_FORMAT_VERSION = 1; // on disk, frozen
-/** A table made outside of a database (external-facts.ts): its numbers count from where it is taken in. */
+/** The format version of an external table (external-facts.ts), whose sequence numbers are relative. */
 export const EXTERNAL_FORMAT_VERSION = 2; // on disk, frozen
-/** In the footer of an external table: it has a number only in the workdir that took it in. */
+/** The file number in the footer of an external table. The table gets a real number only in the workdir that ingests it. */
 export const EXTERNAL_FILE_NUMBER = 0; // on disk, frozen
 export const FOOTER_BYTES = 72; // on disk, frozen
 /** "NoKV-SST" */
@@ -44,7 +44,7 @@ export interface BlockHandle {
 }
 
 export interface Footer {
-  /** Of the blocks: base/checksum.ts. */
+  /** The checksum type of the blocks (base/checksum.ts). */
   readonly checksumType: number;
   readonly codec: number;
   /** EXTERNAL_FILE_NUMBER in an external table. */

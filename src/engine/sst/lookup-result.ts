@@ -10,7 +10,7 @@ export class LookupResult {
   /** Wall milliseconds or NO_EXPIRY. */
   expiresAt = 0;
   bytes: Uint8Array = new Uint8Array(0);
-  /** Over all of `bytes`, where there is one at hand: short pieces are copied faster through it. */
+  /** A view of all of `bytes`, if one is available. Short values are copied faster through it. */
   view: DataView | undefined = undefined;
   start = 0;
   length = 0;

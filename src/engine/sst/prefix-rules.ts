@@ -1,10 +1,11 @@
 /**
- * Which part of a key a table's filter holds beside the key itself, so that a scan within it can pass the table by: the
- * first bytes of the user key, or all up to the first delimiter. By rules, each for the keys with one prefix; at most
- * one of them fits a key, because no rule's prefix begins with that of another.
+ * Prefix extractors for prefix Bloom filters. Besides each key, a table's filter holds a leading "part" of the key, so that a
+ * scan within one part can skip the table. The part is a fixed number of user-key bytes, or everything up to the first delimiter.
+ * Each rule applies to the keys with a given prefix. At most one rule matches a key, because no rule's prefix begins with
+ * another's.
  *
- * Everything is in terms of encoded keys (key.ts): encoding maps prefixes to prefixes, so that the keys that share the
- * part of a key are those that begin with its encoded bytes. Pure.
+ * All of this works on encoded keys (key.ts). The encoding preserves prefixes, so the keys that share a part are exactly those
+ * that begin with its encoded bytes.
  */
 import { CorruptionError } from '../../base/errors.js';
 import { KEY_TERMINATOR } from '../key.js';
@@ -13,9 +14,9 @@ import { KEY_TERMINATOR } from '../key.js';
 export interface PlainPrefixRule {
   /** Encoded prefix, the family byte first, hexadecimal. */
   readonly prefix: string;
-  /** User bytes of the part; 0: up to the delimiter. At least those of the prefix. */
+  /** The length of the part in user-key bytes, at least that of the prefix. 0 means up to the delimiter. */
   readonly length: number;
-  /** A printable ASCII code, looked for behind the prefix; 0: none. */
+  /** The code of a printable ASCII delimiter, which is searched for after the prefix. 0 means none. */
   readonly delimiter: number;
 }
 
@@ -30,7 +31,7 @@ const ESCAPE = 0x01;
 
 export class PrefixRules {
   readonly plain: readonly PlainPrefixRule[];
-  /** The same for the same rules. */
+  /** A canonical text form: equal rules have equal texts. */
   readonly text: string;
   readonly #rules: readonly Rule[];
 
@@ -49,8 +50,8 @@ export class PrefixRules {
   }
 
   /**
-   * Length in bytes, from `start` on, of the part of an encoded key, or of what such keys begin with; 0 when it has none:
-   * no rule is for it, or it is too short, or has no delimiter.
+   * Returns the length in bytes of the part of an encoded key or key prefix. Returns 0 if no rule matches, the key is too short,
+   * or it has no delimiter.
    */
   partLength(bytes: Uint8Array, start: number, length: number): number {
     for (const rule of this.#rules) {
@@ -63,10 +64,10 @@ export class PrefixRules {
   }
 }
 
-/** Of tables that hold keys only. */
+/** The rules of a table whose filter holds only whole keys. */
 export const NO_PREFIX_RULES = new PrefixRules([]);
 
-/** The rules that a table says it was written with. @throws CorruptionError when they can not be any */
+/** Parses the rules stored in a table's properties. @throws CorruptionError if they are malformed */
 export function prefixRulesOf(value: unknown, file: string, offset: number): PrefixRules {
   if (value === undefined) return NO_PREFIX_RULES;
   if (Array.isArray(value) && value.every(isPlainRule)) return new PrefixRules(value);

@@ -10,20 +10,20 @@ import { decodeExternalFacts, type ExternalFacts } from './external-facts.js';
 import { isIdentity } from './format.js';
 import type { PlainPrefixRule } from './prefix-rules.js';
 
-/** What the builder was told; for people, but for what is said of a field. */
+/** The options that the table was built with. They are informational, except for `prefixFilters`. */
 export interface TableOptionsRecord {
   readonly blockBytes: number;
   readonly restartInterval: number;
   readonly filterBitsPerKey: number;
   readonly codec: string;
-  /** What the filter holds beside keys: these a reader needs (prefix-rules.ts). Absent: nothing. */
+  /** The prefix rules of the filter (prefix-rules.ts), which readers need. Absent if the filter holds only whole keys. */
   readonly prefixFilters?: readonly PlainPrefixRule[];
 }
 
 export interface TableProperties {
   readonly meta: TableMeta;
   readonly options: TableOptionsRecord;
-  /** Of an external table only. */
+  /** Set only for an external table. */
   readonly external: ExternalFacts | undefined;
 }
 

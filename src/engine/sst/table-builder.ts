@@ -51,18 +51,18 @@ export interface TableBuilderOptions {
   readonly filterBitsPerKey?: number;
   /** Compression of data blocks; none when absent. */
   readonly codec?: Codec | undefined;
-  /** Parts of keys that the filter holds, too. */
+  /** The rules for the key prefixes that the filter holds besides whole keys. */
   readonly prefixRules?: PrefixRules | undefined;
-  /** Makes an external table: asked at the end what an ingest has to know of it. `fileNumber` is EXTERNAL_FILE_NUMBER. */
+  /** If set, the table is external and `fileNumber` is EXTERNAL_FILE_NUMBER. `finish` calls it for the facts that an ingest needs. */
   readonly external?: (() => ExternalFacts) | undefined;
-  /** Buffers of builders before this one. Default: none. */
+  /** Reusable buffers from earlier builders. Default: none. */
   readonly memory?: BuilderMemory | undefined;
 }
 
-/** Written at once, at a multiple of itself: the system then keeps the file in large pieces, which makes reads a quarter cheaper. */
+/** The size and alignment of writes. The kernel then caches the file in large pages, which makes reads a quarter cheaper. */
 const WRITE_BYTES = 256 * KIB;
 const OUTPUT_BYTES = 2 * WRITE_BYTES;
-/** Of rows this many times below the block size or larger, a block holds half as much: neighbours are read for nothing. */
+/** Rows of at least 1/8 of the block size get half-size blocks, because a point read wastes work on the other rows in its block. */
 const LARGE_ROWS = 8;
 const EMPTY: Uint8Array = new Uint8Array(0);
 /** Kept free of entries for filter, index and properties, which are far below it at this size. */
@@ -224,7 +224,7 @@ export class TableBuilder {
     this.#staleBytes += bytes;
   }
 
-  /** Notes that an entry of this size, value-log record included, goes in due time; see ForecastBuilder.note. */
+  /** Records that an entry of this size, including its value-log record, will become garbage later. See ForecastBuilder.note. */
   noteLeaving(bytes: number, version: number, atMs: number): void {
     this.#forecast.note(bytes, version, atMs);
   }
@@ -291,7 +291,8 @@ export class TableBuilder {
     if (this.#entries === 0) {
       this.#firstKey = keyBytes.slice(keyStart, keyStart + keyLength);
     } else {
-      // Prefix-free and ascending: both keys go on behind what they share, and the new one is greater.
+      // Keys are prefix-free and ascending, so both continue after their shared prefix, and the new key has the greater byte
+      // there.
       const last = this.#blocks.lastKeyLength;
       const isAscending =
         shared < last &&
@@ -305,7 +306,7 @@ export class TableBuilder {
       this.#addPart(this.#prefixRules, shared, keyBytes, keyStart, keyLength);
   }
 
-  /** Notes the part of a key, once for the neighbours that share it. */
+  /** Adds the key's prefix to the filter, once for each run of keys that share it. */
   #addPart(
     rules: PrefixRules,
     shared: number,
@@ -314,7 +315,7 @@ export class TableBuilder {
     keyLength: number,
   ): void {
     const length = rules.partLength(keyBytes, keyStart, keyLength);
-    // A key before it that begins with the part has the same one.
+    // If the previous key shares the whole prefix, the prefix has been added already.
     if (shared < length) this.#addHash(hashEncodedKey(keyBytes, keyStart, length));
   }
 

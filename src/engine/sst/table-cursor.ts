@@ -1,18 +1,17 @@
 /**
- * A cursor over one table: all entries in internal order, both ways.
+ * A bidirectional cursor over all entries of one table, in internal order.
  *
- * Everything it exposes lies in private memory: a block found in the cache is copied (0.1 us for 4 KiB), so
- * that no eviction, whoever caused it, can change a key or value before the cursor's next move. Only a batch of rows is filled
- * from the cache itself: nothing else happens meanwhile, and rows are copies. When it is full, the cursor may stay on a block of the
- * cache (#isLent): only its key is to be used then, and the next move takes the block, or reads it again.
- * Blocks not cached are read several at a time: what is expected to be wanted, when that is known, else 16 KiB first and
- * twice as much with each further read in the same direction; at most `readaheadBytes`. Only the first 64 KiB behind a seek enter the
- * cache: short scans of hot ranges are kept, long ones do not push anything out.
+ * The cursor exposes only private memory. It copies a cached block (0.1 us for 4 KiB), so that no eviction can change a key or
+ * value before the next move. The exception is filling a row batch, which reads the cached block in place: nothing else runs
+ * meanwhile, and the rows are copies. After a full batch the cursor may still point into the cache (#isLent). Only its key is
+ * valid then, and the next move copies or rereads the block.
  *
- * What the cache has is not read, but for a few blocks between others.
+ * Uncached blocks are read with readahead: `expectedBytes` if that is known, otherwise 16 KiB, doubling with each further read in
+ * the same direction, up to `readaheadBytes`. Cached blocks are skipped unless a few of them lie between uncached ones. Only the
+ * first 64 KiB after a seek enter the cache, so short scans of hot ranges are cached and long scans evict little.
  *
- * A target passed to seek must not lie in the cursor's own keyBytes, which the search overwrites.
- * Holds the index it was made with until it is closed, even when the table drops it meanwhile.
+ * A seek target must not lie in the cursor's own keyBytes, which the search overwrites. The cursor pins the table's index until
+ * it is closed, even if the table drops the index meanwhile.
  */
 import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -29,7 +28,7 @@ import type { TableFile } from './table-file.js';
 export interface TableCursorOptions {
   /** Largest read ahead, bytes; 0 reads block by block. */
   readonly readaheadBytes?: number;
-  /** Bytes that a seek and the moves behind it are for, roughly; infinite: all there are; default: not known. */
+  /** A readahead hint: about how many bytes will be read after a seek. Infinity means the rest of the table. Default: unknown. */
   readonly expectedBytes?: number | undefined;
   /** Whether blocks read at the start of a scan enter the cache. */
   readonly fillCache?: boolean;
@@ -45,7 +44,7 @@ export interface HeldIndex {
 const READAHEAD_BYTES_DEFAULT = 256 * KIB;
 const READAHEAD_BYTES_FIRST = 16 * KIB;
 const NO_READ = -1;
-/** Cached blocks between others that are read again rather than by a read more. */
+/** A read spans up to this many cached blocks between uncached ones, which is cheaper than a second read call. */
 const GAP_BLOCKS_MAX = 2;
 /** Bytes read since a seek that may enter the cache. */
 const FILL_BYTES_MAX = 64 * KIB;
@@ -73,9 +72,9 @@ export class TableCursor extends BlockCursor implements EntryCursor {
   #bytesSinceSeek = 0;
   /** The first block since the seek. */
   #seekBlock = -1;
-  /** The current block is the cache's, and not in private memory. */
+  /** True if the current block is borrowed from the cache instead of copied. */
   #isLent = false;
-  /** A batch is being filled. */
+  /** True while a batch is being filled, when cached blocks may be borrowed. */
   #mayBorrow = false;
   #isClosed = false;
 
@@ -104,7 +103,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     return this.#block;
   }
 
-  /** Where it lies in the file. */
+  /** The file offset of the current block. */
   get blockOffset(): number {
     return this.#index.offsets[this.#block] as number;
   }
@@ -245,7 +244,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
       index.isSeparator(this.#block + 1, key, 0, key.length)
     ) {
       this.#block++;
-      // The block it stands on is over: next() goes on behind #block.
+      // The cursor is at the end of its block, so the next move continues after #block.
     }
   }
 
@@ -281,7 +280,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     this.openBlock(this.#restored, 0, length);
   }
 
-  /** From a block of the cache to a copy of it, at the same entry: what was lent may be gone. */
+  /** Replaces the borrowed block with a private copy and keeps the position. The borrowed block may have been evicted. */
   #takeBlock(): void {
     const { blockStart, entryAt, keyLength } = this;
     const { nextAt, nextValueAt, valueStart } = this;
@@ -311,7 +310,10 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     this.#windowEnd = end;
   }
 
-  /** What is left of the bytes expected, up to the end of a block; behind them as when nothing is known. */
+  /**
+   * Returns the size of the next read: the rest of the expected bytes, rounded up to a block, and after those the doubling
+   * readahead.
+   */
   #bytesToRead(block: number, isForward: boolean): number {
     const { offsets } = this.#index;
     const start = offsets[block] as number;
@@ -325,7 +327,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     return Math.max(READAHEAD_BYTES_FIRST, 2 * this.#readBytes);
   }
 
-  /** The bytes of the blocks that the next `bytes` lie in. */
+  /** Rounds `bytes` up to whole blocks, counted from `block` in the direction of travel. */
   #roundUp(block: number, bytes: number, isForward: boolean): number {
     const { offsets, count } = this.#index;
     const from = offsets[isForward ? block : block + 1] as number;
@@ -339,7 +341,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     return from - (offsets[at] as number);
   }
 
-  /** The end of what is read from a block on, forward. */
+  /** Returns the exclusive end block of a forward read that starts at `block`. */
   #endToRead(block: number): number {
     const { offsets, count } = this.#index;
     const limit = (offsets[block] as number) + this.#readBytes;
@@ -351,7 +353,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     return end;
   }
 
-  /** The first of what is read up to a block, backward. */
+  /** Returns the first block of a backward read that ends at `block`. */
   #firstToRead(block: number): number {
     const { offsets } = this.#index;
     const limit = (offsets[block + 1] as number) - this.#readBytes;
@@ -367,7 +369,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
     return this.#owner.id !== -1 && (this.#owner.slots[block] as number) >= 0;
   }
 
-  /** Enters a block of the window: checks it, restores it when compressed, and caches it at the start of a scan. */
+  /** Enters a block of the window: verifies it, decompresses it if needed, and caches it at the start of a scan. */
   #enterStored(block: number): void {
     const { offsets } = this.#index;
     const offset = offsets[block] as number;

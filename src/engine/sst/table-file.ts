@@ -19,7 +19,7 @@ import {
   identityLow,
 } from './format.js';
 
-/** Above any payload a builder makes: a block has at most one entry more than it should. */
+/** An upper bound for any valid payload: a block exceeds its target size by at most one entry. */
 const PAYLOAD_BYTES_MAX = BATCH_BYTES_MAX;
 
 export class TableFile {
@@ -37,7 +37,7 @@ export class TableFile {
     this.#codecs = codecs;
   }
 
-  /** The file itself, for who copies it; it stays ours. */
+  /** The open file, for a caller that copies it. The caller must not close it. */
   get file(): FsFile {
     return this.#file;
   }
@@ -89,7 +89,7 @@ export class TableFile {
     return length;
   }
 
-  /** Restores the payload of a checked, compressed block into `target`. @throws CorruptionError, FormatError */
+  /** Decompresses a verified block into `target`. @throws CorruptionError, FormatError */
   restore(
     codecId: number,
     bytes: Uint8Array,
@@ -120,7 +120,7 @@ export class TableFile {
     return this.borrowPart(part, buffers).slice();
   }
 
-  /** As `readPart`; borrowed from scratch buffer 0. */
+  /** Like `readPart`, but returns a view of scratch buffer 0. */
   borrowPart(part: BlockHandle, buffers: BufferPool): Uint8Array {
     const stored = buffers.scratch(0, part.size);
     this.read(stored, 0, part.size, part.offset);
@@ -135,7 +135,7 @@ export class TableFile {
   }
 }
 
-/** Of a file of `length` bytes. @throws CorruptionError, FormatError, IoError */
+/** Reads the footer of a file of `length` bytes. @throws CorruptionError, FormatError, IoError */
 export function readFooter(file: FsFile, length: number): Footer {
   const offset = length - FOOTER_BYTES;
   if (offset < 0)

@@ -1,6 +1,6 @@
 /**
- * A cursor for one pass over a table: a job reads all entries once, and of the index only where the blocks lie. An
- * index made for search is three times as large, and a job has as many of them in memory as L0 has runs.
+ * A cursor for one sequential pass over a table, which needs only the block offsets of the index. A searchable index is three
+ * times as large, and a compaction would hold one for each L0 run.
  */
 import { unreachable } from '../../base/assert.js';
 import type { BlockCache } from '../cache/block-cache.js';

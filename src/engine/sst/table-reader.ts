@@ -1,11 +1,11 @@
 /**
- * One open table. The file stays open; index and filter are loaded at the first use and may be dropped to
- * stay within a budget (cache/table-cache.ts); data blocks live in the block cache.
+ * A reader for one open table. The file stays open. The index and filter are loaded on first use and may be dropped to stay
+ * within a budget (cache/table-cache.ts). Data blocks live in the block cache.
  *
- * `get` is the hottest path of the product: filter, index and block are flat arrays, a block in the cache is
- * found by one array read, and nothing is allocated.
+ * `get` is the hottest path of the engine: filter, index and block are flat arrays, a cached block is found with one array read,
+ * and nothing is allocated.
  *
- * Owned by one thread. `close` is called by whoever opened it, when no version refers to the table.
+ * A reader belongs to one thread. The code that opened it closes it once no version refers to the table.
  */
 import { assert, INVARIANTS } from '../../base/assert.js';
 import type { Fs, FsFile } from '../../base/env.js';
@@ -36,11 +36,11 @@ import { TablePass } from './table-pass.js';
 import { verifyTable, type VerifyProgress } from './table-verify.js';
 import { decodeRangeTombstones } from './tombstone-block.js';
 
-/** Told when a table's index and filter enter memory; answers by dropping those of others. Lends the memory for them. */
+/** Provides the memory for indexes and filters, and evicts those of other tables when one is loaded. */
 export interface IndexBudget {
-  /** A buffer of at least `bytes`, any content, and what it holds until `giveMemory`. */
+  /** Returns a buffer of at least `bytes` with arbitrary content. The caller owns it until `giveMemory`. */
   takeMemory(bytes: number): ArrayBuffer;
-  /** Takes a buffer back, which nobody uses any more. */
+  /** Takes back a buffer that is no longer in use. */
   giveMemory(memory: ArrayBuffer): void;
   indexLoaded(reader: TableReader): void;
   indexDropped(reader: TableReader): void;
@@ -49,9 +49,7 @@ export interface IndexBudget {
 export interface TableReaderOptions {
   /** Codecs to prefer over the built-in ones. */
   readonly codecs?: readonly Codec[];
-  /**
-   * For inspection: what to do about a damaged filter, which then passes every key. Without it the table cannot be searched.
-   */
+  /** For inspection: receives the error of a corrupt filter, which then passes every key. Without this callback, searches throw. */
   readonly onDamagedFilter?: (error: CorruptionError) => void;
 }
 
@@ -78,8 +76,8 @@ export interface TablePartBytes {
 }
 
 /**
- * Index and filter in one buffer, index first. Held by the reader and by every cursor that was made with it; when the
- * last of them lets go, the buffer is another table's. Nothing but cursors may hold it beyond a call.
+ * An index and a filter in one buffer, index first. The reader and each of its cursors hold a reference, and the buffer is reused
+ * for another table after the last release. Only cursors may keep it beyond a single call.
  */
 class LoadedIndex implements HeldIndex {
   readonly blocks: BlockIndex;
@@ -122,7 +120,7 @@ class LoadedIndex implements HeldIndex {
   }
 }
 
-/** A table is dense when what it points to is more than so many times its own bytes. */
+/** A table is dense if the value-log bytes that it points to exceed its own size by this factor. */
 const DENSE_RATIO = 8;
 const NO_MEMORY = new ArrayBuffer(0);
 const NO_OPTIONS: TableReaderOptions = {};
@@ -139,7 +137,7 @@ export class TableReader {
   readonly #footer: Footer;
   readonly #cache: BlockCache;
   readonly #owner: BlockOwner;
-  /** Added to every stored sequence number; 0 but in tables taken in by an ingest. */
+  /** Added to every stored sequence number. It is 0 except in ingested tables. */
   readonly #seqBase: number;
   readonly #onDamagedFilter: TableReaderOptions['onDamagedFilter'];
   #loaded: LoadedIndex | undefined;
@@ -265,12 +263,12 @@ export class TableReader {
     return this.#footer.isExternal;
   }
 
-  /** For who copies it; it stays ours. */
+  /** The open file, for a caller that copies it. The caller must not close it. */
   get file(): FsFile {
     return this.#file.file;
   }
 
-  /** Of its blocks: base/checksum.ts. */
+  /** The checksum type of the blocks (base/checksum.ts). */
   get checksumType(): number {
     return this.#footer.checksumType;
   }
@@ -279,7 +277,7 @@ export class TableReader {
     return this.#footer.blockCount;
   }
 
-  /** Bytes of each part of the file; what is missing to its length is the footer. */
+  /** The size of each part of the file. The remaining bytes are the footer. */
   get partBytes(): TablePartBytes {
     const { filter, index, tombstones, properties } = this.#footer;
     return {
@@ -360,10 +358,7 @@ export class TableReader {
     return new TableCursor(this.#file, loaded, this.#cache, this.#owner, this.#seqBase, options);
   }
 
-  /**
-   * A cursor for one pass over all entries: what searches need, filter and separators, is not loaded. As newCursor
-   * otherwise.
-   */
+  /** Like newCursor, but for one sequential pass over all entries. It loads neither the filter nor the separators. */
   newPass(options: TableCursorOptions = NO_CURSOR_OPTIONS): TablePass {
     const { filter, index, blockCount } = this.#footer;
     const payload = this.#file.borrowPart(index, this.#cache.buffers);
@@ -383,7 +378,8 @@ export class TableReader {
   }
 
   /**
-   * By which rules the filter holds parts of keys; read once and kept. `known` itself when they are the same.
+   * Returns the prefix rules of the table's filter, which are read once and cached. Returns `known` itself if the rules are
+   * equal.
    * @throws CorruptionError
    */
   prefixRules(known: PrefixRules): PrefixRules {
@@ -415,8 +411,8 @@ export class TableReader {
   }
 
   /**
-   * The encoded keys that damage at `offset` may concern, half-open: those of its data block, or of the
-   * whole table when it lies elsewhere or the index is damaged, too.
+   * Returns the half-open range of encoded keys that corruption at `offset` may affect: the range of that data block, or of the
+   * whole table if the offset is outside the data or the index is corrupt too.
    */
   rangeAt(offset: number): { lower: Uint8Array; upper: Uint8Array } {
     const { lower, upper } = this.meta;
@@ -435,7 +431,10 @@ export class TableReader {
     };
   }
 
-  /** The part of its data that lies before an encoded key, to a block: 0 to 1. @throws CorruptionError, IoError */
+  /**
+   * Returns the fraction (0 to 1) of the data that precedes an encoded key, at block granularity. @throws CorruptionError,
+   * IoError
+   */
   shareBefore(key: Uint8Array): number {
     return (this.#loaded ?? this.#load()).blocks.bytesBefore(key) / this.#footer.filter.offset;
   }
@@ -525,7 +524,7 @@ export class TableReader {
     }
   }
 
-  /** Reads a block that is not cached, into the cache when it was wanted lately, and makes it current. */
+  /** Reads an uncached block and makes it current. The block enters the cache if it was also requested recently. */
   #fetch(index: BlockIndex, block: number): void {
     const offset = index.offsets[block] as number;
     const size = (index.offsets[block + 1] as number) - offset;

@@ -44,7 +44,7 @@ class CheckCursor extends BlockCursor {
     return this.parseEntry();
   }
 
-  /** Do values and entries end where they should? Requires all stepped over. */
+  /** Returns true if the values and entries end where they should. Requires that all entries were stepped over. */
   isWhole(): boolean {
     return this.nextAt === this.limit && this.nextValueAt === this.entriesStart;
   }
@@ -62,7 +62,7 @@ class TableCheck {
   readonly #buffers: BufferPool;
   readonly #cursor: CheckCursor;
   readonly damage: CorruptionError[];
-  /** Of an external table: what its properties say of its numbers is counted again. */
+  /** For an external table, recomputes the facts so that they can be compared with its properties. */
   readonly #facts: FactCounter | undefined;
   #external: ExternalFacts | undefined;
   #filter: Uint8Array | undefined;

@@ -30,11 +30,11 @@ export interface ActiveValueLogHost {
 export class ActiveValueLog {
   /** Segments created since the opening. */
   segmentsStarted: number;
-  /** Called when a sync has failed, whoever asked for it: nobody knows what the disk holds. */
+  /** Called after any failed sync. The content on disk is then unknown. */
   onSyncFailure: (error: unknown) => void;
   readonly #host: ActiveValueLogHost;
   readonly #fileBytesMax: number;
-  /** Where a segment is full: there, or earlier when the disk is short. */
+  /** The size at which a segment is full: #fileBytesMax, or less when disk space is low. */
   #fullBytes: number;
   #writer: ValueLogWriter | undefined;
   /** Sealed segments with records that are not durable. */
@@ -67,7 +67,7 @@ export class ActiveValueLog {
     return this.#writer?.bytes ?? 0;
   }
 
-  /** Of all segments whose length the manifest does not have yet. */
+  /** The total size of the segments whose length is not yet recorded in the manifest. */
   get openBytes(): number {
     return this.#unsynced.reduce((sum, { bytes }) => sum + bytes, this.activeBytes);
   }
@@ -89,12 +89,12 @@ export class ActiveValueLog {
     this.#writer?.flush();
   }
 
-  /** The next group begins another segment. In one that is not full there is room for the largest batch: see above. */
+  /** True if the next group must start a new segment. Otherwise there is room for the largest batch (GROUP_ROOM_BYTES). */
   get isFull(): boolean {
     return this.#writer !== undefined && this.#writer.bytes >= this.#fullBytes;
   }
 
-  /** Collecting a segment may take as much space as there is in it: none is to grow beyond `bytes`. */
+  /** Limits segments to `bytes`, because collecting a segment may need as much free space as its size. */
   limitTo(bytes: number): void {
     this.#fullBytes = Math.min(this.#fileBytesMax, bytes);
   }

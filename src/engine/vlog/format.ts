@@ -30,7 +30,7 @@ import { getU64, putU64, viewOf } from '../../base/codec.js';
 import { CorruptionError, FormatError } from '../../base/errors.js';
 
 export const VALUE_LOG_MAGIC = 'NOKVVLG1'; // on disk, frozen
-/** 2: another checksum than CRC-32 may be named; builds of 1 do not look. */
+/** Version 2 allows checksums other than CRC-32. Builds that write version 1 ignore the checksum type. */
 export const VALUE_LOG_FORMAT = 2;
 export const VALUE_LOG_HEADER_BYTES = 64; // on disk, frozen
 export const VALUE_RECORD_HEADER_BYTES = 28; // on disk, frozen
@@ -44,7 +44,7 @@ export interface ValueLogHeaderInit {
 }
 
 export interface ValueLogHeader extends ValueLogHeaderInit {
-  /** Of the records: base/checksum.ts. */
+  /** The checksum type of the records (base/checksum.ts). */
   readonly checksumType: number;
 }
 

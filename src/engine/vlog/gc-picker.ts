@@ -98,7 +98,7 @@ function judge(
 export interface CollectOptions {
   /** Share of garbage from which on a segment is collected; default: the option valueLogGcRatio. */
   readonly ratio?: number;
-  /** Only tell. */
+  /** Reports what would be collected, without changing anything. */
   readonly dryRun?: boolean;
 }
 

@@ -98,8 +98,8 @@ export class ValueLogReader {
   }
 
   /**
-   * As `read` for each record, in the order of the files, with one read call for records that lie near each other.
-   * Sorts `records`. `take` must not use this reader.
+   * Reads many values in file order, with one read call for records that lie close together. It sorts `records`. `take` must not
+   * use this reader.
    */
   readMany<T extends RecordPlace>(
     records: T[],
@@ -185,7 +185,7 @@ export class ValueLogReader {
     return bytes;
   }
 
-  /** The file of a segment, for who copies it; it stays ours. @throws CorruptionError, IoError */
+  /** Returns the open file of a segment, for a caller that copies it but must not close it. @throws CorruptionError, IoError */
   fileOf(fileNumber: number): FsFile {
     return this.#segment(fileNumber).file;
   }

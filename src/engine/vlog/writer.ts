@@ -39,7 +39,10 @@ export class ValueLogWriter {
   #view: DataView;
   #fill: number;
   #failure: unknown;
-  /** Times that something was cut off the file, and those of them that are durable: it must not come back behind a sealed end. */
+  /**
+   * The number of truncations, and how many of them are synced. Truncated bytes must not reappear after the sealed end of the
+   * file.
+   */
   #cuts: number;
   #cutsSynced: number;
   /** What each sync that is under way will have made durable. */
@@ -141,7 +144,7 @@ export class ValueLogWriter {
       this.flushedBytes = bytes;
     }
     this.bytes = bytes;
-    // What is written there from now on, no sync that was begun before has seen.
+    // A sync that started earlier does not cover the new records that will overwrite this range.
     this.syncedBytes = Math.min(this.syncedBytes, bytes);
     for (const sync of this.#syncing) sync.target = Math.min(sync.target, bytes);
     try {

@@ -42,9 +42,9 @@ export interface LoadedWal {
 }
 
 export interface WalContext {
-  /** Host.bootId of now. */
+  /** The current Host.bootId. */
   readonly bootId: string;
-  /** The manifest's word on this segment, when it was sealed. */
+  /** The end that the manifest records for this segment, if it was sealed. */
   readonly sealed?: LogEnd | undefined;
   /** Bytes known durable from elsewhere. */
   readonly syncedAtLeast?: number | undefined;
@@ -196,7 +196,7 @@ export function replayWal(wal: LoadedWal, context: WalContext, visitor: WalVisit
     syncedAtLeast: context.syncedAtLeast,
   });
   const chainAt = scanner.count > 0 ? scanner.recordStart : HEADER_CHAIN_AT;
-  // What was torn does not silence the records that come after.
+  // Records after a torn one still show how much of the log was synced.
   if (scanner.scanEnd === 'bad')
     syncedThrough = Math.max(syncedThrough, searchBehind(scanner).syncedThrough);
   return { tail, chainAt, counts, entries, syncedThrough };

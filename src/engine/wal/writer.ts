@@ -92,7 +92,7 @@ export class WalWriter {
     this.#log.syncBlocking();
   }
 
-  /** Nothing more is appended: where the segment ends may have been written down elsewhere. */
+  /** Rejects all further appends, because the end of the segment may already be recorded in the manifest. */
   latch(failure: IoError): void {
     this.#log.latch(failure);
   }
