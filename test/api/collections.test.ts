@@ -181,9 +181,9 @@ describe('batches and transactions over collections', () => {
     const foreign = other.collection('a');
     const operation = { type: 'put', in: foreign, key: 'a', value: 'b' } as const;
     await expect(db.batch([operation])).rejects.toThrow('belongs to another database');
-    await expect(db.batch([{ ...operation, in: {} }])).rejects.toThrow('it is none');
+    await expect(db.batch([{ ...operation, in: {} }])).rejects.toThrow('is not a collection');
     expect(() => db.view((txn) => txn.in(foreign))).toThrow('belongs to another database');
-    expect(() => db.view((txn) => txn.in({}))).toThrow('it is none');
+    expect(() => db.view((txn) => txn.in({}))).toThrow('is not a collection');
     await Promise.all([db.close(), other.close()]);
   });
 
