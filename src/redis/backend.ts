@@ -1,20 +1,26 @@
 /**
- * The store under the gateway: atomic read-modify-write of a set of keys, scans, expiry. Commands see it through
- * keyspace/keyspace.ts; an embedded database implements it with everything at hand (nothing to wait for but the commit), a
- * cluster client with reads ahead of `body` and retries around it.
+ * The storage interface under the gateway: atomic read-modify-write of a set of keys, scans and expiry. Commands use it through
+ * keyspace/keyspace.ts.
  *
- * A key is the row key of keyspace/row-keys.ts, which also says its database: 0 ... KEY_BYTES_MAX bytes, compared as bytes.
- * A value is a string of bytes and maybe the wall time in
- * milliseconds at which it is gone; an expired value is absent for everybody from that millisecond on.
+ * The unit of work is a command closure: a synchronous function that runs one command, MULTI/EXEC transaction or script against a
+ * View. The embedded backend reads synchronously, so only the commit is awaited. The cluster backend prefetches the keys, and
+ * runs the closure again after a conflict or a read that it had not fetched.
+ *
+ * A key here is a row key (keyspace/row-keys.ts), which also encodes the database. It has 0 to KEY_BYTES_MAX bytes and is
+ * compared bytewise. A value is a byte string with an optional expiry time in wall-clock milliseconds. From that millisecond on,
+ * all readers see the key as absent.
  */
 import type { BoundedSpan } from './keyspace/row-keys.js';
 import type { Relay } from './relay.js';
 import type { BorrowedBytes } from './protocol/reply.js';
 
 export interface StoredValue {
-  /** The store's: not to be altered, valid until the body returns or, when it is replied, until it is written. */
+  /**
+   * Owned by the backend and read-only. Valid until the closure returns or, if it is part of the reply, until the reply is
+   * written.
+   */
   readonly bytes: Uint8Array;
-  /** Wall milliseconds, or NO_EXPIRY. */
+  /** The expiry time in wall-clock milliseconds, or NO_EXPIRY. */
   readonly expiresAt: number;
 }
 
@@ -22,73 +28,73 @@ export const NO_EXPIRY = 0;
 
 /** Which reads of a command are counted as lookups of its client (keyspace_hits, keyspace_misses). */
 export const COUNT_NONE = 0;
-/** `get` and `borrow`: what a write looks at beside is its own business. */
+/** Only `get` and `borrow` count. The existence checks that a write makes do not. */
 export const COUNT_VALUES = 1;
 export const COUNT_ALL = 2;
 export type Counting = typeof COUNT_NONE | typeof COUNT_VALUES | typeof COUNT_ALL;
 
-/** Since the start, or CONFIG RESETSTAT. */
+/** Lookup counters since the start of the process or the last CONFIG RESETSTAT. */
 export interface Lookups {
   hits: number;
   misses: number;
 }
 
-/** Named keys as of one moment, with the changes made through it so far. */
+/** Access to individual keys in one snapshot. Reads see the earlier writes of the same view. */
 export interface View {
-  /** The moment, wall milliseconds; the same throughout one body. */
+  /** The time of the snapshot in wall-clock milliseconds. It is constant during one run of a closure. */
   readonly nowMs: number;
-  /** Set before each command. */
+  /** Which reads count as lookups. The caller sets it before each command. */
   counting?: Counting;
   /** Called before each command, with its flags. Only a view that notes reads for client tracking has it. */
   onCommand?(flags: readonly string[]): void;
-  /** The rows that one body may change, where the store has such a limit. */
+  /** The maximum number of rows that one closure may write, if the backend has such a limit. */
   readonly writeRowsMax?: number;
   get(key: Uint8Array): StoredValue | undefined;
-  /** As `get`, of the value alone, for the reply to a command that asks for nothing else. */
+  /** Like `get`, but returns only the value and avoids a copy. For commands that just reply with the value. */
   borrow?(key: Uint8Array): Uint8Array | BorrowedBytes | undefined;
-  /** As `get`, for the type and the expiry: of a value longer than HEAD_BYTES_MAX it may leave out the bytes. */
+  /** Like `get`, for callers that need only the type and the expiry. It may omit the bytes of a value longer than HEAD_BYTES_MAX. */
   peek(key: Uint8Array): StoredValue | undefined;
-  /** Without reading the value, where the store can. */
+  /** Checks that the key exists, without reading the value if the backend can avoid it. */
   has(key: Uint8Array): boolean;
   /**
-   * A value whose expiresAt is not after nowMs is deleted instead. Key and value are the view's from now on: nobody
-   * alters them any more.
+   * Writes a key, or deletes it if `expiresAt` is not after `nowMs`. The view takes ownership of key and value: the caller must
+   * not modify them afterwards.
    */
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void;
-  /** As `set`; the value was made for this call, and nobody else has its memory: it may be altered by `alterByte`. */
+  /** Like `set`, for a newly allocated value whose memory is not shared. `alterByte` may later modify it in place. */
   setFresh?(key: Uint8Array, value: Uint8Array, expiresAt: number): void;
   /**
-   * Sets (`isOn`) or clears the bits of `mask` in a byte of a value. Returns the byte as it was; undefined when nothing was
-   * done because the value has to be written anew.
+   * Sets (`isOn`) or clears the bits of `mask` in one byte of a value, in place, and returns the previous byte. Returns undefined
+   * if that is not possible; the caller must then write the whole value.
    */
   alterByte?(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined;
-  /** Was it there? */
+  /** Deletes a key. Returns true if it existed. */
   delete(key: Uint8Array): boolean;
 
   /**
-   * Rows that are not keys. They do not expire, and are neither counted nor watched. A conflict is not seen in them: whoever
-   * changes one also changes the key that leads to it.
+   * Reads an internal row, which is not a Redis key. Internal rows do not expire and are neither counted nor watched. Conflicts
+   * are not detected on them, so a command that writes one must also write the key that owns it.
    */
   getRow(key: Uint8Array): Uint8Array | undefined;
   putRow(key: Uint8Array, value: Uint8Array): void;
-  /** Also for a key that is absent: an expired value then stays away, whatever happens to the clock. */
+  /** Deletes a row unconditionally. On an expired key, this ensures that the value does not reappear if the clock goes backwards. */
   deleteRow(key: Uint8Array): void;
-  /** These keys or rows are read next. */
+  /** A hint that these keys or rows will be read next. */
   prefetch?(keys: readonly Uint8Array[]): void;
-  /** The rows of a collection that was made just now: nothing is stored there. */
+  /** A hint that the span belongs to a collection that was just created, so it holds no stored rows. */
   markUnused?(span: BoundedSpan): void;
-  /** In [0, 1). A body that runs again gets the same numbers. */
+  /** Returns a random number in [0, 1). A closure that runs again gets the same sequence. */
   random(): number;
 }
 
-/** Keys by numbers, for clients; scan-cursors.ts. */
+/** Maps the numeric SCAN cursors of clients to keys. See scan-cursors.ts. */
 export interface CursorStore {
-  /** `before`: the cursor that the step went on from; 0: none. */
+  /** Returns a cursor that resumes after `key`. `before` is the cursor from which this step started, or 0 for the first step. */
   keep(key: Uint8Array, before: number): string;
   find(cursor: number): Uint8Array | undefined;
 }
 
-/** Instead of a key: very many keys that are gone were passed. Those that follow come after `key`. */
+/** A marker that a scan yields after it has skipped very many deleted or expired keys. All remaining keys are greater than `key`. */
 export class PassedKeys {
   constructor(readonly key: Uint8Array) {}
 }
@@ -105,49 +111,49 @@ export interface RowPage {
   readonly next: Uint8Array | undefined;
 }
 
-/** Whole databases as of one moment. */
+/** A view that also supports operations on whole databases. */
 export interface KeyspaceView extends View {
-  /** Live keys, exactly, without a scan. */
+  /** Returns the exact number of live keys, without a scan. */
   size(db: number): number;
-  /** Those of them that expire. */
+  /** Returns the number of live keys that have an expiry. */
   expiring(db: number): number;
   /**
    * Live keys in byte order from the first one that is greater than `after` (all, when undefined), changes of this
    * view included. Keys are copies.
    */
   keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array>;
-  /** As keysAfter, and tells where it is when it has found nothing for long. */
+  /** Like `keysAfter`, but also yields its position when it has found no live key for a long stretch. */
   stepsAfter?(db: number, after: Uint8Array | undefined): Iterable<Uint8Array | PassedKeys>;
-  /** Some live key, any; undefined when there is none. `random` gives numbers in [0, 1). */
+  /** Returns an arbitrary live key, or undefined if there is none. `random` returns numbers in [0, 1). */
   randomKey(db: number, random: () => number): Uint8Array | undefined;
   /** Deletes every key. */
   clear(db: number): void;
-  /** Where SCAN keeps its places, for all views of a store. Without, it tells all keys at once. */
+  /** The SCAN cursors, shared by all views of a backend. Without them, SCAN returns all keys at once. */
   readonly cursors?: CursorStore;
 }
 
-/** Instead of a list of keys: the body may touch any. */
+/** Passed instead of a list of keys when the closure may touch any key. */
 export const ALL_KEYS = Symbol('all keys');
 
-/** What a key was at some moment: equal stamps mean that nobody wrote or expired it in between. Opaque. */
+/** An opaque version of a key, for WATCH. Equal stamps mean that the key was neither written nor expired in between. */
 export type Stamp = string | number;
 
-/** Nothing was done: a watched key had changed. */
+/** The result of `updateUnchanged` when a watched key has changed and nothing was done. */
 export const CHANGED = Symbol('changed');
 
-/** Ask by `updateAtOnce`. */
+/** The result of `find` when the fast path does not apply. The caller must fall back to `updateAtOnce`. */
 export const UNSETTLED = Symbol('unsettled');
 
-/** bytes[start, start + length) of memory of the store. */
+/** A value at bytes[start, start + length), in memory that the backend owns. */
 export interface FoundBytes {
   readonly bytes: Uint8Array;
-  /** Over all of `bytes`, where there is one at hand. */
+  /** A DataView over all of `bytes`, if one already exists. */
   readonly view: DataView | undefined;
   readonly start: number;
   readonly length: number;
 }
 
-/** Somebody who waits for a commit. */
+/** Callbacks for the outcome of a commit. */
 export interface CommitWaiter {
   onCommitted(): void;
   onCommitFailed(error: unknown): void;
@@ -155,22 +161,22 @@ export interface CommitWaiter {
 
 /** A commit that is under way. */
 export interface CommitSignal {
-  /** Calls the waiter when it is over, after those that came before. */
+  /** Calls the waiter when the commit has finished. Waiters are called in the order in which they registered. */
   notify(waiter: CommitWaiter): void;
 }
 
 export interface Backend {
   /**
-   * Calls `body` with a view of the keys, and commits all its changes or none. Bodies run one after another as far as
-   * anybody can see; `body` may be called again after a conflict, so it has no effects but through the view. What it
-   * throws is thrown on (or rejects), with nothing changed.
+   * Calls the closure `body` with a view of the keys, and commits all of its writes or none. Closures are serializable. A closure
+   * may run again after a conflict, so it must have no side effects outside the view. If it throws, nothing is written and the
+   * exception is rethrown (or rejects the promise).
    *
-   * The result comes back at once when there is nothing to wait for. It is held back until the changes of this body,
-   * and every change that it read, are as durable as configured: nobody is told what a crash could take back.
+   * The result is returned synchronously if there is nothing to wait for. Otherwise it is held back until the closure's writes,
+   * and all writes that it has read, are as durable as configured. A client therefore never sees data that a crash could undo.
    *
-   * `caller`: whoever it is for. Bodies of one caller are done in the order in which they came; those of several that wait at the same time
-   * in any. Without it all are of one.
-   * @throws NokvError (rejects) when the commit fails: the changes may have happened only if its outcome is 'unknown'
+   * `caller` identifies the client. The closures of one caller run in submission order; those of different callers may be
+   * reordered. All calls without `caller` count as one caller.
+   * @throws NokvError (rejects) when the commit fails. The writes may have been applied only if its outcome is 'unknown'.
    */
   update<T>(keys: readonly Uint8Array[], body: (view: View) => T, caller?: object): T | Promise<T>;
   update<T>(
@@ -180,16 +186,17 @@ export interface Backend {
   ): T | Promise<T>;
 
   /**
-   * As `update` of any keys, for callers that wait without a promise: the body is called once, what it returns or
-   * throws comes back at once, and until the next call `waitsFor` is what the answer has to wait for, if anything. Only
-   * where everything is at hand. `wallMs`: what a clock has shown just now.
+   * Like `update` with ALL_KEYS, but without a promise. The closure runs once, and its result or exception comes back
+   * synchronously. Until the next call, `waitsFor` is the commit that the reply must wait for, if any. Only the embedded backend
+   * has this method. `wallMs` is a recent reading of the wall clock.
    */
   updateAtOnce?<T>(body: (view: KeyspaceView) => T, wallMs: number): T;
   readonly waitsFor?: CommitSignal | undefined;
 
   /**
-   * The value of the key bytes[start, start + length), which is not empty, as GET tells it: valid until the next call of the
-   * store. UNSETTLED: it may have a change that is not committed, or is no plain string; nothing was counted. `wallMs` as above.
+   * The fast path of GET: looks up the non-empty key bytes[start, start + length). The result is valid until the next call to the
+   * backend. Returns UNSETTLED, without counting a lookup, if the key may have an uncommitted write or is not a plain string.
+   * `wallMs` is a recent reading of the wall clock.
    */
   find?(
     bytes: Uint8Array,
@@ -199,8 +206,8 @@ export interface Backend {
   ): FoundBytes | typeof UNSETTLED | undefined;
 
   /**
-   * As `update` of any keys, unless one of the watched keys is no longer what its stamp says: then CHANGED. `keys`: what the body
-   * will want, for stores that read ahead.
+   * Like `update` with ALL_KEYS, but returns CHANGED if a watched key no longer has its stamp. `keys` lists the keys that the
+   * closure will read, for backends that prefetch.
    */
   updateUnchanged<T>(
     watched: ReadonlyMap<string, Stamp>,
@@ -209,63 +216,63 @@ export interface Backend {
     caller?: object,
   ): T | typeof CHANGED | Promise<T | typeof CHANGED>;
 
-  /** The stamp of a key now. The key of the map of `updateUnchanged` is `watchName(key)`. */
+  /** Returns the current stamp of a key. `updateUnchanged` expects it under the map key `watchName(key)`. */
   stamp(key: Uint8Array): Stamp | Promise<Stamp>;
 
-  /** Where other gateways serve the same keys. */
+  /** The channel to other gateways. Present only if several gateways can serve the same keys. */
   readonly relay?: Relay;
 
   /** The last commit failed. */
   readonly hasFailed?: boolean;
 
-  /** Written by whoever resets the statistics, too. */
+  /** The hit and miss counters. CONFIG RESETSTAT writes to them too. */
   readonly lookups?: Lookups;
 
   /** Keys that have expired since the start, as far as they were noticed. */
   readonly expiredKeys?: number;
 
   /**
-   * Calls `visit` for every live key, as of one moment between the call and its end, in byte order, until it says false.
-   * Others are served meanwhile; who calls it, too, comes after this one. `forget`: what was visited so far does not count, and all begins
-   * anew as of a later moment.
-   * @throws NokvError (rejects) when a write that may have been seen fails
+   * Calls `visit` in byte order for every live key of one snapshot, taken during the call, until `visit` returns false. Other
+   * closures run meanwhile, so the caller must hold back its own later commands. If the scan has to restart on a newer snapshot,
+   * it first calls `forget`, which must discard the keys visited so far.
+   * @throws NokvError (rejects) when a write that the scan may have seen fails to commit
    */
   visitKeys?(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void>;
 
-  /** `randomKey` of a view, where that is cheaper than with a count of all keys. */
+  /** Like `KeyspaceView.randomKey`, for backends on which a view of all keys is expensive. */
   drawKey?(db: number, random: () => number): Promise<Uint8Array | undefined>;
 
-  /** `size` and `expiring` of each database, maybe of a while ago, where an exact count takes long. */
+  /** Returns possibly stale key counts for each database, for backends on which an exact count is slow. */
   aboutCounts?(): Promise<readonly KeyCounts[]>;
 
-  /** The keys of committed rows in a span, `max` at most. */
+  /** Lists the keys of at most `max` committed rows in a span. */
   listRows(span: BoundedSpan, max: number): Promise<RowPage>;
 
-  /** Deletes rows that nobody reads or writes any more, not all at one moment. */
+  /** Deletes spans of rows that are no longer read or written. The deletion is not atomic. */
   dropRows(spans: readonly BoundedSpan[]): Promise<void>;
 
   /** Counts the databases that were cleared. */
   readonly clears?: number;
 
-  /** Set by the server: told of each key that was counted out as expired, when that is committed. */
+  /** Set by the server. Called for each expired key once its removal is committed. */
   onExpired?: ((key: Uint8Array) => void) | undefined;
 
   /** Everything acknowledged so far survives a power loss once it resolves (once a second under `everysec`). */
   sync(): Promise<void>;
 
-  /** Does a due piece of the work of forgetting expired keys; false when nothing was due. Called by the server's timer. */
+  /** Runs one step of active expiry. Returns false if no key was due. Called by the server's timer. */
   expireSome(): boolean | Promise<boolean>;
 
-  /** What an answer waits for from now on: `disk` = survives a power loss, `os` = survives the death of the process. */
+  /** Sets the durability that replies wait for from now on: `disk` survives a power loss, `os` survives a crash of the process. */
   setDurability?(durability: 'os' | 'disk'): void;
 
-  /** Waits for what is under way. The database under it is the caller's to close. */
+  /** Waits for operations in flight. The caller must close the underlying database. */
   close(): Promise<void>;
 }
 
-/** A key as a name in maps: one character a byte. */
+/** Converts a key to a string for use in maps, with one character per byte. */
 export function watchName(key: Uint8Array): string {
-  // A view costs more than the string.
+  // Creating a Buffer view costs more than creating the string, so it is avoided where possible.
   const bytes = key instanceof Buffer ? key : Buffer.from(key.buffer, key.byteOffset, key.length);
   return bytes.toString('latin1');
 }

@@ -1,9 +1,9 @@
 /**
- * Runs bodies on the store, and then releases their effects (push/effects.ts): messages go to subscribers, and blocked
- * clients are served. Only the last run of a body counts, and only if it succeeds.
+ * Runs command closures on the backend, and then releases their side effects (push/effects.ts): it delivers messages to
+ * subscribers and serves blocked clients. Only the effects of the last run of a closure count, and only if that run succeeds.
  *
- * Embedded, effects are released at once, and what they send waits for the commit in the queue of each receiver. On a cluster
- * they are released after the commit, and the reply of the body waits for them.
+ * With the embedded backend, effects are released immediately, and the messages wait for the commit in the reply queue of each
+ * receiver. On a cluster, effects are released after the commit, and the closure's reply waits for them.
  */
 import { type Backend, CHANGED, type CommitSignal, type View } from './backend.js';
 import type { WaitLine } from './blocking/wait-lines.js';
@@ -16,7 +16,7 @@ import type { Protocol } from './protocol/resp-writer.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { TrackedBody, Tracking } from './tracking/tracking.js';
 
-/** Whom a body runs for. */
+/** The state of the client on whose behalf a closure runs. */
 export interface BodyScope {
   readonly db: number;
   readonly protocol: Protocol;
@@ -30,7 +30,7 @@ export interface BodiesHost extends EffectsHost {
   readonly config: KeyspaceSettings;
   readonly tracking: Tracking;
   readonly wallMs: number;
-  /** Also writes a failure of the store to the log. */
+  /** Converts an exception to an error reply, and logs it if it is a backend failure. */
   errorReply(error: unknown): RedisError;
 }
 
@@ -39,7 +39,7 @@ export class Bodies {
   waitsFor: CommitSignal | undefined;
   readonly #host: BodiesHost;
   readonly #serve: ServeLines;
-  /** For `runAtOnce`. It is used again as long as it stays empty. */
+  /** Collects the effects of `runAtOnce`. The object is reused as long as it stays empty. */
   #effects: Effects;
   #db: number;
   #protocol: Protocol;
@@ -68,7 +68,10 @@ export class Bodies {
       );
   }
 
-  /** Without closures and promises. Requires a store with `updateAtOnce`. @throws what `work` throws */
+  /**
+   * Runs `work` synchronously, without allocating functions or promises. Requires a backend with `updateAtOnce`. @throws what
+   * `work` throws
+   */
   runAtOnce<T>(scope: BodyScope, work: (keyspace: Keyspace) => T): T {
     const { backend, wallMs } = this.#host;
     this.#db = scope.db;
@@ -86,7 +89,7 @@ export class Bodies {
     const signal = backend.waitsFor;
     this.#tracked?.finish();
     if (!this.#effects.isEmpty) {
-      // Other bodies may follow before the reply is written.
+      // Releasing the effects may run other closures before the reply is written, which would invalidate borrowed bytes.
       if (result instanceof BorrowedBytes) result = kept(result);
       void this.#release(this.#takeEffects(), signal, this.#serve, false);
     }
@@ -100,7 +103,10 @@ export class Bodies {
     return effects;
   }
 
-  /** On any store. `update` hands the body to the store. `serve`: called for the keys that it has made ready. */
+  /**
+   * Runs `work` on any backend. `update` submits the closure to the backend. `serve` is called with the wait queues of the keys
+   * that the closure has made ready.
+   */
   run<T, R = T>(
     { db, protocol, tracker }: BodyScope,
     work: (keyspace: Keyspace) => T,
@@ -143,8 +149,9 @@ export class Bodies {
   }
 
   /**
-   * As `run`, for a body that may hold scripts, and so may throw Postponed. A cluster runs it again by itself. Embedded that
-   * is done here, and the client must hold back its later commands. `resumed`: what an earlier run has thrown.
+   * Like `run`, for a closure that may contain scripts and so may throw Postponed. The cluster backend reruns such a closure
+   * itself. For the embedded backend this method does it, and the client must hold back its later commands meanwhile. `resumed`
+   * is the exception of the previous run.
    */
   runResumable<T, R = T>(
     client: BodyScope,
@@ -168,7 +175,7 @@ export class Bodies {
     try {
       const outcome = this.run(client, resumable, update);
       if (postponed === undefined || this.#host.backend.updateAtOnce === undefined) return outcome;
-      // The store holds the exception back until a commit is over.
+      // The backend delays the exception until a commit has finished. It is already handled here, so the rejection is ignored.
       if (outcome instanceof Promise) outcome.catch(() => undefined);
     } catch (error) {
       if (postponed === undefined) throw error;
@@ -176,7 +183,7 @@ export class Bodies {
     return postponed.wait().then(() => this.runResumable(client, work, update, postponed));
   }
 
-  /** `mayFail`: it rejects when the messages have not reached the other gateways. */
+  /** Delivers the effects. With `mayFail`, the promise rejects if the messages did not reach the other gateways. */
   #release(
     { shown, messages, ready }: Effects,
     signal: CommitSignal | undefined,

@@ -1,13 +1,13 @@
 /**
- * Commands by the bytes of their name in any case, found without making a string, and what was counted of each. An
- * open hash table of twice as many slots as names, built once.
+ * The command table: finds a command by the bytes of its name, ignoring case and without allocating a string, and holds the
+ * statistics of each command. It is an open-addressing hash table that is built once and is at most a quarter full.
  */
 import type { CommandSpec } from './command.js';
 import { LatencyHistogram } from '../metrics/latency-histogram.js';
 
 const ABOUT_TRANSACTION = ['multi', 'exec', 'discard', 'watch', 'quit', 'reset'];
 
-/** A command with its figures. */
+/** A command with its precomputed flags and its statistics. */
 export class TableEntry<C extends CommandSpec = CommandSpec> {
   readonly command: C;
   readonly name: string;
@@ -18,21 +18,21 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
   readonly isForScripts: boolean;
   /** It writes or publishes, or is a script that may: CLIENT PAUSE WRITE holds it. */
   readonly isPausedAsWrite: boolean;
-  /** A write may lie behind its reply. */
+  /** The command may have written data by the time that it replies. */
   readonly mayWrite: boolean;
   readonly mayBlock: boolean;
-  /** Runs also before AUTH. */
+  /** The command is allowed before AUTH. */
   readonly isForStrangers: boolean;
   readonly isForbiddenInMulti: boolean;
-  /** Runs at once between MULTI and EXEC too. */
+  /** The command runs immediately between MULTI and EXEC, instead of being queued. */
   readonly isAboutTransaction: boolean;
   readonly isInSlowlog: boolean;
-  /** Executed, failed ones included; alone and in EXEC. */
+  /** The number of executions, including failed ones and those inside EXEC. */
   calls: number;
   failed: number;
   /** Refused before they ran: wrong arity, not authenticated. */
   rejected: number;
-  /** Milliseconds on the thread; the wait for the disk is not in it. */
+  /** Total execution time in milliseconds, excluding the wait for the disk. */
   totalMs: number;
   readonly latency: LatencyHistogram;
 
@@ -72,7 +72,7 @@ export class CommandTable<C extends CommandSpec = CommandSpec> {
   readonly #slots: (TableEntry<C> | undefined)[];
   readonly #mask: number;
 
-  /** Requires: no name twice. */
+  /** The names of the commands must be unique. */
   constructor(commands: readonly C[]) {
     this.entries = commands.map((command) => new TableEntry(command));
     let size = 16;
@@ -104,7 +104,7 @@ export class CommandTable<C extends CommandSpec = CommandSpec> {
 
 function hashOf(name: Uint8Array): number {
   let hash = name.length;
-  // Names of clients may be long; no command's is.
+  // A client may send a very long name, but no real command has one.
   const length = Math.min(name.length, 32);
   for (let i = 0; i < length; i++) hash = (Math.imul(hash, 31) + lower(name[i] as number)) | 0;
   return hash ^ (hash >>> 15);

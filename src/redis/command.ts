@@ -1,10 +1,10 @@
 /**
- * What a command is: its entry in COMMAND, and how it runs. Two kinds: data commands see keys and values through a
- * keyspace and nothing else, so they run alike alone, in MULTI, embedded and in a cluster; connection commands (HELLO,
- * MULTI, CLIENT, INFO ...) see the session (session.ts).
+ * The definition of a command: its COMMAND entry and its implementation. There are two kinds. Data commands access nothing but a
+ * Keyspace, so they behave the same alone and in MULTI, embedded and on a cluster. Session commands (HELLO, MULTI, CLIENT, INFO
+ * ...) access the connection (session/client.ts).
  *
- * `args[0]` is the name as the client wrote it. Arguments lie in the connection's input until the command returned:
- * what must live longer is copied (a view copies what it is given).
+ * `args[0]` is the name as the client sent it. The arguments point into the connection's input buffer, so anything that must
+ * outlive the command has to be copied.
  */
 import { type Backend, COUNT_NONE, type Counting } from './backend.js';
 import type { Subcommands } from './commands/arguments.js';
@@ -60,27 +60,27 @@ export interface CommandSpec {
   readonly flags: readonly CommandFlag[];
   /** Where the keys are, as COMMAND says it: [0, 0, 0] for none; last -1 is the last argument. */
   readonly keys: readonly [first: number, last: number, step: number];
-  /** All keys of a call, where `keys` cannot say it. None for bad arguments. */
+  /** Returns all keys of a call, for commands that `keys` cannot describe. Returns none if the arguments are invalid. */
   readonly findKeys?: (args: readonly Buffer[]) => Buffer[];
   readonly group: CommandGroup;
   /** One sentence, for COMMAND DOCS and `nokv redis compat`. */
   readonly summary: string;
-  /** Version of Redis that has it first. */
+  /** The Redis version that introduced the command. */
   readonly since: string;
 }
 
 export interface KeyCommand extends CommandSpec {
   readonly kind: 'keys';
   readonly counting: Counting;
-  /** Synchronous, without effects but through the keyspace; throws RedisError. */
+  /** Runs the command. It must be synchronous and have no side effects outside the keyspace. Throws RedisError. */
   run(keyspace: Keyspace, args: readonly Buffer[]): Reply;
 }
 
 export interface KeyspaceCommand extends CommandSpec {
   readonly kind: 'keyspace';
   /**
-   * As `run`, alone and not in a transaction, where it may take long: others are served meanwhile. `args` stay as they are.
-   * It may end early when nobody waits any more (`isWanted`).
+   * An asynchronous variant of `run` that is used outside transactions, so that a long command does not block other clients.
+   * `args` remain valid while it runs. It may stop early once `isWanted` returns false.
    */
   readonly runSlowly?: (
     backend: Backend,
@@ -89,13 +89,13 @@ export interface KeyspaceCommand extends CommandSpec {
     random: () => number,
     isWanted: () => boolean,
   ) => Promise<Reply> | undefined;
-  /** As KeyCommand.run. */
+  /** See KeyCommand.run. */
   run(keyspace: Keyspace, args: readonly Buffer[]): Reply;
 }
 
 export type DataCommand = KeyCommand | KeyspaceCommand;
 
-/** @throws RedisError when it has changed nothing, else AbortedError */
+/** Runs a data command. @throws RedisError if it fails before its first write, and AbortedError if it fails after it */
 export function runData(command: DataCommand, keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const { writes } = keyspace;
   keyspace.view.counting = command.kind === 'keys' ? command.counting : COUNT_NONE;

@@ -1,6 +1,6 @@
 /**
- * The settings of CONFIG GET and CONFIG SET. Few can change; the others are there because clients ask for them, and
- * say how things are. Texts of errors are those of Redis.
+ * The settings of CONFIG GET and CONFIG SET. Only a few can be changed. The others exist because clients query them, and describe
+ * how this server behaves. The error texts are those of Redis.
  */
 import { GIB, MIB } from '../base/limits.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './session/client-output.js';
@@ -11,7 +11,10 @@ import { EVENT_FLAGS_PROBLEM, eventFlagsText, parseEventFlags } from './push/eve
 import { PUSH_LIMIT_DEFAULT, type PushLimit } from './push/push-limit.js';
 import { BULK_BYTES_MAX } from './protocol/resp-reader.js';
 
-/** always: every write waits for the disk. everysec: the disk has it within a second. no: when the system likes. */
+/**
+ * The fsync policies. `always` syncs before each reply, `everysec` syncs once a second, and `no` leaves it to the operating
+ * system.
+ */
 export const APPEND_FSYNC = ['always', 'everysec', 'no'] as const;
 export type AppendFsync = (typeof APPEND_FSYNC)[number];
 
@@ -21,20 +24,20 @@ const SLOWLOG_LENGTH_LIMIT = 100_000;
 
 export interface GatewayConfigInput {
   readonly appendFsync?: AppendFsync;
-  /** Empty: nobody is asked. */
+  /** If empty, clients need not authenticate. */
   readonly password?: string;
   readonly clientsMax?: number;
-  /** As many clients as the system has room for; clientsMax is never more. */
+  /** The number of clients that the operating system's limits allow. It caps `clientsMax`. */
   readonly clientsRoom?: number;
   /** Without a password only clients of this machine are let in. Default true. */
   readonly isProtected?: boolean;
   /** Seconds after which an idle client is closed; 0: never. */
   readonly timeoutSeconds?: number;
-  /** Microseconds; negative: nothing is logged. */
+  /** The slow log threshold in microseconds. A negative value disables the log. */
   readonly slowlogMicroseconds?: number;
-  /** For replies that clients do not read, all together, bytes. */
+  /** The memory budget in bytes for the unread replies of all clients together. */
   readonly outputBytesMax?: number;
-  /** As in KeyspaceSettings. Default: memory is never short. */
+  /** See KeyspaceSettings. The default always reports that memory is free. */
   readonly usedMemoryShare?: () => number;
   /** notify-keyspace-events, as `parseEventFlags` gives it. */
   readonly eventFlags?: number;
@@ -46,7 +49,7 @@ export interface GatewayConfigInput {
 
 interface Setting {
   readonly get: () => string;
-  /** Returns what is wrong, or undefined when it is set. Absent: it cannot change. */
+  /** Sets the value and returns undefined, or returns an error text. Absent if the setting is immutable. */
   readonly set?: (text: string) => string | undefined;
 }
 
@@ -106,7 +109,7 @@ export class GatewayConfig {
     ]);
   }
 
-  /** Hard limit, soft limit, seconds, as Redis has it. */
+  /** Formats client-output-buffer-limit as Redis does: hard limit, soft limit and seconds for each class. */
   #outputLimit(): string {
     const normal = `${UNREAD_BYTES_MAX} ${this.outputBytesMax} ${UNREAD_MS_MAX / 1000}`;
     const { hardBytes, softBytes, softSeconds } = this.pushLimit;
@@ -144,7 +147,7 @@ export class GatewayConfig {
     return undefined;
   }
 
-  /** Names and values, of which the name matches one of the patterns. */
+  /** Returns the names and values of the settings whose name matches one of the patterns. */
   matching(patterns: readonly Buffer[]): [name: string, value: string][] {
     const lower = patterns.map((pattern) => Buffer.from(pattern.toString('latin1').toLowerCase()));
     const found: [string, string][] = [];
@@ -188,7 +191,7 @@ export class GatewayConfig {
     }
     if (names.has(name)) return failed(name, 'duplicate parameter');
     names.add(name);
-    // What is so already may be set.
+    // An immutable setting may be set to its current value.
     if (setting.set === undefined && setting.get() !== value) {
       return failed(name, "can't set immutable config");
     }
@@ -311,7 +314,7 @@ function failed(name: string, why: string): string {
   return `CONFIG SET failed (possibly related to argument '${name}') - ${why}`;
 }
 
-/** How things are, in the words of redis.conf. */
+/** Immutable settings that describe this server in the terms of redis.conf. */
 const FIXED: Readonly<Record<string, string>> = {
   save: '',
   appendonly: 'yes',
@@ -336,7 +339,10 @@ function fixedSettings(given: Readonly<Record<string, string>>): [string, Settin
   ]);
 }
 
-/** How Redis lays out values in memory, with its defaults. Programs set these; here they are kept and change nothing. */
+/**
+ * Settings that tune the memory encodings of Redis, with their defaults. Applications set them, so they are stored, but they have
+ * no effect.
+ */
 const TUNING: Readonly<Record<string, number>> = {
   'hash-max-listpack-entries': 512,
   'hash-max-listpack-value': 64,

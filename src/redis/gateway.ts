@@ -1,7 +1,6 @@
 /**
- * The Redis server without its sockets: takes connections from a listener, knows every client, and does what is due
- * by time (expiry, idle clients, the sync of every second). The store under it is a Backend; the gateway closes
- * neither it nor the listeners.
+ * The Redis server, without its sockets. It accepts connections from a listener, keeps the table of clients, and runs the
+ * periodic work: expiry, closing idle clients, and the sync once a second. It closes neither the Backend nor the listeners.
  */
 import type { Clock, Connection, ConnectionHandler, Log, Random, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
@@ -39,12 +38,12 @@ import { Tracking } from './tracking/tracking.js';
 
 const TICK_MS = 100;
 const TICKS_PER_SECOND = 10;
-/** Steps of expiry in one tick; a step is short, but clients come first. */
+/** The maximum number of expiry steps per tick. A step is short, but clients have priority. */
 const EXPIRY_STEPS_MAX = 16;
-/** The wall clock is read again when a command comes or ends so long after it was read. */
+/** The cached wall time is refreshed when a command starts or ends and the cached value is at least this old. */
 const WALL_STALE_MS = 0.5;
 const CLIENTS_MAX_REACHED = Buffer.from('-ERR max number of clients reached\r\n');
-/** Connections that were refused and are still there. */
+/** The maximum number of refused connections that stay open so that their clients can read the error. */
 const REFUSED_MAX = 64;
 const RUN_ID_DIGITS = 40;
 const NOTHING = new Uint8Array(0);
@@ -92,14 +91,14 @@ export class Gateway implements SessionHost, QuickGetHost {
   wallMs: number;
   /** Uniform in [0, 1). */
   readonly randomFraction: () => number;
-  /** Why commands of Redis are not here, by name. */
+  /** For each unsupported Redis command, the reason why it is unsupported. */
   readonly #missing: ReadonlyMap<string, string>;
   readonly #log: Log;
   readonly #failures: FailureLog;
   readonly #reaper: Reaper;
   readonly #onShutdown: () => void;
   readonly #sessions: Map<number, Session>;
-  /** Those with replies to send. */
+  /** The sessions that have replies to send. */
   readonly #drained: Drained[];
   readonly #drainAll: () => void;
   #nextId: number;
@@ -109,13 +108,13 @@ export class Gateway implements SessionHost, QuickGetHost {
   #isExpiring: boolean;
   #hasExpiryFailed: boolean;
   #isSyncing: boolean;
-  /** Written since the last sync began. */
+  /** True if data was written since the last sync began. */
   #isDirty: boolean;
   #hasSyncFailed: boolean;
   #lastSaveMs: number;
-  /** Monotonic milliseconds when the last command had run. */
+  /** The monotonic time in milliseconds at which the last command finished. */
   #lastMs: number;
-  /** As wallMs, by the monotonic clock. */
+  /** The monotonic time at which `wallMs` was read. */
   #wallReadMs: number;
   #commandsAtSecond: number;
   #onEmpty: (() => void) | undefined;
@@ -157,7 +156,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.#onShutdown = options.onShutdown;
     this.#sessions = new Map();
     this.#drained = [];
-    // One microtask for all that a commit has answered.
+    // One microtask drains all sessions that a commit has answered.
     this.#drainAll = () => {
       this.onTurn();
       for (const session of this.#drained.splice(0)) session.drain();
@@ -202,7 +201,7 @@ export class Gateway implements SessionHost, QuickGetHost {
 
   // Connections.
 
-  /** For `Net.listen`. `isKnown`: the client has shown a certificate. */
+  /** The connection callback for `Net.listen`. `isKnown` is true if the client has presented a certificate. */
   accept(connection: Connection, isKnown = false): ConnectionHandler {
     const reason = this.#refusalOf(connection, isKnown);
     if (reason !== undefined) {
@@ -215,7 +214,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     return session;
   }
 
-  /** What somebody is told who is not let in; empty: nothing. */
+  /** Returns the error to send if the connection must be refused (empty to close it silently), or undefined to admit it. */
   #refusalOf({ remoteAddress }: Connection, isKnown: boolean): Uint8Array | undefined {
     const { config } = this;
     if (this.#isClosing) return NOTHING;
@@ -224,7 +223,10 @@ export class Gateway implements SessionHost, QuickGetHost {
     return isOpen || isOfThisMachine(remoteAddress) ? undefined : DENIED;
   }
 
-  /** Gives the client a moment to read why, unless so many are turned away that they would take the room of others. */
+  /**
+   * Refuses a connection. It stays open briefly so that the client can read the reason, unless so many are open that they would
+   * use up the file descriptors of other clients.
+   */
   #refuse(connection: Connection, reason: Uint8Array): ConnectionHandler {
     if (reason.length > 0) connection.write(reason);
     connection.end();
@@ -254,7 +256,7 @@ export class Gateway implements SessionHost, QuickGetHost {
 
   // Commands.
 
-  /** Why a command of Redis is not here; undefined for one that Redis has not either. */
+  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
   unsupported(name: Buffer): RedisError | undefined {
     const lower = shown(name, 32).toLowerCase();
     const reason = this.#missing.get(lower);
@@ -281,12 +283,12 @@ export class Gateway implements SessionHost, QuickGetHost {
     return ms >= slowMs && slowMs >= 0 && entry.isInSlowlog ? ms : -1;
   }
 
-  /** A write that was under way during a sync is not in it: the next one is due. */
+  /** Marks the data as dirty again, because a sync does not cover a write that was still in flight when the sync began. */
   onWriteAnswered(): void {
     this.#isDirty = true;
   }
 
-  /** A turn begins: what went before is nobody's time. */
+  /** Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command. */
   onTurn(): void {
     this.#lastMs = this.clock.monotonicMs();
     if (this.#lastMs - this.#wallReadMs >= WALL_STALE_MS) this.#readWall();
@@ -322,7 +324,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     }
   }
 
-  /** What a client is told when its command threw something else than a RedisError. */
+  /** Converts an exception of a command to the error reply for the client. Backend failures and bugs are also logged. */
   errorReply(error: unknown): RedisError {
     if (error instanceof RedisError) return error;
     if (error instanceof AbortedError) return error.reply;
@@ -349,7 +351,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.#log.write('warn', 'redis_http_refused', { remoteAddress });
   }
 
-  // What commands ask for.
+  // Services for commands.
 
   async save(): Promise<void> {
     this.#isDirty = false;
@@ -364,7 +366,7 @@ export class Gateway implements SessionHost, QuickGetHost {
 
   #resumeClients(): void {
     for (const session of [...this.#sessions.values()]) session.onPauseOver();
-    // Other gateways of a cluster were not paused.
+    // The other gateways of a cluster were not paused, and may have written to keys that clients are blocked on.
     if (!this.#isClosing) this.blocked.serveAll();
   }
 
@@ -388,7 +390,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.slowlog.trim(this.config.slowlogLength);
   }
 
-  // Time.
+  // Periodic work.
 
   start(): void {
     this.#timer = this.clock.setTimer(TICK_MS, () => {
@@ -398,7 +400,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   }
 
   #tick(): void {
-    // What pauses writers wants the data to stand still.
+    // CLIENT PAUSE promises that the data does not change, so expiry and cleanup pause too.
     if (this.config.isExpiryActive && !this.#isExpiring && this.pause.mode === 'none') {
       this.#isExpiring = true;
       void this.#expire().finally(() => {
@@ -417,7 +419,7 @@ export class Gateway implements SessionHost, QuickGetHost {
         await this.clock.nextTurn();
       }
     } catch (error) {
-      // Once, and not in every tick until somebody frees the disk.
+      // Log the failure once. A full disk would otherwise log it on every tick.
       if (!this.#hasExpiryFailed) this.#report('redis_expiry_failed', error);
       this.#hasExpiryFailed = true;
     }
@@ -435,7 +437,7 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.save()
       .catch((error: unknown) => {
         this.#isDirty = true;
-        // Once, as above.
+        // Log only the first of consecutive failures.
         if (!this.#hasSyncFailed) this.#report('redis_sync_failed', error);
         this.#hasSyncFailed = true;
       })

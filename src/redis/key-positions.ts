@@ -3,7 +3,7 @@ import { ALL_KEYS } from './backend.js';
 import type { CommandSpec, DataCommand } from './command.js';
 import { rowKeyOf } from './keyspace/row-keys.js';
 
-/** What `Backend.update` is told of a command. */
+/** Returns the row keys that a command accesses, in the form that `Backend.update` takes. */
 export function keysOf(
   command: DataCommand,
   args: readonly Buffer[],

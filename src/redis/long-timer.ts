@@ -1,7 +1,7 @@
 /** A timer of any length that never fires early. */
 import type { Clock, Timer } from '../base/env.js';
 
-/** A longer timer of the system would fire at once. */
+/** The longest delay that Node supports. A timer with a longer delay would fire immediately. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export function setLongTimer(clock: Clock, delayMs: number, callback: () => void): Timer {

@@ -1,9 +1,9 @@
 /**
- * Thrown by a body that has used up its time on the thread. As with any exception, it has changed nothing. It runs again
- * after `wait`, before the later bodies of its caller, and finds this object in `Keyspace.resumed`.
+ * Thrown by a command closure that has used up its time slice. As with any exception, its writes are discarded. The closure runs
+ * again after `wait`, before the later closures of its caller, and finds this object in `Keyspace.resumed`.
  */
 export abstract class Postponed {
-  /** The client whose body it is. Set by who runs the body. */
+  /** The client that submitted the closure. Set by the code that runs the closure. */
   caller: object | undefined;
 
   /** Never rejects. */

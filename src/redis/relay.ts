@@ -1,16 +1,19 @@
-/** How the gateways of one cluster hear of each other. A store with a single gateway has none. Page: docs/guides/redis-pubsub.md. */
+/**
+ * The interface through which the gateways of one cluster exchange messages and change notifications. The embedded backend has a
+ * single gateway and no relay. See docs/guides/redis-pubsub.md.
+ */
 
-/** Nobody alters its bytes. */
+/** A published message. Its bytes must not be modified. */
 export interface Message {
   readonly channel: Uint8Array;
   readonly payload: Uint8Array;
-  /** Of SPUBLISH. */
+  /** True if it was published with SPUBLISH. */
   readonly isShard: boolean;
 }
 
 export type ChannelName = Pick<Message, 'channel' | 'isShard'>;
 
-/** Ends the calls of a listener. */
+/** Unregisters a listener. */
 export type StopListening = () => void;
 
 export type KeyListener = (
@@ -19,23 +22,26 @@ export type KeyListener = (
 ) => void;
 
 export interface Relay {
-  /** Of channel and payload together. */
+  /** The size limit for channel and payload together. */
   readonly messageBytesMax: number;
   /**
    * Passes messages to all other gateways, in the order of the calls. Resolves when they no longer depend on this process.
    * @throws NokvError (rejects) as a write does
    */
   send(messages: readonly Message[]): Promise<void>;
-  /** What other gateways send from now on, each message once. `onGap`: some messages may be lost. */
+  /** Delivers each message that other gateways send from now on, once. `onGap` is called when messages may have been lost. */
   listen(onMessage: (message: Message) => void, onGap: () => void): StopListening;
-  /** Tells other gateways that ask how many subscribers a channel has here. */
+  /** Answers the requests of other gateways for the number of local subscribers of a channel. */
   answerCounts(count: (name: ChannelName) => number): StopListening;
-  /** The subscribers of each channel at all other gateways. Keeps the names. @throws NokvError (rejects) as a write does */
+  /** Counts the subscribers of each channel on all other gateways. It retains `names`. @throws NokvError (rejects) as a write does */
   countElsewhere(names: readonly ChannelName[]): Promise<number[]>;
   /** Calls `onChange` after every write of a row from now on, and sometimes without one. One listener for each row. */
   watch(row: Uint8Array, onChange: () => void): StopListening;
-  /** Tells every write of a key from now on; no value is a delete. `onGap`: some writes may be lost. */
+  /**
+   * Reports every write of a key from now on; an undefined value means a delete. `onGap` is called when writes may have been
+   * missed.
+   */
   watchKeys(onWrite: KeyListener, onGap: () => void): StopListening;
-  /** Tells the rows of keys that expire from now on. */
+  /** Reports the row key of each key that expires from now on. */
   watchExpiry(onExpired: (row: Uint8Array) => void): StopListening;
 }

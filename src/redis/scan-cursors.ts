@@ -1,34 +1,35 @@
 /**
- * The cursors of SCAN. Clients take them for 64-bit numbers (some for doubles), while a place in an ordered keyspace is
- * a key; so a cursor is the number of a key that is kept here. Scans that stop at the same key share a number.
+ * The cursors of SCAN. Clients parse a cursor as a 64-bit integer (some as a double), but a position in an ordered keyspace is a
+ * key. The server therefore stores the key and hands out a number for it. Scans that stop at the same key share a number.
  *
- * There is room for so many. Those leave first that probably nobody comes back with, the oldest of each kind first:
+ * The table is bounded. It first evicts the cursors that are least likely to be used again: by class in this order, and the
+ * oldest first within a class.
  *
- *   done     whoever got it has gone on from the next one
- *   begun    the end of a first step: many clients want no more, and for the others little is to be told again
- *   going    all others
+ *   done     every scan that received the cursor has already continued from its successor
+ *   begun    the result of a first step: many clients stop there, and the others would see few keys repeated
+ *   going    all other cursors
  *
- * A number that is not known (any more) stands for the beginning: a scan then tells keys again rather than leave some
- * out. Numbers begin at a random place, so that one of an earlier process is not taken for one of this.
+ * An unknown or evicted number restarts the scan from the beginning, so a scan may repeat keys but never misses one. Numbering
+ * starts at a random value, so that a cursor of an earlier process is not mistaken for one of this process.
  */
 import { MIB } from '../base/limits.js';
 import { type CursorStore, watchName } from './backend.js';
 
 const CURSORS_MAX = 64 * 1024;
-/** Of keys and their names. */
+/** The memory limit for the stored keys and their string forms. */
 const BYTES_MAX = 32 * MIB;
-/** Doubles are exact far beyond what is counted up from here. */
+/** The upper bound of the first number. It leaves ample room below 2^53, up to which doubles are exact. */
 const FIRST_MAX = 2 ** 52;
 
 interface Cursor {
   readonly number: number;
   readonly key: Uint8Array;
   readonly name: string;
-  /** The cursor that its scan was at before; 0: none. */
+  /** The previous cursor of the scan, or 0. */
   readonly before: number;
-  /** Scans that were given it and have not gone on from the next one. */
+  /** The number of scans that received this cursor and have not yet continued from its successor. */
   users: number;
-  /** The kind that it is in. */
+  /** The eviction class that holds this cursor. */
   kind: Map<number, Cursor>;
 }
 
@@ -50,7 +51,7 @@ export class ScanCursors implements CursorStore {
     this.#last = 1 + Math.floor(random * FIRST_MAX);
   }
 
-  /** A cursor that goes on after `key`, which is kept as it is. `before`: where this step went on from; 0: it began. */
+  /** Returns a cursor that resumes after `key`, which is not copied. `before` is the cursor from which this step started, or 0. */
   keep(key: Uint8Array, before: number): string {
     const name = watchName(key);
     const known = this.#byName.get(name);
@@ -68,7 +69,7 @@ export class ScanCursors implements CursorStore {
     return String(cursor.number);
   }
 
-  /** The key after which to go on; undefined: from the beginning. */
+  /** Returns the key after which the scan resumes, or undefined to start from the beginning. */
   find(number: number): Uint8Array | undefined {
     const cursor = this.#cursor(number);
     if (cursor === undefined) return undefined;
@@ -83,7 +84,7 @@ export class ScanCursors implements CursorStore {
     return this.#going.get(number) ?? this.#begun.get(number) ?? this.#done.get(number);
   }
 
-  /** To the end of its line. */
+  /** Makes the cursor the newest entry of the given eviction class. */
   #moveTo(kind: Map<number, Cursor>, cursor: Cursor): void {
     cursor.kind.delete(cursor.number);
     cursor.kind = kind;

@@ -1,6 +1,6 @@
 /**
- * The clients that wait in a blocking command: how a wait begins and ends. When a key changes, the commands in its line run
- * again, each in a body of its own (serve-at-once.ts, serve-in-passes.ts).
+ * Tracks the clients that wait in a blocking command, and begins and ends their waits. When a key changes, the commands in its
+ * wait queue run again, each in a closure of its own (serve-at-once.ts, serve-in-passes.ts).
  */
 import { runSoon } from '../../base/microtask.js';
 import type { CommitSignal, CommitWaiter } from '../backend.js';
@@ -36,7 +36,7 @@ export class BlockedClients implements CommitWaiter {
     return this.#waits.has(client);
   }
 
-  /** `signal`: the commit of changes that its command has seen. */
+  /** Begins a wait. `signal` is the pending commit of any writes that the command has seen. */
   add(waiter: Waiter, signal: CommitSignal | undefined): void {
     const { backend, clock, waitLines } = this.#host;
     const { client, blocked } = waiter;
@@ -46,11 +46,11 @@ export class BlockedClients implements CommitWaiter {
       waiter.timer = setLongTimer(clock, blocked.timeoutMs, () => this.unblock(client));
     }
     this.#dependOn(signal);
-    // Its keys may have changed since the command has read them.
+    // On a cluster, the keys may have changed since the command read them.
     if (backend.updateAtOnce === undefined) void this.serve(lines);
   }
 
-  /** Ends a wait with a reply; by default that of its timeout. False: the client does not wait. */
+  /** Ends a wait with a reply, by default the timeout reply. Returns false if the client is not blocked. */
   unblock(client: WaitingClient, reply?: Reply): boolean {
     const waiter = this.#waits.get(client)?.waiter;
     if (waiter !== undefined) this.#end(waiter, reply ?? waiter.blocked.timeoutReply);
@@ -63,7 +63,7 @@ export class BlockedClients implements CommitWaiter {
     if (waiter !== undefined) this.#end(waiter, undefined);
   }
 
-  /** As LineServer.serve. While clients are paused nothing is taken: call `serveAll` afterwards. */
+  /** See LineServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends. */
   serve(lines: Iterable<WaitLine>): Promise<void> | undefined {
     return this.#host.pause.mode === 'none' ? this.#server.serve(lines) : undefined;
   }
@@ -81,7 +81,7 @@ export class BlockedClients implements CommitWaiter {
     this.#signal = undefined;
   }
 
-  /** Elements that seemed to be taken are back. */
+  /** The failed commit has undone its pops, so waiting clients may now find elements. */
   onCommitFailed(): void {
     this.#signal = undefined;
     runSoon(() => this.serveAll());
@@ -101,7 +101,7 @@ export class BlockedClients implements CommitWaiter {
   #finish(waiter: Waiter, reply: Reply | undefined, signal: CommitSignal | undefined): void {
     const { client } = waiter;
     const wait = this.#waits.get(client);
-    // A client may be cut off by an event of the very body that serves it.
+    // The wait may be over already: a keyspace event of the closure that serves a client can get that client disconnected.
     if (wait?.waiter !== waiter) return;
     this.#waits.delete(client);
     this.#host.waitLines.remove(waiter, wait.lines);

@@ -1,4 +1,4 @@
-/** What the two ways of serving blocked clients share. */
+/** The interfaces that the embedded and the cluster strategy for serving blocked clients share. */
 import type { Clock } from '../../base/env.js';
 import type { Backend, CommitSignal } from '../backend.js';
 import type { Bodies } from '../bodies.js';
@@ -8,7 +8,10 @@ import type { WaitLine, WaitLines } from './wait-lines.js';
 import type { Waiter } from './waiter.js';
 
 export interface LineServer {
-  /** The keys of these lines may have changed. A promise resolves when those who could be served are; it never rejects. */
+  /**
+   * Retries the waiters in these queues, whose keys may have changed. The promise resolves once all possible waiters are served,
+   * and never rejects.
+   */
   serve(lines: Iterable<WaitLine>): Promise<void> | undefined;
 }
 
@@ -21,7 +24,7 @@ export interface ServingHost {
   errorReply(error: unknown): RedisError;
 }
 
-/** Takes a waiter out of all lines, and answers its client. */
+/** Removes a waiter from all wait queues, and answers its client. */
 export type FinishWait = (
   waiter: Waiter,
   reply: Reply | undefined,

@@ -1,4 +1,4 @@
-/** Serves blocked clients of an embedded store: right after the body that changed their key, before any other command. */
+/** Serves blocked clients on the embedded backend, directly after the closure that changed their key and before any other command. */
 import type { Reply } from '../protocol/reply.js';
 import type { FinishWait, LineServer, ServingHost } from './line-server.js';
 import type { WaitLine } from './wait-lines.js';
@@ -7,7 +7,7 @@ import { NotServed, type Waiter } from './waiter.js';
 export class ServeAtOnce implements LineServer {
   readonly #host: ServingHost;
   readonly #finish: FinishWait;
-  /** Lines still to serve. It grows meanwhile: BLMOVE fills another key. */
+  /** The wait queues that remain to be served. The set can grow while serving, because BLMOVE pushes to another key. */
   readonly #ready: Set<WaitLine>;
   #isServing: boolean;
 
@@ -25,7 +25,8 @@ export class ServeAtOnce implements LineServer {
     try {
       for (const line of this.#ready) {
         this.#serveLine(line);
-        // Only now: what its own waiters wrote to the key, those behind them have seen.
+        // Remove the queue only now. If one of its waiters wrote to the key, the later waiters have seen that, so no second pass
+        // is needed.
         this.#ready.delete(line);
       }
     } finally {

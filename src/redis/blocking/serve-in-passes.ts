@@ -1,7 +1,7 @@
 /**
- * Serves blocked clients of a cluster. A pass tries the waiters of one line in their order, in growing portions that share a
- * read and a write. One pass of a line runs at a time. Every change is followed by a pass that begins after it, so no wake-up
- * is lost.
+ * Serves blocked clients on a cluster. A pass retries the waiters of one wait queue in order, in growing batches that share one
+ * read and one write. Each queue has at most one running pass. Every change is followed by a pass that begins after it, so no
+ * wake-up is lost.
  */
 import { NO_EXPIRY } from '../backend.js';
 import { keysOf } from '../key-positions.js';
@@ -14,12 +14,12 @@ import { NotServed, type Waiter } from './waiter.js';
 
 const PORTION_FIRST = 16;
 const PORTION_GROWTH = 4;
-/** A writer waits for so many links of a chain of BLMOVE. Clients that block again and again can make it endless. */
+/** The number of links in a chain of BLMOVEs that a writer waits for. Clients that keep blocking again can make the chain endless. */
 const CHAIN_LINKS_MAX = 4;
-/** Between two looks at a key that should have expired: the clock of the cluster may be behind ours. */
+/** The minimum delay between two checks of a key that should have expired. The cluster's clock may be behind the local one. */
 const EXPIRY_MS_MIN = 100;
 
-/** Resolves when it is over, to the passes that its writes have caused. */
+/** Resolves when the pass has finished, with the passes that its writes have triggered. */
 type Pass = Promise<{ readonly caused: readonly Pass[] }>;
 
 export class ServeInPasses implements LineServer {
@@ -61,10 +61,10 @@ export class ServeInPasses implements LineServer {
     const order = new PassOrder();
     let tries: Promise<NotServed | undefined>[] = [];
     let portion = PORTION_FIRST;
-    // Those who come meanwhile have a pass of their own.
+    // Waiters that arrive during this pass trigger a pass of their own.
     let left = line.waiters.size;
     for (const waiter of line.waiters) {
-      // The line of another of its keys is trying it.
+      // The queue of another of the waiter's keys may have an attempt in flight.
       while (waiter.trying !== undefined) await waiter.trying;
       if (left-- === 0 || this.#host.pause.mode !== 'none') break;
       if (waiter.ending !== undefined) continue;
@@ -85,7 +85,7 @@ export class ServeInPasses implements LineServer {
     return line.wants(last.type);
   }
 
-  /** Expiry is no write, so no watch tells of it. */
+  /** Schedules a pass for the key's expiry. Expiry is not a write, so no watch reports it. */
   #awaitExpiry(line: WaitLine, expiresAt: number): void {
     const { clock } = this.#host;
     line.expiry?.cancel();
@@ -94,7 +94,7 @@ export class ServeInPasses implements LineServer {
     line.expiry = setLongTimer(clock, delayMs, () => void this.#nextPass(line));
   }
 
-  /** undefined: it was answered. */
+  /** Handles the result of an attempt. Resolves to undefined if the client was served. */
   async #settle(waiter: Waiter, tried: Promise<Reply | NotServed>): Promise<NotServed | undefined> {
     const result = await tried.catch((error: unknown) =>
       error instanceof NotServed ? error : this.#host.errorReply(error),

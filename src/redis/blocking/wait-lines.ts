@@ -1,4 +1,4 @@
-/** Blocked clients by the keys that they wait for. Each key has a line, in the order of arrival. */
+/** The wait queues of blocked clients. Each awaited key has one queue, in order of arrival. */
 import type { Timer } from '../../base/env.js';
 import { watchName } from '../backend.js';
 import type { ValueType } from '../keyspace/head.js';
@@ -7,7 +7,7 @@ import type { Relay, StopListening } from '../relay.js';
 import type { Waiter } from './waiter.js';
 
 const FILTER_SLOTS = 1 << 16;
-/** Of the end of a row. */
+/** The number of trailing bytes of a row key that the filter hashes. */
 const FILTER_BYTES = 16;
 
 export class WaitLine {
@@ -15,7 +15,7 @@ export class WaitLine {
   /** On a cluster: the watch of the row, and the timer for its expiry. */
   stopWatch: StopListening | undefined;
   expiry: Timer | undefined;
-  /** Waiters that get an answer when the key is gone. */
+  /** The number of waiters that must be answered when the key is deleted. */
   needingKey = 0;
   readonly #countByType: Partial<Record<ValueType, number>> = {};
 
@@ -24,7 +24,7 @@ export class WaitLine {
     readonly key: Buffer,
   ) {}
 
-  /** Could anybody be answered while the key holds this type? undefined: no key. */
+  /** True if some waiter could be served while the key holds this type. Undefined means that the key does not exist. */
   wants(type: ValueType | undefined): boolean {
     return this.needingKey > 0 || (type !== undefined && (this.#countByType[type] ?? 0) > 0);
   }
@@ -36,10 +36,10 @@ export class WaitLine {
 }
 
 export class WaitLines {
-  /** As in a line, of all. */
+  /** The number of waiters, over all queues, that must be answered when their key is deleted. */
   needingKey: number;
   readonly #byRow: Map<string, WaitLine>;
-  /** Lines by a hash of their row: a write to another key makes no string for the lookup. */
+  /** Counts the queues by a hash of their row key, so that a write to any other key need not build a string for the lookup. */
   readonly #filter: Uint32Array;
   readonly #relay: Relay | undefined;
   readonly #onChange: (line: WaitLine) => void;
@@ -62,7 +62,7 @@ export class WaitLines {
     return this.#byRow.get(watchName(row));
   }
 
-  /** Puts it at the end of the line of each of its keys, and returns these. */
+  /** Appends the waiter to the queue of each of its keys, and returns those queues. */
   add(waiter: Waiter): WaitLine[] {
     const { db } = waiter.client;
     const lines: WaitLine[] = [];

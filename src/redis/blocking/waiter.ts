@@ -1,4 +1,4 @@
-/** A client whose blocking command has found nothing, and one more try of that command. */
+/** A client whose blocking command has found nothing, and the logic to retry that command. */
 import { type CommitSignal, COUNT_NONE, NO_EXPIRY, watchName } from '../backend.js';
 import type { Timer } from '../../base/env.js';
 import { type DataCommand, runData } from '../command.js';
@@ -16,7 +16,7 @@ export interface WaitingClient {
   onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void;
 }
 
-/** A try has found nothing. It says what the key holds. */
+/** The result of an attempt that found nothing. It describes what the key holds. */
 export class NotServed {
   constructor(
     readonly type: ValueType | undefined,
@@ -29,10 +29,13 @@ export class Waiter {
   readonly command: DataCommand;
   readonly args: readonly Buffer[];
   readonly blocked: Blocked;
-  /** The same for waiters that compete: when one finds nothing, so would the others. undefined: it takes nothing away. */
+  /**
+   * Identifies a class of waiters that compete for the same elements: if one finds nothing, so would the others. Undefined for a
+   * waiter that consumes nothing, such as XREAD.
+   */
   readonly rivalry: string | undefined;
   timer: Timer | undefined;
-  /** A try is under way in a cluster: it may take an element, so the wait cannot end before it. */
+  /** The attempt that is in flight on a cluster. It may pop an element, so the wait cannot end before the attempt does. */
   trying: Promise<unknown> | undefined;
   /** How the wait has ended, or will end unless that try serves the client. */
   ending: { readonly reply: Reply | undefined } | undefined;
@@ -55,12 +58,12 @@ export class Waiter {
     this.ending = undefined;
   }
 
-  /** It gets an answer when its key is gone. */
+  /** True if the waiter must be answered when its key is deleted. */
   get needsKey(): boolean {
     return this.blocked.goneReply !== undefined;
   }
 
-  /** The first of its keys that has an element to pop, if `key` has one; else `key`. */
+  /** If `key` has an element to pop, returns the first of the waiter's keys that has one. Otherwise returns `key`. */
   preferredKey(keyspace: Keyspace, key: Buffer): Buffer {
     const { keys, type } = this.blocked;
     keyspace.view.counting = COUNT_NONE;
@@ -70,8 +73,8 @@ export class Waiter {
   }
 
   /**
-   * The body of a try for one of its keys. `isBehind`: a rival before it is still waiting.
-   * @throws NotServed too, and what the command throws
+   * Retries the command on one of its keys. `isBehind` means that an earlier competing waiter has not been served yet.
+   * @throws NotServed to discard the writes of an unsuccessful attempt, and whatever the command throws
    */
   tryKey(keyspace: Keyspace, key: Buffer, isBehind = false): Reply | NotServed {
     keyspace.view.counting = COUNT_NONE;
@@ -82,7 +85,7 @@ export class Waiter {
     keyspace.readyKey = key;
     const reply = kept(runData(this.command, keyspace, this.args));
     if (keyspace.blocked === undefined) return reply;
-    // Its writes are taken back: they would wake it again, without end.
+    // Throw to discard the writes, which would otherwise wake this waiter again in an endless loop.
     if (keyspace.writes > 0) throw nothing;
     return nothing;
   }

@@ -16,7 +16,7 @@ import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
 import { SERVER_COMMANDS } from './server.js';
 import { TRANSACTION_COMMANDS } from './transactions.js';
 
-/** With the commands on keys that the host brings. A table that is only listed needs nothing else. */
+/** Builds the table from the built-in commands and `dataCommands`. The other parameters are needed only to run commands. */
 export function commandTable(
   dataCommands: readonly DataCommand[],
   scripts?: Scripts,
@@ -37,7 +37,7 @@ export function commandTable(
   ]);
 }
 
-/** Why Redis has commands that are not in the table, by name. */
+/** Returns, for each Redis command that is not in the table, the reason why it is unsupported. */
 export function missingCommands(table: CommandTable): ReadonlyMap<string, string> {
   const missing = redisCommands().filter(({ name }) => table.find(Buffer.from(name)) === undefined);
   return new Map(missing.map((command) => [command.name, reasonOf(command)]));

@@ -1,4 +1,4 @@
-/** Arguments of the commands of a connection, read. */
+/** Argument parsing for session commands. */
 import { NOT_AN_INTEGER, unknownSubcommand, wrongArity } from '../protocol/error-text.js';
 import { type RedisError, type Reply, SimpleString } from '../protocol/reply.js';
 
@@ -28,7 +28,7 @@ export function helpReply(command: string, lines: readonly string[]): Reply {
   ].map((line) => new SimpleString(line));
 }
 
-/** Subcommands by their upper-case name: arity with both names (negative: at least), and what runs. */
+/** Subcommands by upper-case name, each with its arity (counting both names; negative means at least) and its handler. */
 export type Subcommands<T> = Readonly<Record<string, readonly [arity: number, run: T]>>;
 
 type SubcommandFault = 'unknown' | 'arity';
@@ -44,7 +44,7 @@ function findSubcommand<T>(
   return (arity < 0 ? args.length < -arity : args.length !== arity) ? 'arity' : found;
 }
 
-/** Undefined for a good call, and for one without a subcommand. */
+/** Returns what is wrong with a subcommand call, or undefined if the call is valid or has no subcommand. */
 export function subcommandFault(
   table: Subcommands<unknown> | undefined,
   args: readonly Buffer[],

@@ -30,7 +30,7 @@ interface Operation extends Field {
   readonly overflow: Overflow;
 }
 
-/** Only what all of it says is done. */
+/** Parses all operations first, so that nothing runs if one of them is invalid. */
 function parse(args: readonly Buffer[]): Operation[] {
   const operations: Operation[] = [];
   let overflow: Overflow = 'wrap';
@@ -93,7 +93,7 @@ function writeField(bytes: Uint8Array, { bits, offset }: Field, value: bigint): 
   }
 }
 
-/** What is stored for `value` in a field, or undefined: it does not fit, and that is to fail. */
+/** Returns what a field stores for `value`, or undefined if the value overflows and the mode is FAIL. */
 function fit(value: bigint, { isSigned, bits, overflow }: Operation): bigint | undefined {
   const width = BigInt(bits);
   const max = isSigned ? (1n << (width - 1n)) - 1n : (1n << width) - 1n;
@@ -128,7 +128,7 @@ function bitfield(keyspace: Keyspace, args: readonly Buffer[], isReadOnly: boole
   }
   const lastBit = writes.reduce((max, { offset, bits }) => Math.max(max, offset + bits - 1), 0);
   const bytes = writableBytes(old?.bytes, Math.floor(lastBit / 8));
-  // Growing is a change even when nothing fits.
+  // Growing the string counts as a change, even if every operation overflows.
   let isChanged = bytes.length !== old?.bytes.length;
   const replies = operations.map((operation): Reply => {
     const before = readField(bytes, operation);

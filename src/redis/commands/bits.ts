@@ -1,4 +1,4 @@
-/** Values as rows of bits; bit 0 is the highest of the first byte. */
+/** Commands that treat strings as bit arrays. Bit 0 is the most significant bit of the first byte. */
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC, EVENT_STRING } from '../keyspace/events.js';
@@ -20,7 +20,7 @@ const BIT_NOT_AN_INTEGER = new RedisError('ERR bit is not an integer or out of r
 const OFFSET_NOT_AN_INTEGER = new RedisError('ERR bit offset is not an integer or out of range');
 const EMPTY = new Uint8Array(0);
 
-/** A place in a value of the longest length. @throws RedisError */
+/** Parses a bit offset, which must lie within a string of the maximum length. @throws RedisError */
 export function bitOffset(bytes: Uint8Array, factor = 1): number {
   const value = parseInteger(bytes);
   const offset = value === undefined ? -1 : clamp(value) * factor;
@@ -64,7 +64,7 @@ function getbit(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return (byte & (0x80 >> (offset & 7))) === 0 ? 0 : 1;
 }
 
-/** BIT: true; BYTE: false. */
+/** Parses the unit of a range: true for BIT, false for BYTE. */
 function isInBits(args: readonly Buffer[], i: number): boolean {
   if (i >= args.length) return false;
   if (isWord(arg(args, i), 'bit')) return true;
@@ -91,7 +91,7 @@ function bitcount(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return countBits(bytes, ...bitRange(start, end, bytes.length, isInBits(args, 4)));
 }
 
-/** Ones from bit `first` to bit `last`. */
+/** Counts the set bits from bit `first` to bit `last`. */
 function countBits(bytes: Uint8Array, first: number, last: number): number {
   if (first > last) return 0;
   const firstByte = Math.floor(first / 8);
@@ -122,7 +122,7 @@ function bitpos(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   if (first > last) return -1;
   const found = findBit(bytes, bit, first, last);
   if (found !== -1) return found;
-  // Behind the value there are zeros, unless an end was given.
+  // The value counts as padded with zeros, unless an end was given.
   return bit === 0 && !hasEnd ? 8 * bytes.length : -1;
 }
 

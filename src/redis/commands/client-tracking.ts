@@ -132,7 +132,7 @@ function flagsOf({ mode, hasCaching, isNoLoop, isRedirectBroken }: Tracker): str
   return flags;
 }
 
-/** In a transaction CLIENT runs behind the data commands, too late to track their reads. */
+/** In a transaction, CLIENT runs after the data commands, which is too late to track their reads. */
 export function refuseLateTracking(
   _client: Client,
   args: readonly Buffer[],

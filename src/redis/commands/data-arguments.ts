@@ -1,6 +1,6 @@
 /**
- * Arguments of commands: words in any case, integers as Redis reads them, and the errors about them. Nothing is
- * allocated for an argument that is as expected; integers are numbers where these are exact, else bigints.
+ * Argument parsing for data commands: case-insensitive keywords, integers as Redis parses them, and the related errors. Valid
+ * arguments are parsed without allocation. Integers are numbers where that is exact, and bigints otherwise.
  */
 import { pooledBytes } from '../../base/pooled-bytes.js';
 import { RedisError } from '../protocol/reply.js';
@@ -39,8 +39,8 @@ export function isWord(bytes: Uint8Array, word: string): boolean {
 }
 
 /**
- * A 64-bit integer in the one way to write it: no sign but a minus, no leading zero, no blanks. A bigint beyond the safe
- * integers. undefined when it is none.
+ * Parses a 64-bit integer in canonical form: no plus sign, no leading zero, no blanks. Returns a bigint beyond the safe integers,
+ * and undefined for invalid input.
  */
 export function parseInteger(bytes: Uint8Array): number | bigint | undefined {
   const { length } = bytes;
@@ -58,7 +58,7 @@ export function parseInteger(bytes: Uint8Array): number | bigint | undefined {
   return bigInteger(bytes);
 }
 
-/** Of digits, maybe with a minus. */
+/** Parses digits with an optional minus sign. */
 function bigInteger(bytes: Uint8Array): number | bigint | undefined {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
   const value = BigInt(text);
@@ -83,12 +83,12 @@ export function integerArg(
   return value;
 }
 
-/** As integerArg, for positions and lengths: what is beyond the safe integers is as good as their ends. */
+/** Like `integerArg`, for positions and lengths. The value is clamped to the safe integers. */
 export function positionArg(args: readonly Buffer[], i: number): number {
   return clamp(integerArg(args, i));
 }
 
-/** As positionArg, for an integer from `min` on. @throws `error` for anything else */
+/** Like `positionArg`, for an integer of at least `min`. @throws `error` for anything else */
 export function countArg(
   args: readonly Buffer[],
   i: number,
@@ -108,7 +108,7 @@ export function clamp(value: number | bigint): number {
 const DECIMAL = /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i;
 const FLOAT_CHARACTERS_MAX = 64 * 1024;
 
-/** A double as C reads it, all of the argument. undefined when it is none, NaN, or out of range. */
+/** Parses the whole argument as a C double. Returns undefined if it is invalid, NaN or out of range. */
 export function parseDouble(bytes: Uint8Array): number | undefined {
   const integer = parseInteger(bytes);
   if (integer !== undefined) return Number(integer);

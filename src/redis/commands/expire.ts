@@ -1,4 +1,4 @@
-/** Commands on the time at which keys are gone. */
+/** Commands that set and read the expiry of keys. */
 import { NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
@@ -38,7 +38,7 @@ function oneLine(word: Buffer): string {
   return word.toString().replaceAll(/[\r\n]/g, ' ');
 }
 
-/** Does a time fit the conditions, when it is `nowAt` so far? None means for ever, for both. */
+/** True if the options (NX, XX, GT, LT) allow replacing the expiry `nowAt` with `at`. No expiry counts as infinitely late. */
 function isAllowed(bits: number, at: number, nowAt: number): boolean {
   const isSet = nowAt !== NO_EXPIRY;
   if ((bits & NX) !== 0 && isSet) return false;

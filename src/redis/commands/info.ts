@@ -1,4 +1,4 @@
-/** INFO: figures in sections, in the words of Redis where there is one, with nokv_ before those that are ours. */
+/** INFO: metrics in sections. Fields have their Redis names, and those that only NoKV has start with nokv_. */
 import type { KeyCounts } from '../backend.js';
 import type { Asker, Client, Server, SessionCommand } from '../session/client.js';
 import { keyCountsOf } from '../keyspace/key-counts.js';
@@ -158,7 +158,7 @@ function errorStats({ counters }: Server): Fields {
   return [...counters.errorsByCode].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]);
 }
 
-/** In the order of their printing; keyspace comes last, because it asks the store. */
+/** The sections in output order. The keyspace section is added last, because it needs the backend. */
 const SECTIONS: Readonly<Record<string, (server: Server) => Fields>> = {
   Server: server,
   Clients: clients,
@@ -198,7 +198,7 @@ function info(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   return counts instanceof Promise ? counts.then(whole) : whole(counts);
 }
 
-/** The mean of the times to live would take a scan: it is 0. */
+/** Formats the keyspace section. `avg_ttl` is always 0, because computing it would take a scan. */
 function keyspaceFields(counts: readonly KeyCounts[]): Fields {
   return counts.flatMap(({ keys, expiring }, db): Fields =>
     keys === 0 ? [] : [[`db${db}`, `keys=${keys},expires=${expiring},avg_ttl=0`]],

@@ -31,7 +31,7 @@ function optionsOf(args: readonly Buffer[]): Options {
   return options;
 }
 
-/** Lengths of the common subsequences of all beginnings: row i, column j at i * (b.length + 1) + j. */
+/** Computes the LCS lengths of all pairs of prefixes. Row i, column j is at i * (b.length + 1) + j. */
 function tableOf(a: Uint8Array, b: Uint8Array): Uint32Array {
   const width = b.length + 1;
   const cells = (a.length + 1) * width;
@@ -53,10 +53,10 @@ function tableOf(a: Uint8Array, b: Uint8Array): Uint32Array {
   return table;
 }
 
-/** Walks from the ends to the beginnings; as Redis does, so that of several answers it is the same. */
+/** Backtracks through the table in the same way as Redis, so that it picks the same result when there are several. */
 class Walk {
   readonly result: Uint8Array;
-  /** From the last to the first. */
+  /** The matched ranges, from the last to the first. */
   readonly matches: Reply[];
   readonly #options: Options;
   /** The match being extended: its ends in both, and its length; 0: none. */
@@ -87,7 +87,7 @@ class Walk {
     this.#emit();
   }
 
-  /** By the bytes at `i` and `j`, which lie right before it, since anything else ends a match. */
+  /** Extends the current match by the bytes at `i` and `j`. They directly precede it, because any other step ends a match. */
   #extend(i: number, j: number): void {
     if (this.#length === 0) {
       this.#endA = i;

@@ -1,4 +1,4 @@
-/** OBJECT and MEMORY: what can be said of a key beside its value. */
+/** OBJECT and MEMORY, which report metadata about a key. */
 import { COUNT_NONE, COUNT_VALUES } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { Collection } from '../keyspace/collection.js';
@@ -11,9 +11,9 @@ import { type MemoryFigures, memoryStats } from './memory-stats.js';
 type Value = Uint8Array | Collection;
 type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
 
-/** Strings up to here are `embstr` in Redis. */
+/** Strings up to this length are `embstr` in Redis. */
 const EMBSTR_BYTES_MAX = 44;
-/** What a key costs beside its bytes, about: entry of the memtable and of the index. */
+/** The approximate overhead of a key: its entries in the memtable and the index. */
 const KEY_OVERHEAD_BYTES = 64;
 const INT64_MIN = -(2n ** 63n);
 const INT64_MAX = 2n ** 63n - 1n;
@@ -23,7 +23,7 @@ const NO_LFU = new RedisError(
     'policies at runtime LRU and LFU data will take some time to adjust.',
 );
 
-/** As Redis would hold it. */
+/** Returns the name of the encoding that Redis would use for the value. */
 function encodingOf(value: Value): string {
   return value instanceof Collection ? kindOf(value.type).encoding(value) : stringEncoding(value);
 }
@@ -43,13 +43,13 @@ function stringEncoding(bytes: Uint8Array): string {
   return bytes.length <= EMBSTR_BYTES_MAX ? 'embstr' : 'raw';
 }
 
-/** Of any type. */
+/** Returns the value of a key of any type. */
 export function valueOf(keyspace: Keyspace, key: Buffer): Value | undefined {
   const type = keyspace.facts(key)?.type ?? 'string';
   return type === 'string' ? keyspace.get(key)?.bytes : keyspace.open(key, type);
 }
 
-/** Of a key that is there; null for one that is not. */
+/** Builds a subcommand that describes an existing key, and replies with nil for a missing one. */
 function ofKey(tell: (value: Value, key: Buffer) => Reply): Run {
   return (keyspace, args) => {
     const key = args[2] as Buffer;

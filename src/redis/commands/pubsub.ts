@@ -1,4 +1,4 @@
-/** SUBSCRIBE and its kin, PUBSUB and MONITOR. PUBLISH is a data command: publish.ts. */
+/** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
 import type { Asker, Client, SessionCommand } from '../session/client.js';
 import { shown } from '../protocol/error-text.js';
 import { matchesGlob } from '../protocol/glob-pattern.js';
@@ -11,7 +11,7 @@ import { scriptableCommand, sessionCommand } from './session-command.js';
 type Question = (asker: Asker, args: readonly Buffer[]) => Reply;
 type Run = (client: Client, args: readonly Buffer[]) => Reply;
 
-/** Shard channels are counted apart. */
+/** Returns the client's subscription count for a reply. Shard channels are counted separately. */
 function countOf({ subscriptions }: Client, kind: TopicKind): number {
   if (subscriptions === undefined) return 0;
   const { channel, pattern, shard } = subscriptions;
@@ -95,7 +95,10 @@ const SUBCOMMANDS: Subcommands<Question> = {
 
 const askHere: Question = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
 
-/** Programs wait for one answer from each subscriber, so counts cover the cluster. A script cannot wait for that. */
+/**
+ * Counts subscribers on all gateways, because programs use the count to wait for one answer per subscriber. A script cannot wait
+ * for other gateways, so it gets the local count.
+ */
 function askEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const word = shown(args[1], 16).toUpperCase();
   const isShard = word === 'SHARDNUMSUB';

@@ -1,4 +1,4 @@
-/** How the commands of a connection are written down. */
+/** Helpers that define session commands. */
 import type { SessionCommand } from '../session/client.js';
 import type { CommandFlag, CommandGroup } from '../command.js';
 
@@ -15,7 +15,7 @@ export function sessionCommand(
   return { kind: 'session', name, arity, flags, keys: [0, 0, 0], group, since, summary, run };
 }
 
-/** As `sessionCommand`, for one that scripts may call, too. */
+/** Like `sessionCommand`, for a command that scripts may also call. */
 export function scriptableCommand(
   name: string,
   arity: number,

@@ -6,7 +6,7 @@ const NOT_A_FLOAT = new RedisError('ERR timeout is not a float or out of range')
 const NOT_AN_INTEGER = new RedisError('ERR timeout is not an integer or out of range');
 const NEGATIVE = new RedisError('ERR timeout is negative');
 
-/** Milliseconds; 0: for ever. @throws RedisError */
+/** Parses a timeout into milliseconds, where 0 means no timeout. @throws RedisError */
 export function timeoutArg(
   args: readonly Buffer[],
   i: number,

@@ -1,4 +1,4 @@
-/** MULTI, EXEC, DISCARD, WATCH, UNWATCH. What they do with the store: execute-transaction.ts. */
+/** MULTI, EXEC, DISCARD, WATCH and UNWATCH. The execution itself is in session/execute-transaction.ts. */
 import { type Stamp, watchName } from '../backend.js';
 import type { Client, SessionCommand } from '../session/client.js';
 import { rowKeyOf } from '../keyspace/row-keys.js';
@@ -57,8 +57,8 @@ export const TRANSACTION_COMMANDS: readonly SessionCommand[] = [
       'Runs the queued commands, all at one moment and in one commit.',
       exec,
     ),
-    // The commands were queued and have run: those that follow may go on while the disk works. A queued command of
-    // the connection, such as SELECT or SUBSCRIBE, holds from the answer on.
+    // Later commands may run while the transaction waits for the disk, unless it contains a session command such as SELECT or
+    // SUBSCRIBE. Those take effect only when EXEC is answered.
     isPassable: ({ transaction }) =>
       !transaction.queued.some(({ entry }) => entry.command.kind === 'session'),
   },

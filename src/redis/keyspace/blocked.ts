@@ -1,4 +1,4 @@
-/** How a blocking command says that it has nothing to answer yet. */
+/** Describes what a blocking command waits for when it cannot answer yet. */
 import type { Reply } from '../protocol/reply.js';
 import type { CollectionType } from './head.js';
 
@@ -6,14 +6,14 @@ export interface Blocked {
   /** The command runs again when one of these keys changes and has this type. */
   readonly keys: readonly Buffer[];
   readonly type: CollectionType;
-  /** 0: for ever. */
+  /** The timeout in milliseconds, or 0 to wait indefinitely. */
   readonly timeoutMs: number;
   /** The answer when the time is over. */
   readonly timeoutReply: Reply;
   /** The arguments for the next run, when they differ: XREAD replaces `$` by an id. */
   readonly args?: readonly Buffer[];
-  /** Of a stream: the consumer group, whose members compete for the same entries. */
+  /** For a stream: the consumer group, whose members compete for the same entries. */
   readonly group?: Buffer;
-  /** The answer when one of the keys is deleted or gets another type. Default: it waits on. */
+  /** The reply when one of the keys is deleted or gets another type. If absent, the client keeps waiting. */
   readonly goneReply?: Reply;
 }

@@ -1,15 +1,16 @@
 /**
- * One hash, list, set, sorted set or stream, for the time of one command: a short body in the row of its key, and any
- * number of rows. The type (src/redis/types) decides what both hold.
+ * A handle to one hash, list, set, sorted set or stream, valid for one command. A collection consists of a short body, stored in
+ * the value of its key (the head, see head.ts), and any number of element rows. Each type (src/redis/types) defines their
+ * contents.
  *
- * Rows are found by name only, never by a scan. So deleted elements cost later reads nothing, and a cluster fetches
- * only what a command asks for.
+ * Rows are read by point lookups only, never by a scan. Tombstones of deleted elements therefore do not slow down later reads,
+ * and a cluster fetches only what a command asks for.
  *
- * Rules for types:
- * - Call `save` or `remove` after every change, even when the body stays the same. WATCH, and conflicts between
- *   gateways, look at the key alone.
- * - Use one object for a key: two do not see each other's body.
- * - Never alter bytes that were read, or that were given to `put`.
+ * Rules for the types:
+ * - Call `save` or `remove` after every change, even when the body stays the same. WATCH and the conflict detection between
+ * gateways look only at the key.
+ * - Use one object per key, because two objects do not see each other's changes to the body.
+ * - Never modify bytes that were read, or that were passed to `put`.
  */
 import { assert } from '../../base/assert.js';
 import { NO_EXPIRY, type StoredValue, type View } from '../backend.js';
@@ -40,7 +41,7 @@ export interface CollectionHost {
   readonly view: View;
   /** Counts changes. */
   writes: number;
-  /** As MemoryGuard.onRow. */
+  /** See MemoryGuard.onRow. */
   onRow(valueBytes: number): void;
   /** The head is about to be written. */
   onSave(row: Uint8Array, type: CollectionType, isNew: boolean, isReplacing: boolean): void;
@@ -53,11 +54,11 @@ export class Collection {
   /** The key held another value, so it is not a new key. */
   readonly #isReplacing: boolean;
   #head: Uint8Array | undefined;
-  /** null: not read from the head yet. Many commands need no row. */
+  /** The collection's id. It is null until it is decoded from the head, which is done lazily because many commands need no row. */
   #knownId: Uint8Array | undefined | null;
   #expiresAt: number;
 
-  /** Made by Keyspace. `stored` undefined: the key exists from the first `save` on. */
+  /** Called by Keyspace. If `stored` is undefined, the first `save` creates the key. */
   constructor(
     host: CollectionHost,
     row: Uint8Array,
@@ -74,7 +75,7 @@ export class Collection {
     this.#expiresAt = stored?.expiresAt ?? NO_EXPIRY;
   }
 
-  /** It was never saved. */
+  /** True if the collection has not been saved yet. */
   get isNew(): boolean {
     return this.#head === undefined;
   }
@@ -84,12 +85,12 @@ export class Collection {
     return this.#host.view.prefetch !== undefined;
   }
 
-  /** As it was saved last. An altered copy may be given to `saveHead`, if no row has changed. */
+  /** The last saved head. A modified copy may be passed to `saveHead`, provided that no row has changed. */
   get head(): Uint8Array | undefined {
     return this.#head;
   }
 
-  /** As it was saved last; empty when it is new. Each call makes a view or a copy. */
+  /** The last saved body, which is empty for a new collection. Each call creates a view or a copy. */
   get body(): Uint8Array {
     return this.#head === undefined ? NO_BODY : bodyOfHead(this.#head);
   }
@@ -103,7 +104,7 @@ export class Collection {
     return value;
   }
 
-  /** A row that must be there. @throws RedisError when somebody has deleted it past the gateway */
+  /** Reads a row that must exist. @throws RedisError if it is missing, because a program has deleted it without the gateway */
   require(tag: number, name: RowName): Uint8Array {
     const value = this.get(tag, name);
     if (value === undefined) throw ROW_MISSING;
@@ -111,8 +112,8 @@ export class Collection {
   }
 
   /**
-   * Says that these rows are read next. A cluster then fetches them in one call; without it, each row costs a call and
-   * another run of the command. `names` is called only there.
+   * Announces that these rows will be read next, so that a cluster fetches them in one request. Without the hint, each row costs
+   * a request and another run of the command. `names` is called only on a cluster.
    */
   prefetch(tag: number, names: () => Iterable<RowName>): void {
     const id = this.#id;
@@ -125,12 +126,12 @@ export class Collection {
     );
   }
 
-  /** A row has given so many elements, which take memory as rows of their own would. @throws as MemoryGuard.onRow */
+  /** Charges the elements decoded from one row to the memory guard, as if each were a row. @throws as MemoryGuard.onRow */
   onUnpacked(elements: number): void {
     this.#host.onRow(elements * ROW_BYTES);
   }
 
-  /** Does one write of the store take so many rows? */
+  /** True if one write of the backend can hold this many rows. */
   canWrite(rows: number): boolean {
     return canWrite(this.#host.view, rows);
   }
@@ -140,7 +141,7 @@ export class Collection {
     expectWrites(this.#host.view, rows);
   }
 
-  /** Keeps the value. An argument of the command may be given as it is. */
+  /** Writes a row. The value is retained without a copy; a command argument may be passed as it is. */
   put(tag: number, name: RowName, value: Uint8Array): void {
     this.#host.writes++;
     this.#host.onRow(value.length);
@@ -155,7 +156,7 @@ export class Collection {
     this.#host.view.deleteRow(elementKey(this.#id, tag, name));
   }
 
-  /** Deletes all rows, at the cost of one. */
+  /** Deletes all rows in constant time. The reaper removes them later. */
   dropRows(): void {
     if (this.#id === undefined) return;
     this.#host.writes++;
@@ -181,7 +182,7 @@ export class Collection {
     this.#head = head;
   }
 
-  /** Deletes the key and all rows. The object is new again. */
+  /** Deletes the key and all rows. The object then represents a new, empty collection. */
   remove(): void {
     this.dropRows();
     if (this.isNew) return;

@@ -20,9 +20,9 @@ export const COLLECTION_PREFIX_BYTES = SECTION_BYTES + ID_BYTES;
 const NAME_AT = COLLECTION_PREFIX_BYTES + 1;
 /** A longer name is replaced by its SHA-256. */
 const NAME_BYTES_MAX = 96;
-/** In the tag of such a name. */
+/** The bit that is set in the tag when the name is hashed. */
 const HASHED = 0x80;
-/** Plus the count of its digits: the first byte of a number. */
+/** The first byte of an encoded number is this value plus its digit count, so that numbers sort numerically. */
 const NUMBER = 0x30;
 
 function putDigits(bytes: Uint8Array, at: number, count: number, value: number): void {
@@ -33,7 +33,10 @@ function putDigits(bytes: Uint8Array, at: number, count: number, value: number):
   }
 }
 
-/** The second, so that new collections lie together, and 56 random bits, so that gateways need not agree on a counter. */
+/**
+ * An id is the time in seconds, so that new collections are adjacent, plus 56 random bits, so that gateways need no shared
+ * counter.
+ */
 export function newCollectionId(nowMs: number, random: () => number): Uint8Array {
   const id = new Uint8Array(ID_BYTES);
   putDigits(id, 0, TIME_DIGITS, Math.floor(nowMs / 1000));
@@ -51,7 +54,7 @@ function beginKey(id: Uint8Array, tag: number, nameBytes: number): Uint8Array {
   return key;
 }
 
-/** `tag`: an ASCII letter. `name`: any bytes, or a safe integer from 0 on; rows of numbers lie in their order. */
+/** Builds the key of a row. `tag` is an ASCII letter. `name` is any bytes, or a non-negative safe integer; those sort numerically. */
 export function elementKey(id: Uint8Array, tag: number, name: Uint8Array | number): Uint8Array {
   if (typeof name === 'number') {
     let digits = 1;

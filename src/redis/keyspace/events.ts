@@ -19,8 +19,8 @@ export interface NamedCommand {
 }
 
 /**
- * Called while a body runs. The body may still fail or run again, so a listener only collects; it acts when the body is
- * committed. Keys are given as their rows (row-keys.ts).
+ * Receives notifications while a command closure runs. The closure may still fail or run again, so a listener only collects them,
+ * and acts once the closure is committed. Keys are passed as row keys (row-keys.ts).
  */
 export interface KeyspaceListener {
   /** The classes for which `onEvent` is called. */

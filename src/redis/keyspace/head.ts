@@ -11,7 +11,7 @@ import { KIB } from '../../base/limits.js';
 import { pooledBytes, pooledPart } from '../../base/pooled-bytes.js';
 import { requireIntact } from './intact.js';
 
-/** The position is the byte on disk, frozen. */
+/** The index of a type in this list is its byte on disk, so the order must never change. */
 const TYPES = ['string', 'list', 'set', 'zset', 'hash', 'stream'] as const;
 
 export type ValueType = (typeof TYPES)[number];
@@ -37,7 +37,7 @@ export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boo
   return (bytes[start + TYPE_AT] as number) < TYPES.length;
 }
 
-/** Is it a head, or would it be one with another byte at `at`? */
+/** True if the value is a head, or would become one if the byte at `at` were set to `byte`. */
 export function isHeadWith(value: Uint8Array, at: number, byte: number): boolean {
   if (isHead(value)) return true;
   if (at >= HEAD_BYTES_MIN) return false;
@@ -50,7 +50,7 @@ export function typeOfValue(value: Uint8Array): ValueType {
   return isHead(value) ? (TYPES[value[TYPE_AT] as number] as ValueType) : 'string';
 }
 
-/** undefined: the value has no rows. */
+/** Returns the collection id in a value, or undefined if the value has no rows. */
 export function idOfValue(value: Uint8Array): Uint8Array | undefined {
   return isHead(value) ? idOfHead(value) : undefined;
 }

@@ -1,15 +1,15 @@
-/** How many keys a store has, for people: on a large cluster as of a while ago. */
+/** Key counts for reports to operators. On a large cluster they may be stale. */
 import { ALL_KEYS, type Backend, type KeyCounts, type KeyspaceView } from '../backend.js';
 import { DATABASES } from './row-keys.js';
 
-/** By database. */
+/** Returns the counts of each database. */
 export function keyCountsOf(
   backend: Backend,
 ): readonly KeyCounts[] | Promise<readonly KeyCounts[]> {
   return backend.aboutCounts?.() ?? backend.update(ALL_KEYS, countsIn);
 }
 
-/** Of all databases. */
+/** Returns the number of keys in all databases. */
 export async function totalKeysOf(backend: Backend): Promise<number> {
   return (await keyCountsOf(backend)).reduce((sum, { keys }) => sum + keys, 0);
 }

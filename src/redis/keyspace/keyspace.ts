@@ -1,9 +1,9 @@
 /**
- * What data commands see: numbered databases of typed keys, over the rows of a store (backend.ts). One object serves one
- * run of a body: a command, a transaction or a script.
+ * The interface of data commands: numbered databases of typed keys, on top of the rows of a backend (backend.ts). One object
+ * serves one run of a command closure, which is a command, a transaction or a script.
  *
- * On a cluster any read may throw, to fetch what is missing and run the body again. So commands catch nothing but
- * RedisError, and have no effects but through this object.
+ * On a cluster any read may throw, so that the backend can fetch the missing rows and run the closure again. Commands must
+ * therefore catch nothing but RedisError, and have no side effects outside this object.
  */
 import {
   COUNT_NONE,
@@ -46,27 +46,27 @@ export class Keyspace implements CollectionHost {
   readonly view: KeyspaceView;
   /** The database that keys are in. SELECT in a transaction or a script changes it. */
   db: number;
-  /** Of the client; some replies have another shape in RESP3. */
+  /** The client's protocol version. Some replies have a different shape in RESP3. */
   protocol: Protocol;
-  /** Counts the changes of this body. */
+  /** The number of writes that this closure has made. */
   writes: number;
   /**
-   * Set by a blocking command that found nothing. It also returns the reply for a transaction or a script, where nobody
-   * waits.
+   * Set by a blocking command that found nothing. The command still returns a reply, which is used in transactions and scripts,
+   * where commands do not block.
    */
   blocked: Blocked | undefined;
   /** Set when a blocked command runs again: the key that has changed. The command serves this key only. */
   readyKey: Buffer | undefined;
   /** The command that runs was called by a script. */
   isInScript: boolean;
-  /** Monotonic milliseconds at which the scripts of this body are stopped. The first script sets it. */
+  /** The monotonic time in milliseconds at which the scripts of this closure are stopped. The first script sets it. */
   scriptDeadlineMs: number | undefined;
-  /** What an earlier run of this body has thrown to get more time. */
+  /** The exception with which an earlier run of this closure asked for more time. */
   resumed: Postponed | undefined;
   readonly listener: KeyspaceListener | undefined;
   readonly settings: KeyspaceSettings;
   #guard: MemoryGuard | undefined;
-  /** The row that was asked for last. A store knows the same array again without a lookup. */
+  /** Caches the row key of the last key. The backend recognizes the same array by identity, which saves a lookup. */
   #lastKey: Uint8Array | undefined;
   #lastDb: number;
   #lastRow: Uint8Array | undefined;
@@ -95,12 +95,12 @@ export class Keyspace implements CollectionHost {
     this.#lastRow = undefined;
   }
 
-  /** Wall milliseconds; the same throughout one body. */
+  /** The wall time in milliseconds. It is constant during one run of a closure. */
   get nowMs(): number {
     return this.view.nowMs;
   }
 
-  /** In [0, 1). A body that runs again gets the same numbers. */
+  /** Returns a random number in [0, 1). A closure that runs again gets the same sequence. */
   random(): number {
     return this.view.random();
   }
@@ -116,7 +116,7 @@ export class Keyspace implements CollectionHost {
     }
   }
 
-  /** Says that these keys are read next, for commands that find their keys in data: see Collection.prefetch. */
+  /** Announces that these keys will be read next, for commands that find their keys in data. See Collection.prefetch. */
   prefetch(keys: () => Iterable<Uint8Array>): void {
     this.view.prefetch?.(Array.from(keys(), (key) => rowKeyOf(this.db, key)));
   }
@@ -132,14 +132,14 @@ export class Keyspace implements CollectionHost {
     return this.view.has(this.#rowOf(key));
   }
 
-  /** Reads no long value. */
+  /** Returns the type and expiry of a key, without reading a long value. */
   facts(key: Uint8Array): KeyFacts | undefined {
     const value = this.view.peek(this.#rowOf(key));
     if (value === undefined) return undefined;
     return { type: typeOfValue(value.bytes), expiresAt: value.expiresAt };
   }
 
-  /** Was it there? A collection of any size costs the same. */
+  /** Deletes a key and returns true if it existed. The cost does not depend on the size of a collection. */
   delete(key: Uint8Array): boolean {
     const row = this.#rowOf(key);
     const value = this.view.peek(row);
@@ -150,7 +150,7 @@ export class Keyspace implements CollectionHost {
     return true;
   }
 
-  /** Gives a key that is there another expiry, or NO_EXPIRY. A time that is over deletes it. */
+  /** Sets the expiry of an existing key, or removes it with NO_EXPIRY. A time in the past deletes the key. */
   expire(key: Uint8Array, expiresAt: number): void {
     if (expiresAt !== NO_EXPIRY && expiresAt <= this.nowMs) {
       this.delete(key);
@@ -173,7 +173,7 @@ export class Keyspace implements CollectionHost {
     return value;
   }
 
-  /** Requires that the key is not there. The rows of a collection stay where they are. */
+  /** Stores a detached value under a key that must not exist. The rows of a collection do not move. */
   attach(key: Uint8Array, { bytes, expiresAt }: StoredValue): void {
     const row = this.#rowOf(key);
     const type = typeOfValue(bytes);
@@ -201,14 +201,14 @@ export class Keyspace implements CollectionHost {
     return { bytes: stringInHead(value.bytes), expiresAt: value.expiresAt };
   }
 
-  /** The string; undefined for any other type, too. */
+  /** Returns the string at a key, or undefined if the key is missing or has another type. */
   getIfString(key: Uint8Array): Uint8Array | undefined {
     const bytes = this.#read(key)?.bytes;
     if (bytes === undefined || !isHead(bytes)) return bytes;
     return typeOfValue(bytes) === 'string' ? bodyOfHead(bytes) : undefined;
   }
 
-  /** As `get`, of the bytes alone, for a command that replies them and does nothing else. */
+  /** Like `get`, but returns only the bytes and avoids a copy. For commands that just reply with the value. */
   borrow(key: Uint8Array): Uint8Array | BorrowedBytes | undefined {
     const { view } = this;
     if (view.borrow === undefined) return this.get(key)?.bytes;
@@ -224,13 +224,13 @@ export class Keyspace implements CollectionHost {
     return isPlain ? found : stringInHead(kept(found) as Uint8Array);
   }
 
-  /** As View.set. It replaces a value of any type without reading it: the reaper finds rows that have lost their key. */
+  /** See View.set. It overwrites a value of any type without reading it; the reaper finds the orphaned rows of a collection. */
   set(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
     this.view.set(this.#rowToSet(key), storedString(value), expiresAt);
     this.writes++;
   }
 
-  /** As View.setFresh. */
+  /** See View.setFresh. */
   setFresh(key: Uint8Array, value: Uint8Array, expiresAt: number): void {
     if (this.view.setFresh === undefined || isHead(value)) {
       this.set(key, value, expiresAt);
@@ -240,7 +240,7 @@ export class Keyspace implements CollectionHost {
     this.writes++;
   }
 
-  /** As View.alterByte. */
+  /** See View.alterByte. */
   alterByte(key: Uint8Array, at: number, mask: number, isOn: boolean): number | undefined {
     const before = this.view.alterByte?.(this.#rowOf(key), at, mask, isOn);
     if (before !== undefined) this.writes++;
@@ -249,7 +249,7 @@ export class Keyspace implements CollectionHost {
 
   // Collections.
 
-  /** undefined: the key is not there. @throws WRONG_TYPE */
+  /** Opens a collection, or returns undefined if the key does not exist. @throws WRONG_TYPE */
   open(key: Uint8Array, type: CollectionType): Collection | undefined {
     const value = this.#read(key);
     if (value === undefined) return undefined;
@@ -257,12 +257,12 @@ export class Keyspace implements CollectionHost {
     return new Collection(this, this.#rowOf(key), type, value);
   }
 
-  /** A new one is not stored until it is saved. @throws WRONG_TYPE */
+  /** Opens a collection, or returns a new one that is not stored until it is saved. @throws WRONG_TYPE */
   openOrCreate(key: Uint8Array, type: CollectionType): Collection {
     return this.open(key, type) ?? new Collection(this, this.#rowOf(key), type, undefined);
   }
 
-  /** Deletes what the key holds, and gives a new collection. One that was opened there before can still be read. */
+  /** Deletes the key's value and returns a new collection for it. A collection that was opened on the key before remains readable. */
   replace(key: Uint8Array, type: CollectionType): Collection {
     const isReplacing = this.delete(key);
     return new Collection(this, this.#rowOf(key), type, undefined, isReplacing);

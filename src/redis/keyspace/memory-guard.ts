@@ -1,16 +1,16 @@
 /**
- * Stops a body before it takes all memory of the process. A collection may be larger than memory, but a reply, or the changes
- * of one commit, lie in it as a whole. The guard goes by what the process measures, because many commands read much and keep
- * little.
+ * Aborts a command closure before it exhausts the memory of the process. A collection may be larger than memory, but a reply and
+ * the writes of one commit must fit into it. The guard measures actual memory use instead of counting bytes, because many
+ * commands read much and retain little.
  */
 import { MIB } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
 
-/** Of rows, between two measurements. Most bodies never come to the first one. */
+/** The number of row bytes between two measurements. Most closures never reach the first one. */
 const STEP_BYTES = MIB;
-/** The objects around a row, about. */
+/** The approximate memory overhead of the objects for one row. */
 export const ROW_BYTES = 256;
-/** A command may take as much again when it makes its reply. */
+/** The share of memory that one closure may use. Building the reply may take the same amount again. */
 const SHARE_MAX = 1 / 3;
 const TOO_LARGE = new RedisError(
   'OOM this command needs more than a third of the memory: read or change the key in parts',
@@ -19,7 +19,7 @@ const TOO_LARGE = new RedisError(
 export class MemoryGuard {
   readonly #usedShare: () => number;
   #bytes: number;
-  /** The least that was measured: garbage of earlier bodies does not count. */
+  /** The lowest measurement so far. It is the baseline, so that the garbage of earlier closures does not count. */
   #least: number;
 
   constructor(usedShare: () => number) {

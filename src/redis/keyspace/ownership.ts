@@ -1,9 +1,9 @@
 /**
- * Who owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them when
- * their owner no longer names them. Page: docs/internals/redis-storage.md.
+ * Records which key owns the rows of a collection. Deleting a key never touches these rows: the reaper (reaper.ts) deletes them
+ * once their owner no longer refers to them. See docs/internals/redis-storage.md.
  *
- *   owner row   id -> 'k', row key of the owner; or nothing: the rows were given up
- *   due row     u64 time, id -> nothing. Only a hint that tells the reaper when to look
+ *   owner row   id -> 'k', row key of the owner; an empty value means that the rows were released
+ *   due row     u64 time, id -> empty. It is only a hint that tells the reaper when to check the collection
  */
 import { pooledBytes } from '../../base/pooled-bytes.js';
 import { NO_EXPIRY, type View } from '../backend.js';
@@ -17,7 +17,7 @@ export function ownerKey(id: Uint8Array): Uint8Array {
   return Buffer.concat([OWNER_ROWS.start, id]);
 }
 
-/** Without an id: the least due row of this time. */
+/** Builds the key of a due row. Without an id, it is the lower bound of all due rows of that time. */
 export function dueKey(atMs: number, id: Uint8Array = NOTHING): Uint8Array {
   const key = pooledBytes(SECTION_BYTES + 8 + id.length);
   key.set(DUE_ROWS.start);
@@ -31,7 +31,7 @@ export function idOfRow(key: Uint8Array): Uint8Array {
   return key.subarray(-ID_BYTES);
 }
 
-/** The row key in the value of an owner row; undefined: the rows were given up. */
+/** Returns the owner's row key from the value of an owner row, or undefined if the rows were released. */
 export function ownerIn(value: Uint8Array): Uint8Array | undefined {
   return value.length === 0 ? undefined : value.subarray(OWNED.length);
 }
@@ -40,14 +40,14 @@ export function setOwner(view: View, id: Uint8Array, row: Uint8Array): void {
   view.putRow(ownerKey(id), Buffer.concat([OWNED, row]));
 }
 
-/** The owner expires at another time. Both may be NO_EXPIRY. */
+/** Moves the due row when the owner's expiry changes. Either time may be NO_EXPIRY. */
 export function moveDue(view: View, id: Uint8Array, before: number, after: number): void {
   if (before === after) return;
   if (before !== NO_EXPIRY) view.deleteRow(dueKey(before, id));
   if (after !== NO_EXPIRY) view.putRow(dueKey(after, id), NOTHING);
 }
 
-/** Nobody needs the rows any more. `expiresAt`: of their owner. */
+/** Releases the rows of a collection to the reaper. `expiresAt` is the expiry of their owner. */
 export function giveUpRows(view: View, id: Uint8Array, expiresAt: number): void {
   view.putRow(ownerKey(id), NOTHING);
   moveDue(view, id, expiresAt, view.nowMs);

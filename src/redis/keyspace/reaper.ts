@@ -1,9 +1,9 @@
 /**
- * Deletes the rows of collections that are gone, in the background. It keeps nothing that a crash could lose, and several
- * may work on one cluster.
+ * Garbage-collects the rows of deleted collections in the background. It holds no state that a crash could lose, and several
+ * reapers may work on one cluster.
  *
- * Due rows (ownership.ts) name the collections that were deleted or have expired. A slow round over all owner rows finds
- * the others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted.
+ * Due rows (ownership.ts) name the collections that were deleted or have expired. A slow round over all owner rows finds the
+ * others: those that SET has replaced, FLUSHDB has cleared, or another program has deleted.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Clock, Log } from '../../base/env.js';
@@ -13,20 +13,23 @@ import { idOfValue } from './head.js';
 import { dueKey, idOfRow, ownerIn, ownerKey } from './ownership.js';
 import { DUE_ROWS, OWNER_ROWS } from './row-keys.js';
 
-/** Collections in one step. */
+/** The number of collections that one step checks. */
 const STEP_COLLECTIONS = 128;
-/** After a step that has left nothing to do. */
+/** The pause after a step that has left nothing to do. */
 const PAUSE_MS = 1000;
-/** Between two rounds over all owners. */
+/** The pause between two rounds over all owner rows. */
 const ROUND_PAUSE_MS = 60_000;
-/** A due row is committed some time after its moment, and clocks differ. A later one waits for the next round. */
+/**
+ * How far the scan of due rows stays behind the clock, because a due row commits some time after its timestamp and clocks differ.
+ * A row that commits even later is found by the next round.
+ */
 const LAG_MS = 1000;
 
 export class Reaper {
   readonly #backend: Backend;
   readonly #clock: Clock;
   readonly #log: Log;
-  /** Due rows before this one are done: a look from the start would pass all their tombstones. */
+  /** Due rows before this key are done. A scan from the start would have to skip all their tombstones. */
   #dueFrom: Uint8Array;
   /** Where the round goes on; undefined between rounds. */
   #roundFrom: Uint8Array | undefined;
@@ -53,17 +56,17 @@ export class Reaper {
     this.#hasFailed = false;
   }
 
-  /** Called by a timer, as often as it likes. */
+  /** Starts work if some is due. A timer may call this at any rate. */
   wake(): void {
     if (this.#clock.monotonicMs() >= this.#nextWorkMs) void this.work();
   }
 
-  /** It begins nothing more. */
+  /** Prevents any further step from starting. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Goes on in steps until nothing is urgent. Never rejects: what fails is tried again later. */
+  /** Runs steps until no urgent work remains. It never rejects: a failed step is retried later. */
   async work(): Promise<void> {
     this.#nextWorkMs = Infinity;
     try {
@@ -112,7 +115,10 @@ export class Reaper {
     return false;
   }
 
-  /** `rows`: due rows or owner rows. They go last, so that a crash leaves the work to be found. Returns how many went. */
+  /**
+   * Deletes the dead collections among `rows`, which are due rows or owner rows, and returns their number. These rows are deleted
+   * last, so that the work is found again after a crash.
+   */
   async #reap(rows: readonly Uint8Array[]): Promise<number> {
     if (rows.length === 0 || this.#isStopped) return 0;
     const backend = this.#backend;
@@ -131,7 +137,7 @@ export class Reaper {
   }
 }
 
-/** Those of the rows whose collection no key names. That is final: an id is never used again. */
+/** Returns the rows whose collection no key refers to any more. That state is final, because an id is never reused. */
 function findDead(view: View, rows: readonly Uint8Array[]): Uint8Array[] {
   view.counting = COUNT_NONE;
   const owners = rows.map((row) => {
@@ -144,7 +150,7 @@ function findDead(view: View, rows: readonly Uint8Array[]): Uint8Array[] {
     if (owner === undefined) return true;
     const head = view.peek(owner);
     if (head === undefined) {
-      // It may only have expired, and must not come back without its rows when the clock is set back.
+      // The key may only have expired. Delete it, so that it cannot reappear without its rows if the clock is set back.
       view.deleteRow(owner);
       return true;
     }

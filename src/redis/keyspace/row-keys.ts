@@ -12,17 +12,17 @@ import { KEY_BYTES_MAX } from '../../base/limits.js';
 import { RedisError } from '../protocol/reply.js';
 
 export const DATABASES = 16;
-/** Instead of a database: the row is not a Redis key. */
+/** Returned instead of a database number for a row that is not a Redis key. */
 export const NO_DATABASE = -1;
 
-/** Behind nearly all keys, so that an import in key order brings a key before the row that names it as an owner. */
+/** The prefix sorts after nearly all keys, so that an import in key order writes a key before the owner row that refers to it. */
 const PREFIX = Buffer.from('\xff\xff\xffredis', 'latin1'); // on disk, frozen
 const FIRST_DATABASE = 0x41;
 const ESCAPED = 0xff;
 /** The prefix and the byte that says what follows. */
 export const SECTION_BYTES = PREFIX.length + 1;
 
-/** Rows from `start` up to, but without, `end`. undefined: no bound. */
+/** The rows in [start, end). An undefined end means no upper bound. */
 export interface RowSpan {
   readonly start: Uint8Array;
   readonly end: Uint8Array | undefined;
@@ -58,7 +58,7 @@ export function hasReservedPrefix(bytes: Uint8Array, start: number, length: numb
   return true;
 }
 
-/** The row of a key; in database 0 nearly always the same array. Its length is not checked. */
+/** Returns the row key of a key, without checking its length. In database 0 this is nearly always the same array. */
 export function rowKeyOf(db: number, key: Uint8Array): Uint8Array {
   if (db === 0 && !hasReservedPrefix(key, 0, key.length)) return key;
   const rest = db === 0 ? key.subarray(PREFIX.length) : key;
@@ -85,7 +85,10 @@ export function keyOfRow(row: Uint8Array): Uint8Array {
   return row[PREFIX.length] === ESCAPED ? Buffer.concat([PREFIX, rest]) : rest;
 }
 
-/** Where the keys of a database lie, in order. The empty key of database 0 is in none of them: stores keep it aside. */
+/**
+ * Returns the spans that hold the keys of a database, in order. They exclude the empty key of database 0, which is stored
+ * separately.
+ */
 export function spansOf(db: number): readonly RowSpan[] {
   if (db > 0) return [sectionOf(FIRST_DATABASE + db)];
   return [
@@ -94,12 +97,12 @@ export function spansOf(db: number): readonly RowSpan[] {
   ];
 }
 
-/** Is a database in a set that has one bit for each? NO_DATABASE never is. */
+/** True if the bit set `databases` contains `db`. It never contains NO_DATABASE. */
 export function hasDatabase(databases: number, db: number): boolean {
   return db >= 0 && (databases & (1 << db)) !== 0;
 }
 
-/** The numbers in such a set. */
+/** Lists the database numbers in a bit set. */
 export function databasesIn(databases: number): number[] {
   const found: number[] = [];
   for (let db = 0; databases >> db !== 0; db++) if (hasDatabase(databases, db)) found.push(db);

@@ -5,7 +5,7 @@
 import type { View } from '../backend.js';
 import { AbortedError, RedisError } from '../protocol/reply.js';
 
-/** It takes back the whole transaction or script, so the outcome does not depend on when the excess is noticed. */
+/** The error rolls back the whole transaction or script, so the outcome does not depend on when the excess is noticed. */
 export function tooLargeForCluster(what: string, remedy: string): AbortedError {
   return new AbortedError(
     new RedisError(`ERR too large for a cluster: ${what}. Nothing was changed: ${remedy}`),

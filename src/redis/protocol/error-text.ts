@@ -1,4 +1,4 @@
-/** Errors as the client sees them: those of Redis word for word, those of the store with code and hint. */
+/** The error replies. Errors that Redis also has use its exact texts; backend errors include their code and hint. */
 import type { NokvError } from '../../base/errors.js';
 import { RedisError } from './reply.js';
 
@@ -12,7 +12,7 @@ export const ASTRAY = new RedisError(
 export const SYNTAX_ERROR = new RedisError('ERR syntax error');
 export const NOT_AN_INTEGER = new RedisError('ERR value is not an integer or out of range');
 
-/** Bytes of arguments that an error repeats, all together. */
+/** The total number of argument bytes that an error message quotes. */
 const SHOWN_BYTES_MAX = 128;
 
 export function unknownCommand(args: readonly Buffer[]): RedisError {
@@ -38,7 +38,7 @@ export function unknownSubcommand(command: string, subcommand: Buffer | undefine
   );
 }
 
-/** Bytes on one line of text. What is not UTF-8 becomes U+FFFD. */
+/** Formats bytes as one line of text. Invalid UTF-8 becomes U+FFFD. */
 export function shown(bytes: Buffer | undefined, lengthMax: number): string {
   return (bytes ?? Buffer.alloc(0)).toString('utf8', 0, lengthMax).replaceAll(/[\r\n\0]/g, ' ');
 }
@@ -46,8 +46,8 @@ export function shown(bytes: Buffer | undefined, lengthMax: number): string {
 const DISK_FAILURES: ReadonlySet<string> = new Set(['NOKV_NO_SPACE', 'NOKV_READ_ONLY', 'NOKV_IO']);
 
 /**
- * A failure of the store. MISCONF is what clients know of a server that reads and cannot write; its rest names code
- * and remedy of the real cause.
+ * Converts a backend failure to an error reply. Disk failures use the prefix MISCONF, which clients know from a Redis server that
+ * can read but not write. The rest of the text gives the real error code and the remedy.
  */
 export function storeError(error: NokvError): RedisError {
   const what = `${oneLine(error.message)} [${error.code}]; ${oneLine(error.hint)}`;

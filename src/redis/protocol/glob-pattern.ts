@@ -1,10 +1,10 @@
 /**
- * Redis' patterns over bytes: * ? [abc] [^a] [a-z] and backslash before a byte that is meant. Takes at most
- * pattern x text steps, whatever the pattern: of several stars only the last one is ever tried again. A pattern that
- * needs more than STARS_MAX stars matches nothing, as in Redis.
+ * Redis glob patterns over bytes: * ? [abc] [^a] [a-z], and a backslash to escape a byte. Matching takes at most pattern length x
+ * text length steps, because it backtracks only to the last star. A pattern that needs more than STARS_MAX stars matches nothing,
+ * as in Redis.
  */
 
-/** Runs of stars before the end of a pattern. */
+/** The maximum number of runs of stars in a pattern, not counting a trailing one. */
 const STARS_MAX = 1000;
 
 const STAR = 0x2a;
@@ -42,7 +42,7 @@ export function matchesGlob(pattern: Uint8Array, text: Uint8Array): boolean {
   }
 }
 
-/** Where the pattern goes on after matching one byte, or -1. */
+/** Matches one byte against the pattern at `at`. Returns the next position in the pattern, or -1 on a mismatch. */
 function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   const first = pattern[at] as number;
   if (first === QUESTION) return at + 1;
@@ -53,7 +53,10 @@ function matchOne(pattern: Uint8Array, at: number, byte: number): number {
   return first === byte ? at + 1 : -1;
 }
 
-/** `at` is behind the bracket. A class without an end takes the rest of the pattern, as in Redis. */
+/**
+ * Like `matchOne`, for a class that starts at `from`, after the `[`. An unclosed class takes the rest of the pattern, as in
+ * Redis.
+ */
 function matchClass(pattern: Uint8Array, from: number, byte: number): number {
   const isNegated = pattern[from] === CARET;
   let at = isNegated ? from + 1 : from;

@@ -1,10 +1,10 @@
 /**
- * A command as a person types it: words between spaces, with quotes. The rules are Redis' own (sdssplitargs):
+ * Splits an inline command, as typed into telnet, into words. The quoting rules are those of sdssplitargs in Redis:
  *
- *   "..."  with \n \r \t \b \a, \xHH and backslash before any other byte
- *   '...'  as it is, but for \'
+ *   "..."  supports \n \r \t \b \a and \xHH; a backslash before any other byte yields that byte
+ *   '...'  is literal, except for \'
  *
- * A closing quote must be followed by a space or by the end. The line ends at a NUL, as strings of C do.
+ * A closing quote must be followed by a space or the end of the line. A NUL byte ends the line, as in a C string.
  */
 
 const SPACE = 0x20;
@@ -28,7 +28,7 @@ export function splitInline(whole: Uint8Array): Buffer[] | undefined {
   }
 }
 
-/** One word; a quote may begin in its middle. */
+/** Parses one word. A quote may begin in the middle of the word. */
 class Word {
   readonly #line: Uint8Array;
   readonly bytes: number[];
@@ -100,7 +100,7 @@ class Word {
   }
 }
 
-/** n, r, t, b, a. */
+/** The escape sequences \n, \r, \t, \b and \a, by their letter. */
 const ESCAPES: Readonly<Record<number, number>> = {
   0x6e: 0x0a,
   0x72: 0x0d,
@@ -109,7 +109,7 @@ const ESCAPES: Readonly<Record<number, number>> = {
   0x61: 0x07,
 };
 
-/** As isspace() of C. */
+/** Equivalent to isspace() in C. */
 function isSpace(byte: number): boolean {
   return byte === SPACE || (byte >= 9 && byte <= 13);
 }

@@ -1,7 +1,7 @@
 /**
- * Names of commands as clients write them, each a Buffer of its own that is given out again and again: almost every
- * command begins with a name that came before, and a view of the input costs more than finding it here. One for all
- * connections of a gateway. Whoever comes last has the place; who writes strange names only makes others slower.
+ * Interns command names as Buffers. Almost every command starts with a name that was seen before, and finding it here is cheaper
+ * than creating a view of the input. All connections of a gateway share one cache. It is direct-mapped and the latest name wins
+ * its slot, so a client that sends unusual names can only cause misses.
  */
 
 /** Longer names are not kept. */
@@ -17,7 +17,7 @@ export class NameCache {
     this.#names = new Array<Buffer>(PLACES).fill(EMPTY);
   }
 
-  /** The name `bytes[start, end)`; undefined when it is too long or empty. Nobody alters it. */
+  /** Returns the interned, read-only Buffer for `bytes[start, end)`, or undefined if the name is empty or too long. */
   find(bytes: Uint8Array, start: number, end: number): Buffer | undefined {
     const length = end - start;
     if (length < 1 || length > NAME_BYTES_MAX) return undefined;

@@ -1,4 +1,4 @@
-/** Arguments of a command lie in the input of their connection; these do not. In one piece of memory. */
+/** Copies the arguments of a command out of the connection's input buffer, into a single allocation. */
 export function ownArguments(args: readonly Buffer[]): Buffer[] {
   const all = Buffer.concat(args);
   let end = 0;

@@ -2,7 +2,7 @@
  * What a command answers, before it is written in RESP2 or RESP3 (resp-writer.ts).
  *
  *   Uint8Array, string      bulk string (a string as its UTF-8 bytes)
- *   BorrowedBytes           bulk string that lies somewhere in the store
+ *   BorrowedBytes           bulk string in memory that the backend owns
  *   number, bigint          integer
  *   null                    nil
  *   boolean                 RESP3 boolean; RESP2 1 or 0
@@ -44,8 +44,8 @@ export type Reply =
   | typeof NIL_ARRAY;
 
 /**
- * Bytes in memory of the store, which has one such object for all of them: they are there until it is asked for something
- * else. Who writes a reply later than at once, or has it beside others, asks `kept` for one that stays.
+ * A reference to bytes in the backend's memory. The backend reuses one such object, so it is valid only until the next call to
+ * the backend. A caller that writes the reply later, or combines it with other replies, must copy it with `kept`.
  */
 export class BorrowedBytes {
   bytes: Uint8Array;
@@ -72,7 +72,7 @@ export class BulkArray {
   /** `writeTo` gives exactly `length` strings. It may be called after the command, so it reads nothing from the store. */
   constructor(
     readonly length: number,
-    /** The memory that it holds, about. */
+    /** The approximate memory that the array holds. */
     readonly heldBytes: number,
     readonly writeTo: (sink: BulkSink) => void,
   ) {}
@@ -107,7 +107,10 @@ export class RedisError {
   constructor(readonly text: string) {}
 }
 
-/** A command was refused after it had changed something. The whole body is taken back, also a transaction or a script. */
+/**
+ * Thrown when a command fails after it has written. It rolls back the whole closure, including an enclosing transaction or
+ * script.
+ */
 export class AbortedError extends Error {
   constructor(readonly reply: RedisError) {
     super(reply.text);
@@ -122,7 +125,7 @@ export class ReplySet {
   constructor(readonly members: readonly Reply[]) {}
 }
 
-/** Never the reply of a data command. */
+/** Several frames that are sent in a row. Data commands never return this type. */
 export class Pushes {
   constructor(readonly frames: Reply[]) {}
 }
@@ -130,7 +133,7 @@ export class Pushes {
 export class Double {
   readonly #text: string | undefined;
 
-  /** `text`: for commands that spell it in another way than `%.17g`. */
+  /** `text` overrides the default format `%.17g`. */
   constructor(
     readonly value: number,
     text?: string,

@@ -1,14 +1,13 @@
 /**
- * What a client sends, cut into commands: arrays of bulk strings, and lines that a person typed (inline-split.ts).
+ * Parses a client's input into commands: RESP arrays of bulk strings, and inline commands (inline-split.ts).
  *
  *   *<count>\r\n ($<length>\r\n<bytes>\r\n){count}     or     <words>\n
  *
- * One reader per connection. Arguments are views of the input. The usual command lies in one chunk and is not
- * copied. One that is cut off at the end of a chunk is gathered: its bytes are copied together with what follows, into
- * memory that doubles, so that a client pays with bytes for the memory that it makes us hold. Where the parser stood
- * is kept; nothing is looked at twice.
+ * Each connection has one reader. Arguments are views of the input, so a command that arrives within one chunk is not copied. A
+ * command that spans chunks is gathered in a buffer that doubles as data arrives. Memory thus grows with the bytes that a client
+ * has sent, not with the lengths that it announces. The parser keeps its state between chunks instead of starting over.
  *
- * After `failure` is set nothing more is read: the stream has no beginning any more, and the connection ends.
+ * Once `failure` is set, parsing stops: the start of the next command cannot be found, and the connection is closed.
  */
 import { bufferOver } from '../../base/bytes.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
@@ -21,18 +20,18 @@ export const ARGUMENTS_MAX = 1024 * 1024;
 export const BULK_BYTES_MAX = 512 * MIB;
 /** The longest line, bytes. */
 export const LINE_BYTES_MAX = 64 * KIB;
-/** Received and not executed, bytes: the connection ends beyond it. */
+/** The limit for bytes that are received but not yet executed. A client that exceeds it is disconnected. */
 export const QUERY_BYTES_MAX = GIB;
-/** Before a client has said who it is. */
+/** Limits for clients that have not authenticated yet. */
 const STRANGER_ARGUMENTS_MAX = 10;
 const STRANGER_BULK_BYTES_MAX = 16 * KIB;
 
-/** Of the length of an argument of a usual command. */
+/** The maximum number of digits in an argument length on the fast path. */
 const SHORT_DIGITS_MAX = 3;
-/** What is kept is copied out of memory of which it fills less than one part in so many. */
+/** Bytes that fill less than 1/GATHERED_PARTS of their buffer are copied out, so that they do not pin the whole buffer. */
 const GATHERED_PARTS = 4;
 
-/** Places of arguments for which the array is kept. */
+/** The #spans array is reused only while it has at most this many entries. */
 const SPANS_KEPT = 1024;
 
 const CR = 0x0d;
@@ -46,33 +45,33 @@ const EMPTY = Buffer.alloc(0);
 
 export class RespReader {
   #bytes: Buffer;
-  /** #bytes lies here, from #memoryAt on. */
+  /** The underlying memory of #bytes, which starts at the offset #memoryAt. */
   #memory: ArrayBufferLike;
   #memoryAt: number;
-  /** #bytes is not a chunk as it came. */
+  /** True if #bytes is a gather buffer instead of a chunk as it was received. */
   #isGathered: boolean;
   readonly #names: NameCache;
-  /** Of the argument that #shortStart has found. */
+  /** The length of the argument that #shortStart found last. */
   #shortLength: number;
-  /** Of what findGet has found. */
+  /** The position in `bytes` of the key that `findGet` found last. */
   keyStart: number;
   keyLength: number;
   /** Where the parser stands in #bytes; everything before #start was executed. */
   #at: number;
   #start: number;
-  /** Received, up to here. Beyond it is room that is ours; behind a chunk as it came there is none. */
+  /** The end of the received bytes. A gather buffer has spare room after it; a received chunk has none. */
   #end: number;
   /** Arguments of the command still to come; 0 between commands. */
   #missing: number;
   /** Length of the argument whose `$` line was read, or -1. */
   #bulkLength: number;
-  /** Start and end of each argument so far, from #start; #spanEnd is how much of it counts. */
+  /** The start and end offsets, relative to #start, of the arguments parsed so far. The first #spanEnd entries are valid. */
   #spans: number[];
   #spanEnd: number;
-  /** What is wrong with the input, as Redis says it after "ERR "; the connection ends with it. */
+  /** The protocol error, worded as Redis does after "ERR ". It is sent to the client before the connection is closed. */
   failure: string | undefined;
   bulkBytesMax: number;
-  /** The client has not said who it is, and has to: it gets little memory. */
+  /** True if the client has yet to authenticate. Its commands then have tight size limits. */
   isStranger: boolean;
 
   constructor(names: NameCache = new NameCache()) {
@@ -96,7 +95,7 @@ export class RespReader {
     this.isStranger = false;
   }
 
-  /** Received and not taken by next(), bytes. */
+  /** The number of bytes that were received but not yet returned by `next`. */
   get pendingBytes(): number {
     return this.#end - this.#start;
   }
@@ -106,7 +105,7 @@ export class RespReader {
     return this.#memory.byteLength;
   }
 
-  /** Adds input. It belongs to the reader, and to the arguments that lie in it. */
+  /** Adds input. The caller must not reuse the chunk, because the reader and the returned arguments refer to it. */
   push(chunk: Buffer): void {
     if (this.#start === this.#end) {
       this.#lieIn(chunk, false);
@@ -119,12 +118,12 @@ export class RespReader {
     if (this.pendingBytes > QUERY_BYTES_MAX) this.failure ??= 'Protocol error: too big query';
   }
 
-  /** Copies the chunk behind what is there; moves both when there is no room. */
+  /** Appends the chunk to the pending bytes, moving them to a larger buffer if necessary. */
   #gather(chunk: Buffer): void {
     const pending = this.#end - this.#start;
     const needed = pending + chunk.length;
     if (this.#end + chunk.length > this.#bytes.length) {
-      // Arguments that were handed out may lie in the old memory: it is left to them.
+      // Arguments that were already returned may point into the old buffer, so it is not reused.
       const grown = Buffer.allocUnsafeSlow(Math.max(2 * needed, LINE_BYTES_MAX));
       this.#bytes.copy(grown, 0, this.#start, this.#end);
       this.#lieIn(grown, true);
@@ -144,8 +143,8 @@ export class RespReader {
   }
 
   /**
-   * Is the next command a GET with a short key, and here whole? Then the key is bytes[keyStart, keyStart + keyLength), and
-   * `takeGet` goes on behind it. False also for some that are.
+   * Returns true if the next command is a complete GET with a short key. The key is then bytes[keyStart, keyStart + keyLength),
+   * and `takeGet` consumes the command. This check may miss such a GET, which `next` then parses.
    */
   findGet(): boolean {
     const bytes = this.#bytes;
@@ -177,7 +176,7 @@ export class RespReader {
     return args;
   }
 
-  /** The beginning of a command may lie there for long: not in memory that a chunk shares with others. */
+  /** Copies a small incomplete command out of its chunk. It may wait for a long time, and must not pin a large or shared buffer. */
   #ownRest(): void {
     const pending = this.#end - this.#start;
     if (this.#isGathered || GATHERED_PARTS * pending >= this.#memory.byteLength) return;
@@ -211,7 +210,7 @@ export class RespReader {
     }
   }
 
-  /** Everything was executed: no memory is held for a client that says nothing. */
+  /** Releases the buffer once all input is consumed, so that an idle client holds no memory. */
   #nothing(): undefined {
     this.#lieIn(EMPTY, false);
     this.#at = 0;
@@ -221,8 +220,8 @@ export class RespReader {
   }
 
   /**
-   * A command of up to nine arguments that is here whole, and each shorter than 1000 bytes: without places, and in an
-   * array of its size, which one that grows is far beyond. undefined for any other, with nothing taken.
+   * The fast path for a complete command of at most nine arguments, each shorter than 1000 bytes. It does not use #spans, and
+   * allocates an array of the exact size instead of growing one. For any other command it returns undefined and consumes nothing.
    */
   #short(): Buffer[] | undefined {
     const bytes = this.#bytes;
@@ -253,7 +252,7 @@ export class RespReader {
     return this.#names.find(this.#bytes, start, end) ?? this.#view(start, end - start);
   }
 
-  /** Where the argument begins whose `$` should be at `from`; -1 when it is not all here, or long. Sets #shortLength. */
+  /** Parses the `$` line at `from`, sets #shortLength and returns the argument's offset. Returns -1 if it is incomplete or long. */
   #shortStart(from: number): number {
     const bytes = this.#bytes;
     if (bytes[from] !== DOLLAR) return -1;
@@ -276,7 +275,7 @@ export class RespReader {
     let base = this.#memoryAt + this.#start;
     const length = this.#at - this.#start;
     if (this.#isGathered && length < this.#bytes.length / GATHERED_PARTS) {
-      // Who keeps an argument keeps the memory that it lies in.
+      // Copy the command, because a retained argument would otherwise pin the whole gather buffer.
       memory = Uint8Array.prototype.slice.call(this.#bytes, this.#start, this.#at).buffer;
       base = 0;
     }
@@ -292,7 +291,7 @@ export class RespReader {
       const start = spans[i] as number;
       args.push(bufferOver(memory, base + start, (spans[i + 1] as number) - start));
     }
-    // A command of a million arguments leaves no such array behind.
+    // Do not keep the large array that a command with very many arguments has left.
     if (spans.length > SPANS_KEPT) this.#spans = [];
     this.#spanEnd = 0;
     this.#start = this.#at;
@@ -330,7 +329,7 @@ export class RespReader {
     return true;
   }
 
-  /** The length of the argument that follows; -1 when it is not there or bad. */
+  /** Parses a `$` line and returns the length of the argument, or -1 if the line is incomplete or invalid. */
   #bulkHeader(): number {
     if (this.#at === this.#end) return -1;
     const eol = this.#lineEnd('too big bulk count string');
@@ -354,15 +353,15 @@ export class RespReader {
     return length;
   }
 
-  /** Where the CR of this line stands, with its LF received too; -1 when it is not there yet, or too far. */
+  /** Returns the offset of the CR that ends the current line, or -1 if the CRLF has not arrived yet or the line is too long. */
   #lineEnd(tooLong: string): number {
     const bytes = this.#bytes;
-    // Lengths are short lines: a loop finds their end sooner than a call does.
+    // Length lines are short, so a loop finds their end faster than a call of indexOf.
     const near = Math.min(this.#end, this.#at + 16);
     let eol = this.#at;
     while (eol < near && bytes[eol] !== CR) eol++;
     if (eol >= near) eol = this.#far(CR, near);
-    // The same bound whether the end was received or not: how the input is cut must not matter.
+    // Apply the limit whether or not the line end has arrived, so that the result does not depend on chunk boundaries.
     if ((eol < 0 ? this.#end : eol) - this.#at > LINE_BYTES_MAX) {
       this.#fail(tooLong);
       return -1;
@@ -372,12 +371,12 @@ export class RespReader {
   }
 
   #far(byte: number, from: number): number {
-    // Not into the room behind what was received, which may be large.
+    // Do not search the spare room after the received bytes, which may be large.
     const found = this.#bytes.subarray(from, this.#end).indexOf(byte);
     return found < 0 ? -1 : from + found;
   }
 
-  /** A line of a few letters, such as the PING of a health check. undefined for any other, with nothing taken. */
+  /** The fast path for an inline command of one short word, such as a health check's PING. Otherwise it consumes nothing. */
   #loneWord(): Buffer[] | undefined {
     const bytes = this.#bytes;
     const near = Math.min(this.#end - 1, this.#at + 16);
@@ -433,7 +432,7 @@ function isLetter(byte: number): boolean {
   return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
 }
 
-/** "GET" in any case, and the end of its line. */
+/** True if the bytes at `at` are "GET" in any case, followed by a CR. */
 function isGet(bytes: Uint8Array, at: number): boolean {
   return (
     ((bytes[at] as number) | 0x20) === 0x67 &&
@@ -443,7 +442,7 @@ function isGet(bytes: Uint8Array, at: number): boolean {
   );
 }
 
-/** A byte in an error line, which holds no line end. */
+/** Formats a byte for an error reply, which must not contain a line end. */
 function printable(byte: number): string {
   return byte >= 0x20 && byte < 0x7f ? String.fromCharCode(byte) : ' ';
 }

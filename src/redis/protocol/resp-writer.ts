@@ -1,9 +1,9 @@
 /**
- * Replies as bytes of RESP2 or RESP3. One writer serves all connections of a gateway, one after another: whoever has
- * begun a turn sends what it wrote before it ends (send), so that no connection holds memory for output of its own.
+ * Encodes replies as RESP2 or RESP3. One writer serves all connections of a gateway in turn. A session must call `send` before
+ * its turn ends, so no connection needs an encoding buffer of its own.
  *
- * Small pieces are copied into one growing buffer; payloads of at least PASS_BYTES_MIN are passed on as they are, in
- * their place. The buffer is used again when the system took all of it at once, which is the usual case.
+ * Small pieces are copied into one growing buffer. Payloads of at least PASS_BYTES_MIN are not copied but passed on as separate
+ * segments. The buffer is reused if the operating system accepted all of it at once, which is the usual case.
  */
 import { bufferOver, copyBytes, copyThroughViews, detach } from '../../base/bytes.js';
 import { viewOf } from '../../base/codec.js';
@@ -28,7 +28,7 @@ import {
 
 export type Protocol = 2 | 3;
 
-/** Where the bytes go; a part of Connection. */
+/** The destination of the output: the subset of Connection that the writer needs. */
 export interface ByteSink {
   readonly bufferedBytes: number;
   write(bytes: Uint8Array): boolean;
@@ -36,12 +36,12 @@ export interface ByteSink {
   uncork(): void;
 }
 
-/** Payloads from here on are not copied. */
+/** Payloads of at least this size are not copied. */
 export const PASS_BYTES_MIN = 16 * KIB;
 const BUFFER_BYTES_INITIAL = 64 * KIB;
-/** A buffer that grew beyond is given back. */
+/** A buffer that has grown beyond this size is released after use. */
 const BUFFER_BYTES_KEPT = MIB;
-/** Copied through a view; longer ones are copied faster as a whole. */
+/** Payloads up to this size are copied through a DataView. A bulk copy is faster for longer ones. */
 const VIEW_BYTES_MAX = 192;
 /** The longest header: a type, a sign, 20 digits and the line end. */
 const HEADER_BYTES_MAX = 24;
@@ -73,7 +73,7 @@ export class RespWriter {
   /** The memory of #buffer, all of it, and a view over it. */
   #memory: ArrayBufferLike;
   #view: DataView;
-  /** Of #buffer, not in a segment yet: [#start, #end). */
+  /** The range [#start, #end) of #buffer is written but not yet part of a segment. */
   #start: number;
   #end: number;
   /** Complete pieces, in order, before what is in #buffer. */
@@ -92,12 +92,12 @@ export class RespWriter {
     this.protocol = 2;
   }
 
-  /** Written and not sent. */
+  /** The number of bytes that were written but not yet sent. */
   get pendingBytes(): number {
     return this.#segmentBytes + this.#end - this.#start;
   }
 
-  /** Gives everything to the sink; false when it has no room for more. Returns the writer empty. */
+  /** Passes all output to the sink and leaves the writer empty. Returns false if the sink signals backpressure. */
   send(sink: ByteSink): boolean {
     const segments = this.#segments;
     if (segments.length === 0) {
@@ -118,9 +118,9 @@ export class RespWriter {
     return hasRoom;
   }
 
-  /** To a slow client: what waits for it takes the memory that it needs, and not a whole buffer of ours each time. */
+  /** Sends an exact-size copy to a slow client, so that each of its queued replies does not pin a whole buffer. */
   #sendCopy(sink: ByteSink): boolean {
-    // Not of Node's pool, of which a few bytes would hold 64 KiB.
+    // Avoid Node's buffer pool, where a few bytes would pin 64 KiB.
     const copy = Buffer.allocUnsafeSlow(this.#end - this.#start);
     this.#buffer.copy(copy, 0, this.#start, this.#end);
     const hasRoom = sink.write(copy);
@@ -143,7 +143,7 @@ export class RespWriter {
     this.#end = 0;
   }
 
-  /** Requires a buffer that is all of its memory. */
+  /** Switches to `buffer`, which must span its whole ArrayBuffer. */
   #lieIn(buffer: Buffer): void {
     this.#buffer = buffer;
     this.#memory = buffer.buffer;
@@ -157,7 +157,7 @@ export class RespWriter {
     this.#start = this.#end;
   }
 
-  /** Makes room. What is in the buffer moves with it, unless it is a segment already. */
+  /** Ensures room for `bytes` more bytes. If the buffer grows, the bytes that are not yet in a segment move to the new one. */
   #reserve(bytes: number): void {
     if (this.#end + bytes <= this.#buffer.length) return;
     const pending = this.#end - this.#start;
@@ -274,7 +274,10 @@ export class RespWriter {
     this.#lineEnd();
   }
 
-  /** A bulk string bytes[start, start + length), copied at once. `view`: over all of the bytes, where there is one. */
+  /**
+   * Writes bytes[start, start + length) as a bulk string, copying them now. `view` is a DataView over all of `bytes`, if one
+   * exists.
+   */
   writeBytes(bytes: Uint8Array, start: number, length: number, view?: DataView): void {
     if (length >= PASS_BYTES_MIN) {
       this.#bulk(detach(bytes, start, length));
@@ -299,7 +302,7 @@ export class RespWriter {
     this.#end = at;
   }
 
-  /** A type, text and a line end. A reply cannot break out of its line. */
+  /** Writes a type byte, the text and CRLF. Line ends in the text become spaces, so the text cannot inject another reply. */
   #line(type: number, text: string): void {
     this.#reserve(HEADER_BYTES_MAX + 3 * text.length);
     this.#buffer[this.#end++] = type;

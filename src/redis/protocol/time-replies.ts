@@ -5,7 +5,7 @@
 import type { Random } from '../../base/env.js';
 import type { Reply } from './reply.js';
 
-/** A random start makes it unlikely that two gateways say the same. */
+/** The bound of the counter's random start, which makes it unlikely that two gateways return the same time. */
 const START_MAX = 500;
 
 export class MicrosecondCounter {
@@ -17,7 +17,7 @@ export class MicrosecondCounter {
     this.#random = random;
   }
 
-  /** Below 1000. Within one millisecond it grows for at least 500 calls, and repeats after 1,000. */
+  /** Returns a number below 1000. Within one millisecond it increases for at least 500 calls, and repeats after 1,000. */
   next(nowMs: number): number {
     if (nowMs !== this.#nowMs) this.#count = this.#random.u32() % START_MAX;
     this.#nowMs = nowMs;

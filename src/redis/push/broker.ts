@@ -1,6 +1,6 @@
 /**
- * Where messages come from and go to: clients of this gateway, other gateways, and keys that expire. It listens to the
- * cluster only while it has subscribers.
+ * Routes pub/sub messages and keyspace events between the clients of this gateway and other gateways. It listens to the cluster
+ * only while it has subscribers.
  */
 import type { CommitSignal } from '../backend.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
@@ -12,7 +12,7 @@ import { eventMessages, publishedClasses } from './event-flags.js';
 
 export class Broker {
   readonly channels: Channels;
-  /** Of the events that anybody may hear. */
+  /** The classes of keyspace events that are enabled and may have a subscriber. */
   eventClasses: number;
   readonly #relay: Relay | undefined;
   readonly #onGap: () => void;
@@ -33,7 +33,7 @@ export class Broker {
     this.#stopExpiry = undefined;
   }
 
-  /** Somebody may be subscribed, here or at another gateway. */
+  /** True if there may be a subscriber on this gateway or another one. */
   get isHeard(): boolean {
     return this.channels.isUsed || this.#relay !== undefined;
   }
@@ -56,8 +56,8 @@ export class Broker {
   }
 
   /**
-   * `signal` as in Receiver.push. On a cluster the result settles with Relay.send. A failure has the outcome `unknown`, because
-   * the local subscribers already have the messages.
+   * Delivers messages to local subscribers and to other gateways. For `signal`, see Receiver.push. On a cluster the result
+   * settles with Relay.send. A failure has the outcome `unknown`, because the local subscribers already have the messages.
    */
   publish(messages: readonly Message[], signal?: CommitSignal): Promise<void> | undefined {
     if (messages.length === 0) return undefined;
@@ -71,7 +71,7 @@ export class Broker {
     return this.channels.subscribersOf(channel, isShard)?.size ?? 0;
   }
 
-  /** The subscribers of each channel at all gateways; undefined without a cluster. Keeps the names. */
+  /** Counts the subscribers of each channel on all gateways. Returns undefined without a cluster. It retains `names`. */
   countEverywhere(names: readonly ChannelName[]): Promise<number[]> | undefined {
     const here = names.map((name) => this.countHere(name));
     return this.#relay
@@ -79,7 +79,7 @@ export class Broker {
       .then((there) => here.map((count, i) => count + (there[i] ?? 0)));
   }
 
-  /** Every gateway sees keys expire by itself, so this is not passed on. */
+  /** Publishes the `expired` event locally. It is not relayed, because every gateway observes expiry by itself. */
   onExpired(row: Uint8Array): void {
     if ((this.eventClasses & EVENT_EXPIRED) === 0) return;
     for (const message of this.messagesOf('expired', row))

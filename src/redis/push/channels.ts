@@ -1,4 +1,4 @@
-/** Who has subscribed to what at this gateway, and the delivery of messages to them. Names have one character a byte. */
+/** The subscriptions on this gateway, and the delivery of messages to subscribers. Names are strings with one character per byte. */
 import { MIB } from '../../base/limits.js';
 import { type CommitSignal, watchName } from '../backend.js';
 import { matchesGlob } from '../protocol/glob-pattern.js';
@@ -9,19 +9,19 @@ import type { Receiver } from './receiver.js';
 const KINDS = ['channel', 'pattern', 'shard'] as const;
 export type TopicKind = (typeof KINDS)[number];
 
-/** Of a channel or pattern that is subscribed to. */
+/** The maximum length of a subscribed channel or pattern. */
 const NAME_BYTES_MAX = MIB;
-/** All subscriptions of one client, each with SUBSCRIPTION_BYTES beside its name. */
+/** The memory limit for the subscriptions of one client. Each is charged its name plus SUBSCRIPTION_BYTES. */
 const CLIENT_BYTES_MAX = 256 * MIB;
 const SUBSCRIPTION_BYTES = 128;
-/** What the protocol adds to a message, about. */
+/** The approximate protocol overhead of a message. */
 const FRAME_BYTES = 32;
 
 const MESSAGE = Buffer.from('message');
 const PMESSAGE = Buffer.from('pmessage');
 const SMESSAGE = Buffer.from('smessage');
 
-/** Those of one client. */
+/** The subscriptions of one client. */
 export class Subscriptions {
   readonly channel = new Set<string>();
   readonly pattern = new Set<string>();
@@ -30,7 +30,7 @@ export class Subscriptions {
 }
 
 export interface Subscriber extends Receiver {
-  /** undefined: none. Written by Channels. */
+  /** Undefined if the client has no subscriptions. Only Channels writes this field. */
   subscriptions: Subscriptions | undefined;
 }
 
@@ -125,7 +125,7 @@ export class Channels {
     return count;
   }
 
-  /** `signal` as in Receiver.push. */
+  /** Sends a message to all matching subscribers. For `signal`, see Receiver.push. */
   deliver({ channel, payload, isShard }: Message, signal: CommitSignal | undefined): void {
     const bytes = FRAME_BYTES + channel.length + payload.length;
     const direct = this.subscribersOf(channel, isShard);

@@ -1,4 +1,4 @@
-/** What one run of a body has caused beside its writes. Nothing of it happens until bodies.ts releases it. */
+/** Collects the side effects of one run of a command closure. None of them happens until bodies.ts releases them. */
 import { GIB, MIB } from '../../base/limits.js';
 import type { WaitLine, WaitLines } from '../blocking/wait-lines.js';
 import type { KeyspaceListener, NamedCommand } from '../keyspace/events.js';
@@ -8,10 +8,10 @@ import { RedisError } from '../protocol/reply.js';
 import type { Broker } from './broker.js';
 import { monitorLine, type Monitors } from './monitors.js';
 
-/** Published by one transaction or script, each message with MESSAGE_BYTES beside its own. */
+/** The limit for the messages of one transaction or script. Each is charged its size plus MESSAGE_BYTES. */
 const PUBLISHED_BYTES_MAX = GIB;
 const MESSAGE_BYTES = 512;
-/** Lines for MONITOR of one transaction or script; later commands are not shown. */
+/** The limit for the MONITOR lines of one transaction or script. Later commands are not shown. */
 const SHOWN_BYTES_MAX = 16 * MIB;
 const LINE_BYTES = 64;
 
@@ -25,9 +25,9 @@ export class Effects implements KeyspaceListener {
   isEmpty: boolean;
   /** Published messages and events, in order. */
   messages: Message[] | undefined;
-  /** Of keys that have changed. */
+  /** The wait queues of the keys that have changed. */
   ready: Set<WaitLine> | undefined;
-  /** For MONITOR. */
+  /** The lines for MONITOR. */
   shown: string[] | undefined;
   readonly #host: EffectsHost;
   #publishedBytes: number;
@@ -47,7 +47,7 @@ export class Effects implements KeyspaceListener {
     return this.#host.broker.eventClasses;
   }
 
-  /** Some of the messages are not events. */
+  /** True if a command has published a message. Keyspace events do not count. */
   get hasPublished(): boolean {
     return this.#publishedBytes > 0;
   }
@@ -75,7 +75,7 @@ export class Effects implements KeyspaceListener {
   }
 
   onCollectionChanged(row: Uint8Array, type: ValueType, isNew: boolean): void {
-    // Nobody waits for a list or a sorted set that is there.
+    // Clients block on a list or sorted set only while it does not exist, so only its creation can wake them.
     if (isNew || type === 'stream') this.#addReady(this.#host.waitLines.find(row));
   }
 

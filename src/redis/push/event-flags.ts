@@ -14,7 +14,7 @@ import {
 import { databaseOf, keyOfRow } from '../keyspace/row-keys.js';
 import type { Message } from '../relay.js';
 
-/** Accepted; there are no such events. */
+/** These classes are accepted, but such events never occur. */
 const EVENT_EVICTED = 1 << 12;
 const EVENT_MODULE = 1 << 13;
 /** Which channels get events. */
@@ -65,7 +65,7 @@ export function publishedClasses(flags: number): number {
   return (flags & (BY_KEY | BY_EVENT)) === 0 ? 0 : flags;
 }
 
-/** They share no memory with the row. */
+/** Builds the messages for a keyspace event. They share no memory with `row`. */
 export function eventMessages(flags: number, event: string, row: Uint8Array): Message[] {
   const db = databaseOf(row);
   const key = keyOfRow(row);

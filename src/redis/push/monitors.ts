@@ -6,7 +6,7 @@ import type { NamedCommand } from '../keyspace/events.js';
 import { SimpleString } from '../protocol/reply.js';
 import type { Receiver } from './receiver.js';
 
-/** Of the arguments in one line; the rest is only counted. */
+/** The number of argument bytes shown in one line. The remaining bytes are only counted. */
 const SHOWN_BYTES_MAX = MIB;
 /** Two quotes and a space. */
 const ARGUMENT_BYTES = 3;
@@ -24,7 +24,7 @@ const ESCAPES: Readonly<Record<string, string>> = {
 };
 
 export class Monitors {
-  /** There is at least one. */
+  /** True if at least one client is monitoring. */
   isUsed: boolean;
   readonly #clock: Clock;
   readonly #receivers: Set<Receiver>;
@@ -57,7 +57,7 @@ export class Monitors {
   }
 }
 
-/** A line without its time. `source`: the address of the client, or "lua". undefined: commands for admins are not shown. */
+/** Formats a MONITOR line without its time. `source` is the client's address or "lua". Returns undefined for admin commands. */
 export function monitorLine(
   { name, flags }: NamedCommand,
   db: number,

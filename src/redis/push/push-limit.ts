@@ -1,7 +1,7 @@
 /** How much a subscriber or a monitor may leave unread: the class pubsub of the setting client-output-buffer-limit. */
 import { MIB } from '../../base/limits.js';
 
-/** 0 bytes: no such limit. */
+/** A byte limit of 0 disables that limit. */
 export interface PushLimit {
   /** Above it the client is cut off at once. */
   readonly hardBytes: number;
@@ -18,7 +18,7 @@ export const PUSH_LIMIT_DEFAULT: PushLimit = {
 
 /** The backlog of one client over time. */
 export class Backlog {
-  /** Wall milliseconds since when it is above the soft limit. */
+  /** The wall time in milliseconds since which the backlog has been above the soft limit. */
   #aboveSinceMs: number | undefined;
 
   isTooMuch(

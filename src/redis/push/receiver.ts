@@ -1,4 +1,4 @@
-/** A client that is sent what it has not asked for just now: messages, or the lines of MONITOR. */
+/** A client that receives data outside of replies: pub/sub messages or MONITOR lines. */
 import type { CommitSignal } from '../backend.js';
 import type { Reply } from '../protocol/reply.js';
 

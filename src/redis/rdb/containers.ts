@@ -3,7 +3,7 @@ import { check } from './format.js';
 import { COUNT_UNKNOWN, type Element, END } from './listpack.js';
 import { RdbInput } from './rdb-input.js';
 
-/** Instead of a length of one byte: a u32 follows. */
+/** A length byte with this value means that a u32 length follows. */
 const LONG_LENGTH = 254;
 const ZIPLIST_WIDTHS: Readonly<Record<number, number>> = {
   0xfe: 1,

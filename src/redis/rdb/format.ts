@@ -1,10 +1,10 @@
-/** The numbers of RDB, the format of Redis' snapshots and of DUMP payloads. Page: docs/guides/redis-import.md. */
+/** The constants of RDB, the format of Redis snapshots and DUMP payloads. See docs/guides/redis-import.md. */
 
-/** Of Redis 7.0. */
+/** The RDB version of Redis 7.0. */
 export const VERSION_WRITTEN = 10;
-/** Of Redis 8.8. */
+/** The RDB version of Redis 8.8. */
 const REDIS_VERSION_MAX = 14;
-/** Of Valkey 9.0. From type 22 on, Valkey and Redis give the same numbers different meanings. */
+/** The RDB version of Valkey 9.0. From type 22 on, Valkey and Redis give the same numbers different meanings. */
 export const VALKEY_VERSION = 80;
 /** Files have a checksum from this version on. */
 export const CHECKSUM_VERSION = 5;
@@ -42,7 +42,7 @@ export const TYPE = {
   stream5: 27,
 } as const;
 
-/** In a file, instead of a type. */
+/** The opcodes, which can appear in a file where a value type would. */
 export const OPCODE = {
   slotInfo: 244,
   functions: 245,
@@ -75,7 +75,7 @@ export const STREAM_ID_BYTES = 16;
 
 /** The bytes cannot be read. The message says why, as the end of a sentence. */
 export class RdbError extends Error {
-  /** `isUnknown`: the bytes may be sound, but their format is not known here. */
+  /** `isUnknown` means that the data may be valid, but uses a format that this reader does not know. */
   constructor(
     message: string,
     readonly isUnknown = false,

@@ -59,13 +59,13 @@ export type Item =
   | { readonly type: 'zset'; readonly name: Uint8Array; readonly score: number }
   | StreamItem;
 
-/** The value is sound, but cannot be stored here. It may come anywhere among the items. */
+/** Marks a value that is valid but cannot be stored here. It may appear anywhere among the value's items. */
 export interface Unsupported {
   readonly type: 'unsupported';
   readonly what: string;
 }
 
-/** Of the strings in an item. */
+/** Returns the size of the strings in an item. */
 export function itemBytes(item: Item): number {
   if ('strings' in item) return item.strings.reduce((sum, { length }) => sum + length + 1, 0);
   return ('name' in item ? item.name.length : 0) + ('value' in item ? item.value.length : 0);

@@ -25,7 +25,7 @@ export function sealPayload(output: RdbOutput): Buffer {
   return output.written;
 }
 
-/** undefined: the checksum is wrong. */
+/** Parses the trailer of a payload. Returns undefined if the checksum is wrong. */
 export function openPayload(bytes: Buffer): Payload | undefined {
   const checksumAt = bytes.length - CRC64_BYTES;
   const versionAt = checksumAt - VERSION_BYTES;

@@ -7,7 +7,7 @@ import { integerBytes, narrow, STRING_BYTES_MAX } from '../commands/data-argumen
 import { check, PREFIX, RdbError } from './format.js';
 import { expandLzf } from './lzf.js';
 
-/** The parser goes on when the input has `wanted` bytes. */
+/** Yielded by a parser that needs more input. It can resume when the input has `wanted` bytes. */
 export const MORE = Symbol('more');
 
 export type Parser<Item, Result = void> = Generator<Item | typeof MORE, Result, undefined>;
@@ -29,7 +29,7 @@ export class RdbInput {
     return this.at === this.bytes.length;
   }
 
-  /** Calls `read` again and again, until its bytes are there. It must have no other effects. */
+  /** Retries `read` until enough input has arrived. `read` must have no other side effects. */
   *whole<T>(read: () => T): Parser<never, T> {
     for (;;) {
       const start = this.at;

@@ -59,7 +59,7 @@ export class RdbOutput extends ByteWriter {
   }
 }
 
-/** As a signed integer. */
+/** True if the value fits into a signed integer of `bits` bits. */
 export function fitsBits(value: number | bigint, bits: number): boolean {
   return value >= -(2 ** (bits - 1)) && value < 2 ** (bits - 1);
 }

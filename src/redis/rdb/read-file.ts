@@ -20,7 +20,7 @@ export interface KeyStart {
   readonly expiresAt: number | undefined;
 }
 
-/** Something that belongs to no key, and has no place here. */
+/** Data that belongs to no key and cannot be imported. */
 export interface Extra {
   readonly type: 'extra';
   readonly what: string;
@@ -45,7 +45,7 @@ const HINT_READERS: Readonly<Record<number, (input: RdbInput) => unknown>> = {
 };
 
 export class RdbFileReader {
-  /** Known after the first record. */
+  /** The RDB version of the file. It is known after the first record. */
   version = 0;
   readonly #input = new RdbInput(Buffer.alloc(0));
   readonly #checksum = new Crc64();

@@ -134,7 +134,7 @@ class Ascending {
 const TIME_AT = STREAM_ID_BYTES;
 const DELIVERIES_AT = TIME_AT + 8;
 const RECORD_BYTES = DELIVERIES_AT + 8;
-/** Instead of the time. */
+/** Replaces the delivery time of a pending entry once a consumer has taken it. */
 const TAKEN = -1;
 
 /** The pending entries of a group come before their consumers. They wait here, in records of 32 bytes. */

@@ -14,7 +14,7 @@ type ItemOf = (next: () => Uint8Array) => Found;
 
 const PLAIN_NODE = 1;
 const PACKED_NODE = 2;
-/** Instead of the length of a score in text. */
+/** The length bytes that stand for a special score instead of the length of a textual one. */
 const SPECIAL_SCORES: Readonly<Record<number, number>> = {
   253: NaN,
   254: Infinity,

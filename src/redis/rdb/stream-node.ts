@@ -13,7 +13,7 @@ export type NodeEntry = Pick<StreamEntryItem, 'id' | 'strings'>;
 
 /** Flags and the two parts of the id. */
 const ENTRY_HEAD_ELEMENTS = 3;
-/** No XADD can give more. */
+/** The maximum number of fields in an entry. No XADD can supply more. */
 const FIELDS_MAX = 2 ** 19;
 const DAMAGED = 'a node of a stream is damaged';
 

@@ -8,7 +8,7 @@ const BUSY = new RedisError(
   'BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.',
 );
 
-/** undefined: the command runs as always. Requires `slow.isPaused`. */
+/** Returns the reply for a command that arrives during a pause, or undefined if it may run normally. Requires `slow.isPaused`. */
 export function busyReply(
   slow: SlowScripts,
   client: Client,

@@ -1,7 +1,7 @@
 /** Bounds what is copied out of the interpreter. Lua can hold one long string in many places at no cost; copies cannot. */
 import { MEMORY_BYTES_MAX, OutOfMemory } from './lua/machine.js';
 
-/** About what a value takes beside its bytes. */
+/** The approximate memory overhead of a value. */
 const VALUE_BYTES = 128;
 
 export class CopyBudget {

@@ -1,10 +1,10 @@
 /**
  * A Lua state with the libraries of Redis, and the scripts that it has compiled.
  *
- * An exception passes through Lua without Lua's knowledge. What is left depends on where it came from:
- *   - From a command: only the Lua thread of the script is broken. The next script gets a new thread. This is the usual
- *     way on a cluster. It leaks a few dozen bytes of the C heap, which HEAP_BYTES_KEPT bounds.
- *   - From anywhere else (time, memory, native stack): anything may be half done, and `isReusable` is false.
+ * A JavaScript exception unwinds through Lua without Lua's cleanup. The resulting state depends on where it was thrown:
+ *   - In a command: only the script's Lua thread is broken, and the next script gets a new one. This is routine on a cluster.
+ *     It leaks a few dozen bytes of the C heap, which HEAP_BYTES_KEPT bounds.
+ *   - Anywhere else (time, memory, native stack): any structure may be half updated, and `isReusable` is false.
  */
 import { KIB, MIB } from '../../base/limits.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
@@ -47,7 +47,7 @@ export class Interpreter implements LibraryHost {
   readonly #errorHandler: number;
   readonly #toString: number;
   readonly #functions = new Map<Script, number>();
-  /** They undo what a script may have set. */
+  /** Functions that undo the settings that a script may have changed. */
   readonly #resets: readonly (() => void)[];
   readonly #debugRecord: number;
   #calls: ScriptCalls | undefined;
@@ -90,7 +90,7 @@ export class Interpreter implements LibraryHost {
     return this.#isInLua;
   }
 
-  /** Of Lua's objects. */
+  /** The memory that Lua's objects use. */
   get usedBytes(): number {
     return KIB * this.#lua.c.lua_gc(this.#mainState, GC_COUNT, 0);
   }
@@ -165,7 +165,7 @@ export class Interpreter implements LibraryHost {
     return lua;
   }
 
-  /** The stack of the main thread keeps it from the collector. */
+  /** Creates a new Lua thread. It is left on the main thread's stack, which protects it from the garbage collector. */
   #renewThread(): void {
     const lua = this.#lua;
     this.#calls = undefined;

@@ -7,7 +7,7 @@ export class Invocation {
   spentMs = 0;
   /** How many commands and log lines earlier runs have reported. They are not reported twice. */
   reported = 0;
-  /** Of TIME, within the millisecond. */
+  /** The microseconds within the millisecond that TIME returns. They are the same in every run. */
   microseconds: number | undefined;
 
   constructor(readonly script: Script) {}

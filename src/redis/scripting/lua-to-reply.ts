@@ -50,7 +50,7 @@ class Converter {
     return reply;
   }
 
-  /** It may leave values on the stack, as the methods below do. */
+  /** Converts the value on top. Like the methods below, it may leave values on the stack. */
   #convert(depth: number): Reply {
     const lua = this.#lua;
     const type = lua.type(-1);

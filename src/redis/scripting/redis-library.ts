@@ -16,14 +16,14 @@ export interface ScriptCalls {
   call(args: readonly Buffer[]): Reply;
   hasCommand(name: Buffer): boolean;
   log(level: LogLevel, message: string): void;
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number;
 }
 
 export interface LibraryHost {
-  /** Of the script that is running. */
+  /** The calls of the running script. */
   readonly calls: ScriptCalls;
-  /** As `calls.call`. */
+  /** See ScriptCalls.call. */
   call(args: readonly Buffer[]): Reply;
   sha1(bytes: Uint8Array): string;
 }
@@ -70,14 +70,14 @@ export function openRedis(lua: Lua, host: LibraryHost): void {
     log: () => log(lua, host.calls),
     acl_check_cmd: () => checkCommand(lua, host.calls),
     set_repl: () => checkReplication(lua),
-    // As in Redis 7, outside its debugger.
+    // These functions behave as they do in Redis 7 outside its debugger.
     replicate_commands: () => returnBoolean(lua, true),
     breakpoint: () => returnBoolean(lua, false),
     debug: () => 0,
   });
 }
 
-/** Pushes the reply, too. */
+/** Runs the command on the stack, pushes its reply, and also returns it. */
 function call(lua: Lua, host: LibraryHost): Reply {
   const args = commandOf(lua);
   const reply = args instanceof RedisError ? args : host.call(args);
@@ -136,7 +136,7 @@ function log(lua: Lua, calls: ScriptCalls): number {
   return 0;
 }
 
-/** The one user may run every command. */
+/** Implements redis.acl_check_cmd. There is only one user, who may run every command. */
 function checkCommand(lua: Lua, calls: ScriptCalls): number {
   const args = commandOf(lua);
   if (args instanceof RedisError) fail(lua, args.text);

@@ -1,4 +1,4 @@
-/** Scripts by their SHA-1. When it is full, the script that was not used for the longest time goes. */
+/** An LRU cache of scripts by their SHA-1. */
 import { MIB } from '../../base/limits.js';
 import type { Script } from './script.js';
 
@@ -6,7 +6,7 @@ export const CACHED_SCRIPTS_MAX = 10_000;
 const CACHED_BYTES_MAX = 64 * MIB;
 
 export class ScriptCache {
-  /** Of the sources. */
+  /** The total size of the script sources. */
   bytes = 0;
   /** In the order of their last use. */
   readonly #scripts = new Map<string, Script>();

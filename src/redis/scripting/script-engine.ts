@@ -11,7 +11,7 @@ import type { Script } from './script.js';
 import { type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
 import { SlowRun, SlowScripts } from './slow-scripts.js';
 
-/** Of one invocation on a cluster. A script whose keys differ in each run would never end. */
+/** Limits for one invocation on a cluster. Without them, a script that reads different keys in each run would never end. */
 const RUNS_MAX = 10_000;
 const SPENT_MS_MAX = 30_000;
 const TIME_IS_UP = Symbol('time is up');
@@ -87,7 +87,7 @@ export class ScriptEngine implements RunHost {
       run.finish(reply);
       return reply;
     } catch (error) {
-      // Such runs have their own limit.
+      // Do not charge a run that used up its time slice, because slow scripts have their own limit.
       if (error instanceof SlowRun) startMs = clock.monotonicMs();
       throw error;
     } finally {

@@ -17,12 +17,12 @@ const UNKNOWN = new RedisError('ERR Unknown Redis command called from script');
 const WRONG_ARITY = new RedisError('ERR Wrong number of args calling Redis command from script');
 const NOT_ALLOWED = new RedisError('ERR This Redis command is not allowed from script');
 const READ_ONLY = new RedisError('ERR Write commands are not allowed from read-only scripts.');
-/** About what the store holds for a write until its commit, beside the bytes. */
+/** The approximate memory overhead of a write that the backend holds until the commit. */
 const WRITE_BYTES = 384;
 const LOG_LINES_MAX = 1000;
 
 export interface ScriptServer extends Server {
-  /** Why a command of Redis is not here; undefined for one that Redis has not either. */
+  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
   unsupported(name: Buffer): RedisError | undefined;
 }
 
@@ -46,7 +46,7 @@ export class ScriptRun implements ScriptCalls {
   #untrackedKeys: readonly Buffer[];
   #reports = 0;
   #logLines = 0;
-  /** Not counted yet: if it becomes the reply of the script, the session counts it. */
+  /** The last command error, which is not counted yet. If it becomes the script's reply, the session counts it. */
   #lastError: RedisError | undefined;
 
   constructor(
@@ -137,14 +137,17 @@ export class ScriptRun implements ScriptCalls {
     return command.runInScript({ server: this.#host.server, isOnlyListening: false }, args);
   }
 
-  /** The time of the body. Scripts of one millisecond get different microseconds: rate limiters use them as names. */
+  /**
+   * Answers TIME with the closure's time. Scripts of one millisecond get different microseconds, because rate limiters use them
+   * as ids.
+   */
   #time(): Reply {
     const { nowMs } = this.#keyspace;
     const microseconds = (this.#invocation.microseconds ??= this.#host.nextMicroseconds(nowMs));
     return timeReply(nowMs, microseconds);
   }
 
-  /** Has no earlier run come this far? */
+  /** True if no earlier run of this invocation got this far, so that the command or log line has not been reported yet. */
   #isNews(): boolean {
     if (++this.#reports <= this.#invocation.reported) return false;
     this.#invocation.reported = this.#reports;

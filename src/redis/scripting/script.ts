@@ -10,11 +10,11 @@ const SHEBANG_BYTES_MAX = 4096;
 const FLAGS = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
 
 export interface Script {
-  /** Of the whole text, lower case. */
+  /** The SHA-1 of the whole text, in lower case. */
   readonly sha: string;
   /** Without the shebang, but with its line end. */
   readonly source: Uint8Array;
-  /** undefined: it has no shebang. */
+  /** The flags of the shebang, or undefined if there is no shebang. */
   readonly flags: readonly string[] | undefined;
 }
 

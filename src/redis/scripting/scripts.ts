@@ -15,7 +15,7 @@ export class Scripts implements ScriptFigures {
   /** Two caches, so that a flood of EVALs does not evict what SCRIPT LOAD has loaded. */
   readonly #loaded: ScriptCache;
   readonly #evaluated: ScriptCache;
-  /** By the arguments of a call; undefined where a body runs only once. */
+  /** The results of `once`, keyed by the argument array of the call. Undefined on a backend that runs each closure only once. */
   readonly #outcomes: WeakMap<readonly Buffer[], unknown> | undefined;
 
   constructor(server: ScriptServer, log: Log, tools: ScriptTools) {
@@ -39,7 +39,7 @@ export class Scripts implements ScriptFigures {
     return this.engine.usedBytes;
   }
 
-  /** The cache is not undone with a body. So when a body runs again, its call gets what `work` has returned before. */
+  /** Runs `work` once per call. Changes to the cache are not rolled back with a closure, so a rerun gets the first result again. */
   once<T>(args: readonly Buffer[], work: () => T): T {
     const outcomes = this.#outcomes;
     if (outcomes === undefined) return work();
@@ -47,7 +47,7 @@ export class Scripts implements ScriptFigures {
     return outcomes.get(args) as T;
   }
 
-  /** `sha`: in any case. */
+  /** Finds a script by its SHA-1, in upper or lower case. */
   find(sha: Buffer): Script | undefined {
     return sha.length === SHA_DIGITS ? this.#use(sha.toString('latin1').toLowerCase()) : undefined;
   }

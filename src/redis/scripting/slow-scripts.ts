@@ -1,18 +1,18 @@
 /**
- * Scripts that take long. A script cannot be suspended, but it can be undone. So a script is stopped when its time is used
- * up, the server serves its sockets for a moment, and the script starts again with twice the time, up to a limit.
- * In these pauses clients are told BUSY, and SCRIPT KILL, SHUTDOWN and signals are heard.
+ * Handles long-running scripts. A script cannot be suspended, but it can be rolled back. When its time slice is used up, it is
+ * therefore aborted, the server briefly serves its sockets, and the script restarts with twice the time, up to a limit. During
+ * these pauses clients get BUSY, and SCRIPT KILL, SHUTDOWN and signals are processed.
  */
 import type { Clock, Log } from '../../base/env.js';
 import type { GatewayConfig } from '../config.js';
 import { Postponed } from '../postponed.js';
 import { RedisError } from '../protocol/reply.js';
 
-/** A pause takes this part of the run before it, within bounds. */
+/** The length of a pause as a fraction of the preceding run, clamped to the bounds below. */
 const PAUSE_SHARE = 0.1;
 const PAUSE_MS_MIN = 100;
 const PAUSE_MS_MAX = 1000;
-/** Before a script is given up. One stall of the machine must not fail it. */
+/** The minimum number of runs before a script is given up, so that a single stall of the machine cannot fail it. */
 const RUNS_MIN = 3;
 
 const KILLED = new RedisError('ERR Script killed by user with SCRIPT KILL...');
@@ -25,15 +25,15 @@ export interface SlowScriptsHost {
   readonly config: GatewayConfig;
 }
 
-/** A body whose scripts were stopped at least once. */
+/** The state of a command closure whose scripts were stopped at least once. */
 export class SlowRun extends Postponed {
   runs = 0;
   spentMs = 0;
-  /** With it, the body is answered instead of running again. */
+  /** If set, the closure fails with this error instead of running again. */
   verdict: RedisError | undefined;
   readonly #all: SlowScripts;
 
-  /** `budgetMs`: of the run that was stopped; after `wait`, of the next one. */
+  /** `budgetMs` is the time slice of the run that was stopped and, after `wait`, that of the next run. */
   constructor(
     all: SlowScripts,
     readonly sha: string,
@@ -53,7 +53,7 @@ export class SlowScripts {
   isPaused = false;
   readonly #host: SlowScriptsHost;
   readonly #log: Log;
-  /** Each with the function that ends its pause. */
+  /** The paused runs, each with the function that ends its pause. */
   readonly #paused = new Map<SlowRun, () => void>();
   #isClosed = false;
 
@@ -67,7 +67,7 @@ export class SlowScripts {
     return busyMs > 0 ? Math.min(busyMs, scriptMsMax) : scriptMsMax;
   }
 
-  /** Has a script in a pause run for busy-reply-threshold? */
+  /** True if a paused script has run for at least busy-reply-threshold. */
   get isBusy(): boolean {
     const { busyMs } = this.#host.config;
     return busyMs > 0 && [...this.#paused.keys()].some(({ spentMs }) => spentMs >= busyMs);

@@ -1,30 +1,31 @@
 /**
- * Replies on their way to one client. What the socket has no room for waits here and follows as the client reads, so that
- * a client may send all its commands before it reads the first reply, as many libraries do with a pipeline.
+ * The output buffer of one client. Bytes that do not fit into the socket wait here until the client reads. A client can therefore
+ * send all its commands before it reads the first reply, as many libraries do with a pipeline.
  *
- * All clients of a gateway share the memory for it (OutputBudget). When it is used up, those that hold more than their
- * free part must read before they are served again; the others notice nothing. Who has not said who he is gets the free part.
+ * All clients of a gateway share one memory budget (OutputBudget). When it is used up, clients that hold more than their free
+ * allowance must read before they are served again; the others are unaffected. An unauthenticated client gets only the free
+ * allowance.
  */
 import type { Connection } from '../../base/env.js';
 import { GIB, KIB, MIB } from '../../base/limits.js';
 import type { ByteSink } from '../protocol/resp-writer.js';
 
-/** For all clients, bytes, where the machine has plenty. */
+/** The default budget in bytes for all clients together, on a machine with plenty of memory. */
 export const OUTPUT_BYTES_MAX = GIB;
-/** Not taken by the client: it is cut off. */
+/** A client with more unread bytes than this is disconnected. */
 export const UNREAD_BYTES_MAX = 2 * GIB;
 /** A client that must read before it is served again, and reads nothing for so long, is cut off. */
 export const UNREAD_MS_MAX = 60_000;
-/** A client may always hold so much. */
+/** The free allowance: a client may always have this many unread bytes. */
 const OUTPUT_BYTES_FREE = 64 * KIB;
-/** Handed to the socket at once. It takes all of it before it takes more: this is how progress is seen. */
+/** The number of bytes written to the socket at a time. Each drain event then shows that the client is making progress. */
 const HANDED_BYTES = MIB;
-/** What a piece takes beside its bytes, about. */
+/** The approximate memory overhead of a buffered piece. */
 const PIECE_BYTES = 128;
 
 const NOTHING = new Uint8Array(0);
 
-/** Memory that the replies of all clients take while nobody reads them. */
+/** Tracks the memory that the unread replies of all clients occupy. */
 export class OutputBudget {
   readonly bytesMax: number;
   bytes: number;
@@ -38,12 +39,12 @@ export class OutputBudget {
 export class ClientOutput implements ByteSink {
   readonly #connection: Connection;
   readonly #budget: OutputBudget;
-  /** Those before #first were handed on. */
+  /** The buffered pieces. Those before #first were already written to the socket. */
   #pieces: Uint8Array[];
   #first: number;
-  /** Of the pieces, with what they take beside. */
+  /** The size of the buffered pieces, including their overhead. */
   #waitingBytes: number;
-  /** With the socket, which has said that it is enough; 0: it has not. */
+  /** The bytes queued in the socket while it signals backpressure, or 0 without backpressure. */
   #handedBytes: number;
 
   constructor(connection: Connection, budget: OutputBudget) {
@@ -55,23 +56,23 @@ export class ClientOutput implements ByteSink {
     this.#handedBytes = 0;
   }
 
-  /** Not taken by the system yet. */
+  /** The bytes that the operating system has not accepted yet. */
   get bufferedBytes(): number {
     return this.#connection.bufferedBytes + this.#waitingBytes;
   }
 
-  /** Everything is with the socket, which sends it before it ends. */
+  /** True if all output was written to the socket, which flushes it before it closes. */
   get isHandedOver(): boolean {
     return this.#waitingBytes === 0;
   }
 
-  /** Must the client read before it is served again? `isStranger`: it has not said who it is. */
+  /** True if the client must read before it is served again. `isStranger` means that it has not authenticated. */
   isTooMuch(isStranger: boolean): boolean {
     const own = this.#waitingBytes + this.#handedBytes;
     return own > OUTPUT_BYTES_FREE && (isStranger || this.#budget.bytes > this.#budget.bytesMax);
   }
 
-  /** False: it waits, or the socket has enough. */
+  /** Writes or buffers the bytes. Returns false if they were buffered or the socket signals backpressure. */
   write(bytes: Uint8Array): boolean {
     if (this.#waitingBytes === 0 && this.#handedBytes === 0) {
       if (bytes.length <= HANDED_BYTES) return this.#hand(bytes);
@@ -79,7 +80,7 @@ export class ClientOutput implements ByteSink {
       while (at < bytes.length && this.#hand(bytes.subarray(at, at + HANDED_BYTES))) {
         at += HANDED_BYTES;
       }
-      // The part that found no room is with the socket.
+      // The socket has queued the part that caused the backpressure, so skip that part.
       at += HANDED_BYTES;
       if (at < bytes.length) this.#keep(bytes.subarray(at));
       return this.#handedBytes === 0;
@@ -96,7 +97,7 @@ export class ClientOutput implements ByteSink {
     this.#connection.uncork();
   }
 
-  /** The socket has taken what it had: more follows. */
+  /** Called when the socket has flushed its queue. Writes the next buffered pieces. */
   onDrain(): void {
     this.#budget.bytes -= this.#handedBytes;
     this.#handedBytes = 0;
@@ -109,7 +110,7 @@ export class ClientOutput implements ByteSink {
     this.#first = 0;
   }
 
-  /** The client is gone. */
+  /** Drops all output after the client has disconnected. */
   clear(): void {
     this.#budget.bytes -= this.#waitingBytes + this.#handedBytes;
     this.#waitingBytes = 0;
@@ -131,12 +132,12 @@ export class ClientOutput implements ByteSink {
     this.#hand(piece);
   }
 
-  /** False when the socket has enough: then it tells when it has taken it. */
+  /** Writes to the socket. Returns false on backpressure, in which case `onDrain` follows. */
   #hand(bytes: Uint8Array): boolean {
     const connection = this.#connection;
     const hasRoom = connection.write(bytes);
     if (this.#handedBytes === 0) {
-      // A long piece may be gone at once all the same.
+      // A large write reports backpressure even if the operating system has accepted all of it.
       if (hasRoom || connection.bufferedBytes === 0) return true;
       this.#handedBytes = connection.bufferedBytes;
       this.#budget.bytes += this.#handedBytes;

@@ -1,6 +1,6 @@
 /**
- * CLIENT PAUSE: for a while the commands of all clients wait, or those that write. A session asks before each command
- * (`holds`), keeps the one that has to wait, and goes on when it is told that the pause is over.
+ * CLIENT PAUSE: holds back all commands, or only the writes, of all clients for a while. A session calls `holds` before each
+ * command, keeps the command if it must wait, and resumes when it is notified that the pause has ended.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import type { CommandSpec } from '../command.js';
@@ -28,7 +28,7 @@ export class ClientPause {
     this.#timer = undefined;
   }
 
-  /** Pauses from now on. One that is under way gets the stricter mode and the later end of both. */
+  /** Starts a pause. If one is already active, the stricter mode and the later end apply. */
   begin(mode: 'write' | 'all', ms: number): void {
     const endMs = this.#clock.monotonicMs() + ms;
     if (this.mode !== 'all') this.mode = mode;
@@ -38,7 +38,7 @@ export class ClientPause {
     this.#timer = setLongTimer(this.#clock, ms, () => this.end());
   }
 
-  /** Ends it before its time; nothing happens when there is none. */
+  /** Ends the pause, if there is one. */
   end(): void {
     if (this.mode === 'none') return;
     this.#timer?.cancel();
@@ -47,7 +47,7 @@ export class ClientPause {
     this.#onOver();
   }
 
-  /** Must this command wait? The end of the pause itself must not. */
+  /** True if this command must wait. CLIENT UNPAUSE never waits. */
   holds(
     entry: Entry | undefined,
     args: readonly Buffer[],

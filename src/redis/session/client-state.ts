@@ -1,4 +1,4 @@
-/** What a client has said about itself and how it wants its replies; RESET takes it back. */
+/** The per-connection settings that a client can change and that RESET restores. */
 import type { ReplyMode } from './client.js';
 import type { Subscriptions } from '../push/channels.js';
 import type { Protocol } from '../protocol/resp-writer.js';
@@ -13,7 +13,10 @@ export class ClientState {
   clientLibVersion: string;
   isNoEvict: boolean;
   isNoTouch: boolean;
-  /** It has selected a database that is not there: it gets no data of another one. */
+  /**
+   * The client tried to SELECT a database that does not exist. Its data commands are refused, so that they cannot reach another
+   * database.
+   */
   isAstray: boolean;
   subscriptions: Subscriptions | undefined;
   tracker: Tracker | undefined;
@@ -36,7 +39,7 @@ export class ClientState {
     return this.subscriptions !== undefined && this.protocol === 2;
   }
 
-  /** As RESET does: the library stays the one it was. */
+  /** Restores the defaults for RESET. The library name and version are kept. */
   protected forgetState(): void {
     this.db = 0;
     this.protocol = 2;
@@ -47,7 +50,7 @@ export class ClientState {
     this.isAstray = false;
   }
 
-  /** After each command: CLIENT REPLY SKIP is about the next one. */
+  /** Called after each command, because CLIENT REPLY SKIP applies to the following command. */
   protected stepReplyMode(): void {
     if (this.replyMode === 'on') return;
     if (this.replyMode === 'skip') this.replyMode = 'on';

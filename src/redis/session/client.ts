@@ -1,6 +1,6 @@
 /**
- * What the commands of a connection see (HELLO, MULTI, CLIENT, INFO ...): the client that asks, and the server around
- * it. Data commands see neither (command.ts).
+ * The interfaces that session commands (HELLO, MULTI, CLIENT, INFO ...) use: the calling client and its server. Data commands
+ * have access to neither (command.ts).
  */
 import type { Clock, Random } from '../../base/env.js';
 import type { Backend } from '../backend.js';
@@ -24,11 +24,14 @@ import type { Transaction } from './transaction.js';
 
 export interface SessionCommand extends CommandSpec {
   readonly kind: 'session';
-  /** Later commands of the same client need not wait for its promise. Asked before it runs. */
+  /** True if later commands of the same client need not wait for this command's promise. Called before `run`. */
   isPassable?(client: Client): boolean;
-  /** As `run`, for a script: at once, and without the store. Absent: scripts cannot call it. */
+  /**
+   * The variant of `run` for scripts, which is synchronous and does not use the backend. If absent, scripts cannot call the
+   * command.
+   */
   readonly runInScript?: (caller: Asker, args: readonly Buffer[]) => Reply;
-  /** Why it is not even queued in a transaction: those behind it would do harm. */
+  /** Returns an error if the command must not even be queued in MULTI, because the commands after it would do harm if it failed. */
   refuse?(client: Client, args: readonly Buffer[]): RedisError | undefined;
   /** Later commands of the same client wait for a promise, unless it is passable. Throws RedisError. */
   run(client: Client, args: readonly Buffer[]): Reply | Promise<Reply>;
@@ -40,7 +43,7 @@ export type Asker = Pick<Client, 'server' | 'isOnlyListening'>;
 export type Command = DataCommand | SessionCommand;
 export type Entry = TableEntry<Command>;
 
-/** skip: not this reply; skip-next: nor the next one. */
+/** The CLIENT REPLY mode. `skip` suppresses the reply of the current command, and `skip-next` that of the next command too. */
 export type ReplyMode = 'on' | 'off' | 'skip' | 'skip-next';
 
 export interface Client extends Subscriber, WaitingClient {
@@ -53,7 +56,7 @@ export interface Client extends Subscriber, WaitingClient {
   readonly lastActiveMs: number;
   /** Name of the command that is running or ran last, lower case. */
   readonly lastCommand: string;
-  /** Received and not executed; held for output. Bytes. */
+  /** The bytes received but not yet executed, and the bytes held for output. */
   readonly inputBytes: number;
   readonly outputBytes: number;
   readonly transaction: Transaction<Command>;
@@ -67,7 +70,7 @@ export interface Client extends Subscriber, WaitingClient {
   isNoEvict: boolean;
   isNoTouch: boolean;
   tracker: Tracker | undefined;
-  /** It has selected a database that is not there. */
+  /** The client tried to SELECT a database that does not exist. */
   isAstray: boolean;
   readonly isAuthenticated: boolean;
   /** Its connection is closing: nothing more is pushed to it. */
@@ -76,19 +79,19 @@ export interface Client extends Subscriber, WaitingClient {
   readonly isBlocked: boolean;
   /** It is subscribed in RESP2, where messages look like replies: few commands are allowed. */
   readonly isOnlyListening: boolean;
-  /** True: the client is who it says. */
+  /** Authenticates the client. Returns true if the password is correct. */
   authenticate(password: Uint8Array): boolean;
-  /** As if it had just connected. */
+  /** Restores the state of a new connection. */
   reset(): void;
-  /** After the replies so far, and the one of the running command, have been sent. */
+  /** Closes the connection once all replies, including that of the running command, have been sent. */
   closeAfterReplies(): void;
-  /** At once, unless it is the client that asks: then as closeAfterReplies. */
+  /** Closes the connection immediately. If the client is killing itself, this acts like `closeAfterReplies`. */
   kill(): void;
-  /** Runs what was queued, at once and whole. `args`: of EXEC. */
+  /** Runs the queued commands atomically. `args` are the arguments of EXEC. */
   execute(args: readonly Buffer[]): Reply | Promise<Reply>;
 }
 
-/** Sizes of the process, bytes; times, seconds. */
+/** Resource usage of the process. Sizes are in bytes and times in seconds. */
 export interface ProcessFigures {
   readonly rss: number;
   readonly heapUsed: number;
@@ -97,18 +100,18 @@ export interface ProcessFigures {
   readonly systemSeconds: number;
 }
 
-/** What does not change, and what only the host of the gateway knows. */
+/** Information about the server that the program hosting the gateway supplies. */
 export interface ServerFacts {
   readonly nokvVersion: string;
   readonly pid: number;
   readonly bootId: string;
-  /** Of the first TCP listener; 0 without one. */
+  /** The port of the first TCP listener, or 0 if there is none. */
   readonly port: number;
   readonly workdir: string;
   readonly os: string;
   readonly nodeVersion: string;
   process(): ProcessFigures;
-  /** Figures of the store for INFO, by name. */
+  /** Returns the backend's metrics for INFO, by name. */
   store(): ReadonlyMap<string, string | number>;
 }
 
@@ -123,7 +126,7 @@ export interface Server {
   readonly scripts: ScriptFigures | undefined;
   readonly backend: Backend;
   readonly clock: Clock;
-  /** For TIME. Scripts count for themselves: on a cluster they have the clock of the leader. */
+  /** The counter for TIME. Scripts have their own, because on a cluster they use the leader's clock. */
   readonly microseconds: MicrosecondCounter;
   readonly random: Random;
   readonly table: CommandTable<Command>;
@@ -135,7 +138,7 @@ export interface Server {
   readonly runId: string;
   /** Wall milliseconds. */
   readonly startedMs: number;
-  /** Of the last sync that succeeded, wall milliseconds. */
+  /** The wall time in milliseconds of the last successful sync. */
   readonly lastSaveMs: number;
   readonly clients: ReadonlyMap<number, Client>;
   readonly pause: ClientPause;
@@ -145,6 +148,6 @@ export interface Server {
   readonly blocked: BlockedClients;
   /** Makes everything acknowledged so far durable. */
   save(): Promise<void>;
-  /** As a signal to the process would. */
+  /** Shuts the server down, as a termination signal would. */
   shutdown(): void;
 }

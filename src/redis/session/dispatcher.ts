@@ -27,21 +27,21 @@ const NO_ARGUMENTS: readonly Buffer[] = [];
 export interface DispatchedClient extends Client {
   readonly server: SessionHost;
   readonly isClosed: boolean;
-  /** It will send nothing more, or the server stops: it must not begin to wait. */
+  /** The client has closed its side or the server is stopping, so the client must not block any more. */
   readonly isFinishing: boolean;
-  /** Reasons of holds.ts. */
+  /** Stops taking commands for one of the reasons in holds.ts. */
   hold(reason: number): void;
   releaseSoon(reason: number): void;
   destroy(): void;
 }
 
 export class Dispatcher {
-  /** Of the command that is running, is blocked, or ran last. */
+  /** The table entry of the command that is running, is blocked, or ran last. */
   entry: Entry | undefined;
   readonly #client: DispatchedClient;
   readonly #server: SessionHost;
   readonly #replies: Replies;
-  /** What #work runs, and what a blocking command has said. */
+  /** The inputs of #work, and its output if the command blocks. */
   #command: DataCommand | undefined;
   #args: readonly Buffer[];
   #blocked: Blocked | undefined;
@@ -57,7 +57,7 @@ export class Dispatcher {
     this.#command = undefined;
     this.#args = NO_ARGUMENTS;
     this.#blocked = undefined;
-    // One for all commands of the client, instead of one each.
+    // The function is allocated once per client instead of once per command.
     this.#work = (keyspace) => {
       const reply = runData(this.#command as DataCommand, keyspace, this.#args);
       this.#blocked = keyspace.blocked;
@@ -104,7 +104,7 @@ export class Dispatcher {
 
   #refuse(refusal: RedisError): void {
     const { transaction } = this.#client;
-    // EXEC refuses what was queued with a wrong command among it.
+    // An invalid command inside MULTI makes EXEC abort the whole transaction.
     if (transaction.isOpen) transaction.isBroken = true;
     this.#replies.answer(refusal, undefined);
   }
@@ -132,11 +132,11 @@ export class Dispatcher {
     else if (isPassable && server.scripts?.engine.slow.isPausedFor(client) !== true) {
       this.#replies.promise(reply, entry);
     } else this.#waitFor(reply, entry);
-    // A transaction shows its EXEC itself, behind its commands.
+    // A transaction reports its EXEC to monitors itself, after its commands.
     if (server.monitors.isUsed && entry.name !== 'exec') this.#show(entry, args);
   }
 
-  /** Later commands of this client come after it. */
+  /** Holds back the later commands of this client until the reply is ready. */
   #waitFor(reply: Promise<Reply>, entry: Entry): void {
     this.#replies.promise(reply, entry);
     this.#client.hold(HOLD_BARRIER);
@@ -157,7 +157,7 @@ export class Dispatcher {
     const slow = command.kind === 'keyspace' ? this.#runSlowly(command, args) : undefined;
     if (slow !== undefined) this.#waitFor(slow, entry);
     else if (server.backend.updateAtOnce !== undefined) this.#runAtOnce(entry, command, args);
-    // The body may be called later.
+    // The closure may run later, so it needs its own copy of the arguments.
     else if (entry.mayBlock) void this.#runBlocking(command, ownArguments(args));
     else this.#runLater(entry, command, ownArguments(args));
     server.onExecuted(this.#client, entry, args);
@@ -175,7 +175,7 @@ export class Dispatcher {
     );
   }
 
-  /** On a store that has everything at hand: without closures and promises. */
+  /** Runs a command synchronously on the embedded backend, without allocating functions or promises. */
   #runAtOnce(entry: Entry, command: DataCommand, args: readonly Buffer[]): void {
     const { bodies } = this.#server;
     let reply: Reply;
@@ -192,7 +192,7 @@ export class Dispatcher {
     }
     const blocked = this.#blocked;
     const signal = bodies.waitsFor;
-    // What was received is not held for a client that says nothing more.
+    // Drop the references, so that an idle client does not pin its input buffer.
     this.#args = NO_ARGUMENTS;
     this.#blocked = undefined;
     if (blocked !== undefined && entry.mayBlock) {
@@ -202,7 +202,7 @@ export class Dispatcher {
     else this.#replies.answerAfter(signal, reply, entry, this.#client.replyMode !== 'on');
   }
 
-  /** A script has used up its time, and runs again after a pause. */
+  /** Runs a script again after a pause, because it has used up its time slice. */
   #resume(entry: Entry, command: DataCommand, args: readonly Buffer[], postponed: Postponed): void {
     const work = (keyspace: Keyspace): Reply => runData(command, keyspace, args);
     this.#args = NO_ARGUMENTS;
@@ -241,7 +241,10 @@ export class Dispatcher {
 
   // Blocking commands.
 
-  /** On a cluster. Later commands wait from the beginning: it is not known yet whether this one blocks. */
+  /**
+   * Runs a blocking command on a cluster. Later commands are held from the start, because it is not yet known whether this one
+   * blocks.
+   */
   async #runBlocking(command: DataCommand, args: readonly Buffer[]): Promise<void> {
     const client = this.#client;
     this.#holdBlocked(command, args);
@@ -273,7 +276,10 @@ export class Dispatcher {
     else this.#server.blocked.add(waiter, signal);
   }
 
-  /** As WaitingClient.onUnblocked. Without a reply the connection ends, and commands behind the blocked one never run. */
+  /**
+   * Implements WaitingClient.onUnblocked. Without a reply the connection is closed, and the commands after the blocked one never
+   * run.
+   */
   onUnblocked(reply: Reply | undefined, signal: CommitSignal | undefined): void {
     if (reply === undefined) this.#client.closeAfterReplies();
     else this.#replies.answerAfter(signal, reply, this.entry as Entry, this.#isBlockedSilently);

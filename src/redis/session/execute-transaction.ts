@@ -1,6 +1,6 @@
 /**
- * EXEC: everything that was queued, in one update of the store. Commands of the connection among it (PING, INFO) see
- * no keys; they run when the update has not met a change of a watched key, and their replies take their places.
+ * EXEC: runs all queued data commands in one atomic update of the backend. Queued session commands (PING, INFO) access no keys.
+ * They run after the update, provided that no watched key has changed, and their replies are inserted at their positions.
  */
 import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
 import type { Bodies } from '../bodies.js';
@@ -14,7 +14,7 @@ import { kept, NIL_ARRAY, RedisError, type Reply } from '../protocol/reply.js';
 import type { QueuedCommand } from './transaction.js';
 
 const EXEC = { name: 'exec', flags: [] };
-/** Queued, and refused when their time comes, in the words of Redis. */
+/** Commands that can be queued but fail during EXEC, with the error texts of Redis. */
 const REFUSALS: Readonly<Record<string, RedisError>> = {
   monitor: new RedisError("ERR MONITOR isn't allowed for DENY BLOCKING client"),
   ssubscribe: new RedisError("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"),
@@ -28,7 +28,7 @@ export interface TransactionHost {
   onQueuedExecuted(entry: Entry, reply: Reply): void;
 }
 
-/** Requires: an open transaction. It is over when this returns. `args`: of EXEC. */
+/** Runs and ends the client's transaction, which must be open. `args` are the arguments of EXEC. */
 export function runTransaction(
   client: Client,
   host: TransactionHost,
@@ -49,7 +49,7 @@ export function runTransaction(
     replies === CHANGED ? discarded(NIL_ARRAY) : run.rest(replies);
   const { backend } = host;
   const keys = keysOfAll(queued, client.db);
-  // What `update` does with all keys may be overtaken by later commands.
+  // ALL_KEYS goes through `updateUnchanged`, because later commands may overtake an `update` of all keys.
   const outcome = host.bodies.runResumable<Reply[], Reply[] | typeof CHANGED>(
     client,
     (keyspace) => {
@@ -65,7 +65,7 @@ export function runTransaction(
   return outcome instanceof Promise ? outcome.then(finish) : finish(outcome);
 }
 
-/** The keys of all, where every command names its own. */
+/** Returns the keys of all queued commands, or ALL_KEYS if one of them may touch any key. */
 function keysOfAll(
   queued: readonly QueuedCommand<Command>[],
   firstDb: number,
@@ -93,7 +93,7 @@ class Run {
     this.#queued = queued;
   }
 
-  /** One reply per command; null where a command of the connection stands. */
+  /** Runs the data commands. Returns one reply per command, with null as a placeholder for each session command. */
   data(keyspace: Keyspace): Reply[] {
     const { remoteAddress } = this.#client;
     return this.#queued.map(({ entry, args }) => {
@@ -104,7 +104,7 @@ class Run {
       try {
         return kept(runData(command, keyspace, args));
       } catch (error) {
-        // A refused command leaves the others as they are; a failure of the store takes all with it.
+        // A command error does not affect the other commands, but a backend failure aborts the whole transaction.
         if (error instanceof RedisError) return error;
         throw error;
       }

@@ -1,14 +1,14 @@
-/** Why a session takes no commands: bits that may be on together. */
+/** The reasons why a session stops taking commands. They are bit flags, and several can be set at once. */
 
-/** A command with a promise that later ones must wait for. */
+/** An asynchronous command is running, and later commands must wait for it. */
 export const HOLD_BARRIER = 1;
 /** Too many replies wait for the store. */
 export const HOLD_QUEUE = 2;
 /** The client does not read, and there is no more memory for what it does not read. */
 export const HOLD_OUTPUT = 4;
-/** Nothing more is executed. */
+/** The connection is closing, and no more commands are executed. */
 export const HOLD_END = 8;
-/** Commands like the postponed one wait: CLIENT PAUSE. */
+/** CLIENT PAUSE has postponed the next command. */
 export const HOLD_PAUSE = 16;
 /** A blocking command has no reply yet. */
 export const HOLD_BLOCKED = 32;

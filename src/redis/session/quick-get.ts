@@ -1,6 +1,6 @@
 /**
- * GET by a way without arguments, views of keys and closures: it is most of what clients ask, and the store is done with it
- * sooner than those are made. Only where a command runs at once and is answered at once.
+ * A fast path for GET that allocates no argument array, key view or closure. GET is the most frequent command, and the lookup
+ * itself takes less time than those allocations. The path is used only if the command can run and be answered immediately.
  */
 import { type Backend, UNSETTLED } from '../backend.js';
 import type { Client, Entry } from './client.js';
@@ -11,7 +11,7 @@ import type { RedisError } from '../protocol/reply.js';
 import type { RespReader } from '../protocol/resp-reader.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 
-/** Of replies, before they are sent. */
+/** The number of reply bytes after which the output must be sent. */
 const TURN_BYTES_MAX = 256 * 1024;
 
 export interface QuickGetHost {
@@ -20,9 +20,9 @@ export interface QuickGetHost {
   readonly pause: ClientPause;
   readonly monitors: Monitors;
   readonly counters: GatewayCounters;
-  /** Wall milliseconds, as of now. */
+  /** The current wall time in milliseconds. */
   readonly wallMs: number;
-  /** Counts a command that ran. The milliseconds that it took when it belongs into the slow log, or -1. */
+  /** Records a finished command. Returns its duration in milliseconds if it belongs in the slow log, and -1 otherwise. */
   measure(entry: Entry): number;
   logSlow(client: Client, args: readonly Buffer[], ms: number): void;
   errorReply(error: unknown): RedisError;
@@ -32,15 +32,15 @@ export class QuickGet {
   readonly entry: Entry;
   readonly #host: QuickGetHost;
 
-  /** `entry`: of GET. Requires a backend with `find`. */
+  /** `entry` is the table entry of GET. The backend must have `find`. */
   constructor(host: QuickGetHost, entry: Entry) {
     this.entry = entry;
     this.#host = host;
   }
 
   /**
-   * Answers the GETs that come next, up to some length of replies. False: there was none that may go this way. Requires that
-   * no reply of the client waits.
+   * Answers the consecutive GETs at the front of the input, up to TURN_BYTES_MAX of replies. Returns false if none qualified for
+   * the fast path. The client's reply queue must be empty.
    */
   answer(reader: RespReader, client: Client): boolean {
     const { writer, pause, monitors } = this.#host;
@@ -58,7 +58,7 @@ export class QuickGet {
     return isSome;
   }
 
-  /** False: it has to go the usual way. */
+  /** Returns false if this GET must take the normal path. */
   #answerOne({ bytes, keyStart, keyLength }: RespReader, client: Client): boolean {
     const { entry } = this;
     const host = this.#host;

@@ -1,4 +1,4 @@
-/** Why a client may not run or queue a command now. The checks come in the order of Redis. */
+/** Decides whether a client may run or queue a command now. The checks are in the same order as in Redis. */
 import type { Client, Entry } from './client.js';
 import { subcommandError, subcommandFault } from '../commands/arguments.js';
 import { ASTRAY, NOAUTH, shown, wrongArity } from '../protocol/error-text.js';

@@ -1,8 +1,9 @@
 /**
- * The replies of one client, in the order of its commands, and what is pushed to it between them.
+ * Writes the replies of one client in command order, interleaved with push messages.
  *
- * The writer is shared, and belongs to the client whose turn it is. So only `answer` writes at once; whatever comes from
- * outside the client's turn takes a slot in the queue, and is written when the client is drained.
+ * All clients share one RespWriter, which belongs to the client whose turn it is (see session.ts). Only `answer` therefore writes
+ * immediately. Anything that arrives outside the client's turn takes a slot in the queue, and is written when the client is
+ * drained.
  */
 import type { CommitSignal } from '../backend.js';
 import type { Client, Entry } from './client.js';
@@ -11,13 +12,13 @@ import { kept, OK, Pushes, RedisError, type Reply } from '../protocol/reply.js';
 import { heldBytesOf, type ReplyOwner, ReplyQueue, type ReplySlot } from './reply-queue.js';
 import type { SessionHost } from './session-host.js';
 
-/** Replies that wait for the store. */
+/** Limits on the replies that may wait for the backend before the session stops taking commands. */
 const WAITING_REPLIES_MAX = 4096;
 const WAITING_BYTES_MAX = 8 * 1024 * 1024;
 
 export interface RepliedClient extends Pick<Client, 'protocol' | 'replyMode'> {
   hold(reason: number): void;
-  /** Calls `writeNext` when the running code is over. */
+  /** Schedules calls of `writeNext` in a microtask. */
   drainSoon(): void;
 }
 
@@ -32,13 +33,13 @@ export class Replies implements ReplyOwner {
     this.#server = server;
   }
 
-  /** A client that was held by HOLD_QUEUE may go on. */
+  /** True if a client that is held by HOLD_QUEUE may continue. */
   get hasRoom(): boolean {
     const { queue } = this;
     return queue.length < WAITING_REPLIES_MAX / 2 && queue.bytes < WAITING_BYTES_MAX / 2;
   }
 
-  /** Requires the client's turn. */
+  /** Writes a reply, or queues it behind pending ones. Must be called during the client's turn. */
   answer(reply: Reply, entry: Entry | undefined): void {
     const client = this.#client;
     if (reply instanceof RedisError) this.#countError(reply, entry, 1);
@@ -53,7 +54,7 @@ export class Replies implements ReplyOwner {
     this.#add(own, heldBytesOf(own), entry, false).isDone = true;
   }
 
-  /** The reply goes out after that commit, if there is one. */
+  /** Queues a reply that is sent after the commit `signal`, if there is one. */
   answerAfter(
     signal: CommitSignal | undefined,
     reply: Reply,
@@ -68,13 +69,13 @@ export class Replies implements ReplyOwner {
     this.#add(own, heldBytesOf(own), entry, isSilent).waitFor(signal);
   }
 
-  /** `bytes`: that it holds until then. */
+  /** Queues a reply that is not known yet. `bytes` is the memory that the command holds until then. */
   promise(reply: Promise<Reply>, entry: Entry, bytes = 0): void {
     const slot = this.#add(null, bytes, entry, this.#client.replyMode !== 'on');
     reply.then(slot.onValue, slot.onError);
   }
 
-  /** As Receiver.push. */
+  /** Implements Receiver.push. */
   push(frame: Reply, bytes: number, signal: CommitSignal | undefined): void {
     if (this.queue.joinPush(frame, bytes, signal, this.#client.protocol)) return;
     this.#add(new Pushes([frame]), bytes, undefined, false).waitFor(signal);
@@ -103,11 +104,11 @@ export class Replies implements ReplyOwner {
   onSettled(slot: ReplySlot): void {
     if (slot.reply instanceof RedisError) this.#countError(slot.reply, slot.entry, slot.count);
     if (slot.entry?.mayWrite === true) this.#server.onWriteAnswered();
-    // The answers of one commit come in one burst of microtasks: all of it goes out in one write.
+    // The replies of one commit settle in one burst of microtasks. Deferring the drain sends them all in one write.
     if (slot === this.queue.head) this.#client.drainSoon();
   }
 
-  /** Writes the oldest reply. False: it is not known yet, or there is none. */
+  /** Writes the oldest reply. Returns false if it is not ready or the queue is empty. */
   writeNext(): boolean {
     if (this.queue.head?.isDone !== true) return false;
     const { writer, slots } = this.#server;

@@ -1,8 +1,8 @@
 /**
- * Replies that are not written yet, in the order of their commands. The head of the queue is the oldest command that
- * still waits for the store; replies of later ones wait behind it, whenever they are known.
+ * The queue of a client's unwritten replies, in command order. The head is the oldest command that still waits for the backend.
+ * Later replies wait behind it even if they are ready.
  *
- * Slots are used again, and shared by all connections (SlotPool): a pipeline of writes allocates none.
+ * Slots come from a pool that all connections share (SlotPool), so a pipeline of writes allocates none.
  */
 import type { CommitSignal, CommitWaiter } from '../backend.js';
 import type { TableEntry } from '../command-table.js';
@@ -18,15 +18,15 @@ import {
 } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 
-/** Slots kept for later. */
+/** The maximum number of free slots in the pool. */
 const POOL_SLOTS_MAX = 8192;
-/** Of the pushes that share a slot. */
+/** The size limit for the push messages that share one slot. */
 const JOINED_BYTES_MAX = 64 * 1024;
 
 export interface ReplyOwner {
-  /** The store has answered; the reply stands in the slot. */
+  /** Called when the reply in the slot is ready to be sent. */
   onSettled(slot: ReplySlot): void;
-  /** What the client is told when the store fails. */
+  /** Converts a backend failure to the error reply for the client. */
   errorReply(error: unknown): RedisError;
 }
 
@@ -37,15 +37,15 @@ export class ReplySlot implements CommitWaiter {
   reply: Reply;
   protocol: Protocol;
   isDone: boolean;
-  /** The client does not want it (CLIENT REPLY). */
+  /** The client has suppressed this reply with CLIENT REPLY. */
   isSilent: boolean;
   /** Bytes that the reply holds while it waits. */
   bytes: number;
-  /** Commands with the same reply, one after another: a pipeline of SETs takes one slot. */
+  /** The number of consecutive commands that share this reply. A pipeline of SETs takes one slot. */
   count: number;
-  /** What the reply waits for; undefined: something else, a promise or the slots before. */
+  /** The commit that the reply waits for. Undefined if it waits only for a promise or for earlier slots. */
   signal: CommitSignal | undefined;
-  /** The two ends of a promise; made once per slot. */
+  /** The callbacks for a promised reply. They are allocated once per slot. */
   readonly onValue: (reply: Reply) => void;
   readonly onError: (error: unknown) => void;
 
@@ -68,20 +68,20 @@ export class ReplySlot implements CommitWaiter {
     this.onError = (error) => this.onCommitFailed(error);
   }
 
-  /** The reply is here; it may go out after that commit, if there is one. */
+  /** Marks the reply as ready once the commit `signal` has finished, or immediately if there is none. */
   waitFor(signal: CommitSignal | undefined): void {
     this.signal = signal;
     if (signal === undefined) this.onCommitted();
     else signal.notify(this);
   }
 
-  /** The reply, which is here already, may go out. */
+  /** Marks the stored reply as ready to be sent. */
   onCommitted(): void {
     this.isDone = true;
     this.owner?.onSettled(this);
   }
 
-  /** Whatever the reply was to be, this is it. Messages of a failed commit are dropped. */
+  /** Replaces the reply with the error. Push messages of a failed commit are dropped. */
   onCommitFailed(error: unknown): void {
     if (this.reply instanceof Pushes) this.isSilent = true;
     else this.reply = this.owner?.errorReply(error) ?? null;
@@ -101,7 +101,7 @@ export class SlotPool {
     return this.#free.pop() ?? new ReplySlot();
   }
 
-  /** Requires: the promise of the slot has settled, or it never had one. */
+  /** Returns a slot to the pool. Its promise, if it had one, must have settled. */
   give(slot: ReplySlot): void {
     slot.next = undefined;
     slot.owner = undefined;
@@ -119,9 +119,9 @@ export class SlotPool {
 export class ReplyQueue {
   head: ReplySlot | undefined;
   #tail: ReplySlot | undefined;
-  /** Commands. */
+  /** The number of queued replies, which can exceed the number of slots. */
   length: number;
-  /** Sum over the slots. */
+  /** The memory that the replies of all slots hold. */
   bytes: number;
 
   constructor() {
@@ -139,7 +139,7 @@ export class ReplyQueue {
     this.bytes += slot.bytes;
   }
 
-  /** Another OK. True: it is like the newest reply, of the same command and commit, and shares its slot. */
+  /** Adds an OK to the last slot if that slot holds an OK for the same command and commit. Returns true if it did. */
   repeatOk(
     signal: CommitSignal | undefined,
     entry: TableEntry,
@@ -154,7 +154,7 @@ export class ReplyQueue {
     return true;
   }
 
-  /** True: the newest slot has pushes that wait for the same commit, and has taken this one. */
+  /** Adds a push message to the last slot if that slot holds pushes that wait for the same commit. Returns true if it did. */
   joinPush(
     frame: Reply,
     bytes: number,
@@ -170,7 +170,7 @@ export class ReplyQueue {
     return true;
   }
 
-  /** Takes the head off. Requires: there is one. */
+  /** Removes and returns the head. The queue must not be empty. */
   shift(): ReplySlot {
     const slot = this.head as ReplySlot;
     this.head = slot.next;
@@ -181,7 +181,7 @@ export class ReplyQueue {
   }
 }
 
-/** About how much memory a reply holds, bytes. */
+/** Estimates the memory that a reply holds, in bytes. */
 export function heldBytesOf(reply: Reply): number {
   if (typeof reply === 'number') return 0;
   if (reply instanceof Uint8Array) return reply.length;

@@ -1,4 +1,4 @@
-/** What a session asks of its gateway. */
+/** The services that a session needs from its gateway. */
 import type { Client, Entry, Server } from './client.js';
 import type { OutputBudget } from './client-output.js';
 import type { TransactionHost } from './execute-transaction.js';
@@ -9,33 +9,33 @@ import type { SlotPool } from './reply-queue.js';
 import type { RespWriter } from '../protocol/resp-writer.js';
 import type { Scripts } from '../scripting/scripts.js';
 
-/** Has replies to send. */
+/** A session that has replies to send. */
 export interface Drained {
   drain(): void;
 }
 
 /** The gateway, as its sessions see it. */
 export interface SessionHost extends Server, TransactionHost {
-  /** Empty between turns. */
+  /** The writer that all sessions share. It is empty between turns. */
   readonly writer: RespWriter;
   readonly scripts: Scripts | undefined;
   readonly slots: SlotPool;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
-  /** Why a command of Redis is not here; undefined for one that Redis has not either. */
+  /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
   unsupported(name: Buffer): RedisError | undefined;
-  /** Wall milliseconds when the turn began, or a command that took more than a moment ended. */
+  /** The cached wall time in milliseconds. It is refreshed at the start of a turn and after a slow command. */
   readonly wallMs: number;
-  /** undefined where the store has no quick way. */
+  /** The fast path for GET, if the backend supports it. */
   readonly quickGet: QuickGet | undefined;
-  /** A turn begins: what went before is nobody's time. */
+  /** Restarts the command timer at the beginning of a turn, so that the time before it is not charged to any command. */
   onTurn(): void;
   /** A command ran; its reply may still wait for the disk. */
   onExecuted(client: Client, entry: Entry, args: readonly Buffer[]): void;
   onSessionClosed(client: Client): void;
-  /** Calls its `drain` when the running code, and the microtasks that wait by now, are over. */
+  /** Calls the session's `drain` after the running code and the microtasks that are already queued. */
   drainSoon(session: Drained): void;
-  /** Something that may have been written was answered. */
+  /** Called when a command that may have written data has been answered. */
   onWriteAnswered(): void;
   reportDefect(error: unknown): void;
   /** A client is cut off because it does not read. */

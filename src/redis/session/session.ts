@@ -1,13 +1,13 @@
 /**
- * One connection: takes its commands one after another, has them run (dispatcher.ts) and sends the replies (replies.ts).
+ * One client connection. The session parses commands in order, runs them (dispatcher.ts) and sends the replies (replies.ts).
  *
- *   input -> RespReader -> execute -> reply known:    written at once, when nothing older waits
- *                                     reply promised: a slot in the queue; later commands go on meanwhile, so that
- *                                                     the writes of a pipeline meet in one commit of the store
+ *   input -> RespReader -> execute -> reply known:    written immediately, unless an older reply is pending
+ *                                     reply promised: takes a slot in the queue; later commands run meanwhile, so that
+ *                                                     the writes of a pipeline share one commit
  *
- * One turn (a chunk of input, or a burst of answers of the store) ends in one write to the socket. The session stops
- * taking commands, and then stops reading, while there is a reason to (holds.ts): they bound what it holds in memory.
- * Replies that a client does not read wait in its output (client-output.ts).
+ * A turn is the processing of one chunk of input, or of one burst of backend results. It ends with one write to the socket. While
+ * a hold is set (holds.ts), the session takes no commands and stops reading from the socket, which bounds its memory. Replies
+ * that the client has not read wait in its output buffer (client-output.ts).
  */
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { isSameSecret } from './admission.js';
@@ -27,9 +27,9 @@ import { RespReader } from '../protocol/resp-reader.js';
 import type { SessionHost } from './session-host.js';
 import { Transaction } from './transaction.js';
 
-/** Written in one turn before it is sent. */
+/** The number of reply bytes after which the output is sent without waiting for the end of the turn. */
 const TURN_BYTES_MAX = 256 * 1024;
-/** Commands that are received behind a blocked one. */
+/** The maximum input that is buffered behind a blocked command. */
 const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;
 /** How long a client may take to close its end after ours is closed. */
 export const LINGER_MS = 1000;
@@ -49,7 +49,7 @@ export class Session
   readonly #queue: ReplyQueue;
   readonly #replies: Replies;
   readonly #dispatcher: Dispatcher;
-  /** From the first push on. */
+  /** Tracks the output limit for push messages. Created on the first push. */
   #backlog: Backlog | undefined;
   #holds: number;
   /** Holds that end with the next drain. */
@@ -57,13 +57,13 @@ export class Session
   #isReading: boolean;
   #isInTurn: boolean;
   #isDrainDue: boolean;
-  /** Ends when everything received is answered. */
+  /** The session closes once everything received has been answered. */
   isFinishing: boolean;
   #isEnded: boolean;
   isClosed: boolean;
-  /** The command that waits for the end of a pause; owned. */
+  /** A copy of the command that waits for the end of CLIENT PAUSE. */
   #postponed: Buffer[] | undefined;
-  /** Wall milliseconds when the client had everything and was told that nothing follows, about; 0 before. */
+  /** The approximate wall time in milliseconds at which all output was sent and the socket was half-closed, or 0 before that. */
   endedMs: number;
 
   constructor(server: SessionHost, connection: Connection, id: number, nowMs: number) {
@@ -130,14 +130,14 @@ export class Session
     return !this.#reader.isStranger || this.server.config.password.length === 0;
   }
 
-  // What the connection says.
+  // Connection events.
 
   onData(bytes: Buffer): void {
     const { server } = this;
     server.counters.bytesIn += bytes.length;
     server.onTurn();
     this.lastActiveMs = server.wallMs;
-    // What comes after the end is read and dropped: a close with unread input would take the last reply with it.
+    // Input after the end is read and dropped. Closing a socket with unread input resets it, which could lose the last reply.
     if (this.#isEnded || (this.#holds & HOLD_END) !== 0) return;
     this.#reader.push(bytes);
     this.#turn();
@@ -150,7 +150,7 @@ export class Session
     this.#maybeEnd();
   }
 
-  /** It has read, or others have and left room. */
+  /** Resumes the client if it has read its output, or if other clients have freed enough of the shared budget. */
   #maybeServeOn(): void {
     if (!this.#output.isTooMuch(!this.isAuthenticated)) this.#release(HOLD_OUTPUT);
   }
@@ -224,7 +224,7 @@ export class Session
     this.releaseSoon(HOLD_PAUSE);
   }
 
-  /** A defect of ours costs its client the connection, not everybody the server. */
+  /** Handles a bug in the server by closing only this connection, instead of crashing the process. */
   #onDefect(error: unknown): void {
     this.server.reportDefect(error);
     this.server.writer.discard();
@@ -266,7 +266,7 @@ export class Session
     this.#holds |= reason;
   }
 
-  /** Not at once: it may be the turn of another client. */
+  /** Releases a hold at the next drain. Releasing it now could run commands during the turn of another client. */
   releaseSoon(reason: number): void {
     if ((this.#holds & reason) === 0) return;
     this.#released |= reason;
@@ -285,7 +285,7 @@ export class Session
     this.destroy();
   }
 
-  /** Called every second. `idleMsMax`: after which an idle client is closed; 0: never. */
+  /** Called every second. `idleMsMax` is the time after which an idle client is closed, or 0 for no limit. */
   onSecond(nowMs: number, idleMsMax: number): void {
     this.#maybeServeOn();
     const idleMs = nowMs - this.lastActiveMs;
@@ -302,7 +302,7 @@ export class Session
     } else if (idleMsMax > 0 && idleMs > idleMsMax && !isWaiting) this.finish();
   }
 
-  // What comes from outside its turn.
+  // Events from outside the session's turn.
 
   drainSoon(): void {
     if (this.#isDrainDue) return;
@@ -310,7 +310,7 @@ export class Session
     this.server.drainSoon(this);
   }
 
-  /** Sends the replies that are known by now, and goes on if it may. */
+  /** Sends the replies that are ready, and resumes taking commands if no hold remains. */
   drain(): void {
     try {
       this.#drainReplies();
@@ -334,7 +334,8 @@ export class Session
   push(frame: Reply, bytes: number, signal: CommitSignal | undefined): void {
     if ((this.#holds & HOLD_END) !== 0) return;
     this.#replies.push(frame, bytes, signal);
-    // Publishers do not wait for it, so holding it back would not free the shared memory.
+    // Publishers do not wait for a subscriber, so holding a slow one would not free the shared memory. It is disconnected
+    // instead.
     if (this.#output.isTooMuch(false) || this.#isBehind(this.server.wallMs)) this.#cutOff();
   }
 
@@ -347,7 +348,7 @@ export class Session
     this.#dispatcher.onUnblocked(reply, signal);
   }
 
-  // What commands ask for.
+  // Services for commands.
 
   execute(args: readonly Buffer[]): Reply | Promise<Reply> {
     return runTransaction(this, this.server, args);
@@ -390,7 +391,7 @@ export class Session
     this.#connection.destroy();
   }
 
-  /** From now on it runs nothing, takes no element and counts as no subscriber. */
+  /** Detaches the client: it runs no more commands, is not served by blocking pops, and no longer counts as a subscriber. */
   #leave(): void {
     this.isClosed = true;
     this.isFinishing = true;

@@ -5,12 +5,12 @@ import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { RedisError } from '../protocol/reply.js';
 
-/** Arguments of all queued commands, bytes; more breaks the transaction. */
+/** The size limit in bytes for the arguments of all queued commands. Exceeding it makes EXEC abort. */
 export const QUEUED_BYTES_MAX = GIB;
-/** Watched by one client. A store does not remember more either (watched-keys.ts). */
+/** Limits on the keys that one client watches. The backend does not track more either (watched-keys.ts). */
 const WATCHED_MAX = 64 * 1024;
 const WATCHED_CHARACTERS_MAX = 16 * MIB;
-/** Of no key at any time: EXEC answers as after a change. */
+/** A stamp that no key ever has, so that EXEC behaves as if a watched key had changed. */
 const NEVER = -1;
 /** Charged for each argument beside its bytes. */
 const ARGUMENT_OVERHEAD = 64;
@@ -50,7 +50,10 @@ export class Transaction<C extends CommandSpec> {
     return this.#watched;
   }
 
-  /** Copies the arguments. False when there is no room: the transaction is broken then. */
+  /**
+   * Queues a command with a copy of its arguments. If the size limit is exceeded, it marks the transaction as broken and returns
+   * false.
+   */
   add(entry: TableEntry<C>, args: readonly Buffer[]): boolean {
     for (const arg of args) this.#queuedBytes += arg.length + ARGUMENT_OVERHEAD;
     if (this.#queuedBytes > QUEUED_BYTES_MAX) {
@@ -62,7 +65,7 @@ export class Transaction<C extends CommandSpec> {
     return true;
   }
 
-  /** The first stamp counts: what has changed since stays changed. */
+  /** Watches a key. A repeated WATCH keeps the first stamp, so that a change in between is still detected. */
   watch(name: string, stamp: Stamp): void {
     if (this.#watched.has(name)) return;
     this.#watchedCharacters += name.length;
@@ -77,7 +80,7 @@ export class Transaction<C extends CommandSpec> {
     this.#watchedCharacters = 0;
   }
 
-  /** EXEC itself is refused. Ends the transaction, and returns the reply. */
+  /** Ends the transaction because EXEC itself was refused, and returns the reply. */
   abort({ text }: RedisError): RedisError {
     this.end();
     return new RedisError(
@@ -85,7 +88,7 @@ export class Transaction<C extends CommandSpec> {
     );
   }
 
-  /** Over, with its watches. */
+  /** Ends the transaction and drops its watches. */
   end(): void {
     this.#queued = [];
     this.#queuedBytes = 0;

@@ -2,7 +2,7 @@
 import type { DurationFigures } from '../../base/duration-histogram.js';
 import type { CommandTable } from '../command-table.js';
 
-/** Different error codes that are counted apart; a client can invent them through no command of ours. */
+/** The maximum number of distinct error codes that are counted, which bounds the size of the map. */
 const ERROR_CODES_MAX = 128;
 
 export class GatewayCounters {
@@ -16,7 +16,7 @@ export class GatewayCounters {
   authFailures = 0;
   /** Commands in the last second that was measured. */
   commandsPerSecond = 0;
-  /** By the first word of the text: ERR, WRONGTYPE ... */
+  /** Error counts by the first word of the error: ERR, WRONGTYPE ... */
   readonly errorsByCode = new Map<string, number>();
 
   countError(text: string, times = 1): void {

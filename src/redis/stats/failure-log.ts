@@ -1,6 +1,6 @@
 /**
- * Failures of commands for the log: the first of each kind at once, further ones in one line a second. A full disk fails
- * every write of every client, and a log that tells of each fills what is left.
+ * Logs command failures, at most one line per error code and second. A full disk fails every write of every client, and logging
+ * each failure would fill the remaining space.
  */
 import type { Clock, Log } from '../../base/env.js';
 
@@ -8,14 +8,14 @@ const INTERVAL_MS = 1000;
 
 interface Told {
   atMs: number;
-  /** Not told of since. */
+  /** The number of failures that were suppressed since the last line. */
   others: number;
 }
 
 export class FailureLog {
   readonly #clock: Clock;
   readonly #log: Log;
-  /** By code: there are few. */
+  /** The last log line for each error code. There are few codes, so the map stays small. */
   readonly #told: Map<string, Told>;
 
   constructor(clock: Clock, log: Log) {

@@ -1,6 +1,6 @@
 /**
- * Commands that held the thread for long, newest first, in bounded memory: arguments are cut as Redis cuts them, and
- * passwords left out.
+ * SLOWLOG: the commands that blocked the event loop for a long time. Its memory is bounded, because arguments are truncated as in
+ * Redis. Passwords are redacted.
  */
 import type { Reply } from '../protocol/reply.js';
 
@@ -62,12 +62,12 @@ export class Slowlog {
 }
 
 const REDACTED = Buffer.from('(redacted)');
-/** Settings that are secrets, also some that Redis has and we have not. */
+/** Matches the names of secret settings, including some that only Redis has. */
 const SECRET_SETTING = /pass|auth/i;
 
 /** CONFIG SET and ACL SETUSER may give a password. AUTH and HELLO are not logged at all. */
 function withoutSecrets(args: readonly Buffer[]): readonly Buffer[] {
-  // Clients send it, too, although there are no users here. Redis shows nothing of it, the name included.
+  // Clients send ACL SETUSER although this server has no users. Redis redacts all of its arguments, including the user name.
   const isUser =
     args.length > 2 && isNamed(args[0] as Buffer, 'acl') && isNamed(args[1] as Buffer, 'setuser');
   if (isUser) return args.map((arg, i) => (i < 2 ? arg : REDACTED));

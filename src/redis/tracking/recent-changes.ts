@@ -1,6 +1,6 @@
 /**
- * On a cluster, the news of a write can overtake the answer to an earlier read. This tells whether a row may have changed
- * while a read was under way. Rows share slots, so it may say yes without a change, but never no with one.
+ * On a cluster, the notification of a write can overtake the response to an earlier read. This table tells whether a row may have
+ * changed while a read was in flight. Rows share slots, so it has false positives but no false negatives.
  */
 import { crc32Of } from '../../base/crc32.js';
 import { type StoredValue, watchName } from '../backend.js';
@@ -9,7 +9,7 @@ import { isHead } from '../keyspace/head.js';
 const SLOTS = 16_384;
 const FINGERPRINT_BYTES_MAX = 256;
 
-/** Equal ones mean the same row, value and expiry. undefined: not known, and equal to nothing. */
+/** Equal fingerprints mean the same row, value and expiry. Undefined means unknown, and never matches. */
 export type Fingerprint = string | undefined;
 
 /** Only short strings have one. The elements of a collection can change while its head stays the same. */
@@ -34,7 +34,7 @@ export class RecentChanges {
     this.#gapSeq = ++this.seq;
   }
 
-  /** For a read that began at `seq` and has found `seen`. */
+  /** True if a read that began at `seq` and returned a value with the fingerprint `seen` may be stale. */
   mayBeStale(row: Uint8Array, seq: number, seen: Fingerprint): boolean {
     if (this.#gapSeq > seq) return true;
     const last = this.#slots.get(slotOf(row));

@@ -1,4 +1,4 @@
-/** A view that notes which keys one run of a body reads and writes. Bodies get it only while some client tracks keys. */
+/** A view that records which keys one run of a command closure reads and writes. It is used only while some client tracks keys. */
 import {
   COUNT_NONE,
   type Counting,
@@ -17,13 +17,13 @@ export interface Read {
   readonly ttlMs: number | undefined;
 }
 
-/** A new optional member of a view must be passed on, too. Without `borrow`, commands use `get`. */
+/** This type forces each new optional member of a view to be forwarded too. `borrow` is omitted, so commands fall back to `get`. */
 type WholeView = KeyspaceView & Required<Omit<KeyspaceView, 'borrow' | 'cursors' | 'prefetch'>>;
 
 export class RecordingView implements WholeView {
-  /** By the name of the row. True: the body had read it before. */
+  /** The written rows by name. The value is true if the closure had read the row before it wrote it. */
   readonly writes = new Map<string, boolean>();
-  /** By read-only commands, since the last write of the row. */
+  /** The rows that read-only commands have read, and that were not written afterwards. */
   readonly reads = new Map<string, Read>();
   hasCleared = false;
   readonly cursors?: CursorStore;
@@ -100,7 +100,7 @@ export class RecordingView implements WholeView {
     this.writes.set(name, this.reads.delete(name) || this.writes.get(name) === true);
   }
 
-  // The rest is passed on.
+  // The remaining members only forward to the wrapped view.
 
   get nowMs(): number {
     return this.#view.nowMs;

@@ -6,7 +6,7 @@ import type { Fingerprint } from './recent-changes.js';
 import type { Tracker } from './tracker.js';
 
 const TABLE_BYTES_MAX = 256 * MIB;
-/** The memory for one reader of one row, about, without the name. */
+/** The approximate memory for one reader of one row, excluding the name. */
 const ITEM_BYTES = 768;
 /** A full table is cut to this share, so that the next read does not have to cut again. */
 const SHARE_KEPT = 0.99;
@@ -38,7 +38,7 @@ export class TrackedKeys {
     const readers = this.#keys.get(name) ?? new Map<Tracker, Reading>();
     const earlier = readers.get(tracker);
     if (earlier !== undefined) {
-      // It may cache both values now.
+      // The client may now have either value in its cache.
       if (earlier.seen !== seen) earlier.seen = undefined;
       return;
     }
@@ -52,7 +52,7 @@ export class TrackedKeys {
     this.#bytes += ITEM_BYTES + name.length;
   }
 
-  /** Tells and removes the readers of a row, except those that have read `current` already. */
+  /** Notifies and removes the readers of a row, except those that have already read `current`. */
   invalidate(name: string, current?: Fingerprint): void {
     for (const [tracker, { seen }] of this.#keys.get(name) ?? []) {
       if (current !== undefined && seen === current) continue;
@@ -61,7 +61,7 @@ export class TrackedKeys {
     }
   }
 
-  /** Tells nobody. */
+  /** Removes a reader of a row without notifying it. */
   remove(name: string, tracker: Tracker): void {
     const readers = this.#keys.get(name);
     readers?.get(tracker)?.expiry?.cancel();
@@ -76,7 +76,7 @@ export class TrackedKeys {
     for (const name of tracker.rows) this.remove(name, tracker);
   }
 
-  /** Invalidates the oldest rows of a full table. `keysMax` 0: only bytes count. */
+  /** Invalidates the oldest rows if the table is full. With `keysMax` 0, only the byte limit applies. */
   trim(keysMax: number): void {
     const fits = (share: number): boolean =>
       this.#bytes <= share * TABLE_BYTES_MAX &&

@@ -19,11 +19,11 @@ export class Tracker {
   /** The id of the client that gets the messages; 0: this one. */
   redirect = 0;
   isRedirectBroken = false;
-  /** Of BCAST, sorted. One character for each byte. */
+  /** The BCAST prefixes, sorted, with one character per byte. */
   prefixes: readonly string[] = [];
   /** CLIENT CACHING was given for the next command or transaction. */
   hasCaching = false;
-  /** The names of the rows that it has in the table (tracked-keys.ts). */
+  /** The names of the rows that are tracked for this client (tracked-keys.ts). */
   readonly rows = new Set<string>();
   /** The keys of a blocking read that has no reply yet. True: an invalidation has overtaken the reply. */
   readonly awaited = new Map<string, boolean>();
@@ -38,7 +38,7 @@ export class Tracker {
     if (lastCommand !== 'client' && !isInTransaction) this.hasCaching = false;
   }
 
-  /** `names`: of keys; null stands for all. */
+  /** Sends invalidation messages for the named keys, or for all keys if `names` is null. */
   send(names: ReadonlySet<string> | null, clients: ReadonlyMap<number, CachingClient>): void {
     for (const name of names ?? this.awaited.keys()) {
       if (this.awaited.has(name)) this.awaited.set(name, true);

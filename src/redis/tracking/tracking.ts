@@ -1,8 +1,8 @@
 /**
- * Client-side caching: tells clients when keys that they have read change. Page: docs/guides/redis-pubsub.md.
+ * Client-side caching: notifies clients when keys that they have read change. See docs/guides/redis-pubsub.md.
  *
- * Invariant: behind every reply that has become stale, the client gets an invalidation. One too many does no harm, so
- * messages wait for no commit. On a cluster the writes of other gateways come through the relay.
+ * Invariant: every reply that becomes stale is followed by an invalidation. A spurious invalidation does no harm, so the messages
+ * do not wait for commits. On a cluster, the writes of other gateways arrive through the relay.
  */
 import type { Clock } from '../../base/env.js';
 import { runSoon } from '../../base/microtask.js';
@@ -31,9 +31,9 @@ export interface TrackingHost {
 }
 
 export interface TrackedBody {
-  /** For each run of the body. */
+  /** Wraps the view of each run of the closure. */
   record(view: View): View;
-  /** The last run has succeeded, or has answered a Redis error. */
+  /** Called when the last run has succeeded or has replied with a Redis error. */
   finish(): void;
 }
 
@@ -41,10 +41,10 @@ export class Tracking {
   readonly trackers = new Set<Tracker>();
   readonly keys: TrackedKeys;
   readonly #host: TrackingHost;
-  /** Those in BCAST mode. */
+  /** The trackers in BCAST mode. */
   readonly #listeners = new Set<Tracker>();
   readonly #recent = new RecentChanges();
-  /** The names of keys; null stands for all. */
+  /** The names of the keys whose invalidation is still to be sent to each tracker. Null stands for all keys. */
   readonly #unsent = new Map<Tracker, Set<string> | null>();
   #stopChanges: StopListening | undefined;
   #stopExpiry: StopListening | undefined;
@@ -85,7 +85,7 @@ export class Tracking {
     this.#stopChanges = undefined;
   }
 
-  /** Before a body of any client goes to the store. undefined: there is nothing to note. */
+  /** Called before any client's closure is submitted to the backend. Returns undefined if no client tracks keys. */
   begin(caller: Tracker | undefined): TrackedBody | undefined {
     return this.trackers.size === 0 ? undefined : this.#track(caller);
   }
@@ -125,12 +125,12 @@ export class Tracking {
     this.keys.trim(this.#host.config.trackedKeysMax);
   }
 
-  /** A blocking read has no place in the queue of replies yet, so messages can overtake its reply. */
+  /** Notes the keys of a blocking read. It has no slot in the reply queue yet, so invalidations can overtake its reply. */
   onBlocked(tracker: Tracker, keys: readonly Uint8Array[]): void {
     for (const key of keys) tracker.awaited.set(watchName(key), false);
   }
 
-  /** The reply has its place. Messages about its keys that went before it are repeated. */
+  /** Called once the reply is queued. Repeats the invalidations that overtook it. */
   onUnblocked(tracker: Tracker): void {
     for (const [name, isOvertaken] of tracker.awaited) if (isOvertaken) this.#tell(tracker, name);
     tracker.awaited.clear();

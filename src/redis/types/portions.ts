@@ -1,4 +1,4 @@
-/** Walks over a collection read it in portions. These grow, because the caller may stop early. */
+/** Iteration over a collection reads it in portions. They start small and grow, because the caller may stop early. */
 
 const PORTION_MAX = 65_536;
 

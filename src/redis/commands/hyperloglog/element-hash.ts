@@ -1,4 +1,4 @@
-/** Which register an element raises, and how far. Hash and seed are those of Redis, so imported values count on. */
+/** Maps an element to a register and a rank. Hash and seed are those of Redis, so imported values can be added to. */
 import { INDEX_BITS, RANK_MAX, REGISTERS } from './format.js';
 
 const SEED = 0xadc83b19n; // on disk, frozen

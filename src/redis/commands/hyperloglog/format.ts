@@ -35,7 +35,7 @@ const SPARSE_BYTES_MAX = 3000;
 const NOT_A_SKETCH = new RedisError('WRONGTYPE Key is not a valid HyperLogLog string value.');
 const CORRUPTED = new RedisError('INVALIDOBJ Corrupted HLL object detected');
 
-/** The other functions require a value that has passed. @throws RedisError */
+/** Validates the header. The other functions require a value that has passed this check. @throws RedisError */
 export function checkHeader(value: Uint8Array): void {
   const hasHeader = value.length >= HEADER_BYTES && equalBytes(value, 0, MAGIC, 0, MAGIC.length);
   const hasBody = isDense(value) ? value.length === DENSE_BYTES : value[ENCODING_AT] === SPARSE;
@@ -46,7 +46,7 @@ export function isDense(value: Uint8Array): boolean {
   return value[ENCODING_AT] === DENSE;
 }
 
-/** Only values that come from Redis have one. */
+/** Returns the cached count, if it is valid. Only values that were imported from Redis have one. */
 export function cachedCount(value: Uint8Array): bigint | undefined {
   if ((value[STALE_AT] as number) & STALE) return undefined;
   return new DataView(value.buffer, value.byteOffset).getBigUint64(COUNT_AT, true);
@@ -71,7 +71,7 @@ export function raiseDense(value: Uint8Array, index: number, rank: number): void
   value[STALE_AT] = STALE;
 }
 
-/** Has the register changed? */
+/** Raises a register to `rank`. Returns true if it changed. */
 export function raise(registers: Uint8Array, index: number, rank: number): boolean {
   if (rank <= (registers[index] as number)) return false;
   registers[index] = rank;

@@ -13,7 +13,7 @@ import { GROW, keyCommand, ONE_KEY, READ } from '../command-specs.js';
 import { arg, isWord, parseDouble, positionArg, SYNTAX_ERROR } from '../data-arguments.js';
 import { beforeNul, lookUpAll } from './sort-pattern.js';
 
-/** All of a sort lies in memory. */
+/** Size limits, because a sort happens entirely in memory. */
 const ELEMENTS_MAX = 5_000_000;
 const LOOKED_UP_BYTES_MAX = 1024 * MIB;
 const TOO_LARGE = new RedisError(
@@ -27,7 +27,7 @@ interface SortOptions {
   /** BY has a pattern without `*`. */
   keepsOrder: boolean;
   offset: number;
-  /** Negative: all. */
+  /** The count of LIMIT. A negative count means all elements. */
   count: number;
   by: Buffer | undefined;
   store: Buffer | undefined;
@@ -143,7 +143,7 @@ function compareWeights(a: Uint8Array | undefined, b: Uint8Array | undefined): n
   return compareArrays(a, b);
 }
 
-/** As strtod reads it: blanks may come first, and nothing is 0. */
+/** Parses a weight as strtod does: leading blanks are allowed, and an empty string is 0. */
 function scoreOf(weight: Uint8Array = EMPTY): number {
   const text = beforeNul(weight);
   if (text.length === 0) return 0;

@@ -18,7 +18,7 @@ function parsePart(text: string): bigint | undefined {
   return isPlainNegative || -value > PART_MAX ? undefined : BigInt.asUintN(64, value);
 }
 
-/** undefined: it is no id. */
+/** Parses an id. Returns undefined if it is invalid. */
 export function parseId(bytes: Buffer, missingSeq = 0n): StreamId | undefined {
   if (bytes.length > ID_CHARACTERS_MAX) return undefined;
   const text = bytes.toString('latin1');

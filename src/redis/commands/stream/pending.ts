@@ -26,7 +26,7 @@ export function idleMs({ nowMs }: Keyspace, since: number): number {
   return Math.max(nowMs - since, 0);
 }
 
-/** Each as id, consumer, a time, deliveries. */
+/** Formats each pending entry as id, consumer, time and delivery count. */
 export function pendingReply(
   group: Group,
   pending: readonly PendingEntry[],

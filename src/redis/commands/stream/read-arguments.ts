@@ -22,9 +22,9 @@ export interface ReadRequest {
   keys: readonly Buffer[];
   /** One for each key. */
   ids: readonly Buffer[];
-  /** Of each stream, at most. */
+  /** The maximum number of entries to return from each stream. */
   count: number;
-  /** undefined: it does not wait. */
+  /** Undefined if the command does not block. */
   timeoutMs: number | undefined;
   reader: { readonly group: Buffer; readonly consumer: Buffer } | undefined;
   needsAck: boolean;

@@ -14,7 +14,7 @@ export interface OpenGroup {
   readonly group: Group;
 }
 
-/** undefined: the key is not there. @throws WRONG_TYPE */
+/** Opens a stream, or returns undefined if the key does not exist. @throws WRONG_TYPE */
 export function openStream(keyspace: Keyspace, key: Buffer): Stream | undefined {
   const collection = keyspace.open(key, 'stream');
   return collection === undefined ? undefined : new Stream(collection);
@@ -25,21 +25,21 @@ export function saveStream(keyspace: Keyspace, key: Buffer, stream: Stream, even
   keyspace.notify(EVENT_STREAM, event, key);
 }
 
-/** undefined: the key or the group is not there. @throws WRONG_TYPE */
+/** Opens a group, or returns undefined if the key or the group does not exist. @throws WRONG_TYPE */
 export function openGroup(keyspace: Keyspace, key: Buffer, name: Buffer): OpenGroup | undefined {
   const stream = openStream(keyspace, key);
   const group = stream?.groups.get(name);
   return stream === undefined || group === undefined ? undefined : { key, stream, group };
 }
 
-/** Of `COMMAND key group`. @throws RedisError */
+/** Opens the group that `COMMAND key group` names. @throws RedisError */
 export function groupOfCommand(keyspace: Keyspace, args: readonly Buffer[]): OpenGroup {
   const opened = openGroup(keyspace, arg(args, 1), arg(args, 2));
   if (opened === undefined) throw noKeyOrGroup(arg(args, 1), arg(args, 2));
   return opened;
 }
 
-/** Of `COMMAND SUBCOMMAND key group`. @throws RedisError */
+/** Opens the group that `COMMAND SUBCOMMAND key group` names. @throws RedisError */
 export function groupOfSubcommand(stream: Stream, args: readonly Buffer[]): Group {
   const group = stream.groups.get(arg(args, 3));
   if (group !== undefined) return group;

@@ -1,4 +1,4 @@
-/** A reply lies in memory as a whole, so one of very many members is refused. */
+/** A reply must fit in memory as a whole, so one with too many members is refused. */
 import { RedisError } from '../../protocol/reply.js';
 import type { Entry, MemberTable } from '../../types/table/member-table.js';
 

@@ -6,7 +6,7 @@ import { SortedSet } from '../../types/zset/sorted-set.js';
 import { arg, isWord, parseDouble, SYNTAX_ERROR } from '../data-arguments.js';
 import { saveSet, scoreReply } from './results.js';
 
-/** An option is the bit of its position here. */
+/** The bit of each option is given by its index in this list. */
 const OPTIONS = ['nx', 'xx', 'gt', 'lt', 'ch', 'incr'];
 const NX = 1;
 const XX = 2;
@@ -47,7 +47,7 @@ function addWith(implied: number): KeyCommand['run'] {
   };
 }
 
-/** 0: the argument is no option. */
+/** Returns the bit of the option at `at`, or 0 if the argument is not an option. */
 function optionAt(args: readonly Buffer[], at: number): number {
   const word = args[at];
   // Most calls have a score here.
@@ -79,7 +79,7 @@ function updatesOf(args: readonly Buffer[], first: number): ScoredMember[] {
   return updates;
 }
 
-/** undefined: the options forbid the update. */
+/** Returns the new score, or undefined if the options forbid the update. */
 function nextScore(options: number, before: number | undefined, given: number): number | undefined {
   if (before === undefined) return options & XX ? undefined : given;
   if (options & NX) return undefined;

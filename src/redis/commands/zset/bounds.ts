@@ -52,7 +52,10 @@ function scoreBound(bytes: Buffer, isMax: boolean): Bound {
   return (set) => set.countBelowScore(score, isMax !== isExclusive);
 }
 
-/** Redis takes more as a bound than as a score: nothing, leading blanks, a zero byte as the end, and numbers out of range. */
+/**
+ * Parses a score bound. Redis is more lenient here than for scores: it accepts an empty string, leading blanks, a terminating NUL
+ * and numbers out of range.
+ */
 function lenientScore(bytes: Buffer): number {
   if (bytes.length > SCORE_CHARACTERS_MAX) return NaN;
   const [whole = ''] = bytes.toString('latin1').split('\0', 1);

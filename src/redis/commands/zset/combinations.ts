@@ -43,7 +43,7 @@ interface Request {
   operands: readonly Operand[];
   aggregate: Aggregate;
   withScores: boolean;
-  /** 0: none. */
+  /** The LIMIT of ZINTERCARD, or 0 for no limit. */
   limit: number;
 }
 

@@ -1,4 +1,4 @@
-/** Commands on members of a sorted set that are named, drawn or scanned. */
+/** Commands that look up, sample or scan the members of a sorted set. */
 import { formatG } from '../../../base/float-text.js';
 import type { KeyCommand } from '../../command.js';
 import { matchesGlob } from '../../protocol/glob-pattern.js';

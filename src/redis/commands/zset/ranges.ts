@@ -17,7 +17,7 @@ const SCORES_BY_LEX = new RedisError(
   'ERR syntax error, WITHSCORES not supported in combination with BYLEX',
 );
 
-/** What the name of a command decides. The rest is left to its options. */
+/** The options that a command's name implies, as in ZREVRANGEBYSCORE. The others come from its arguments. */
 interface Form {
   readonly by?: RangeBy;
   readonly isReverse?: boolean;

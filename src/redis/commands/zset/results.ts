@@ -1,4 +1,4 @@
-/** How the commands of sorted sets end: they reply members, save a change, or store a new set. */
+/** The final steps that sorted set commands share: replying with members, saving a change, and storing a new set. */
 import { EVENT_GENERIC, EVENT_ZSET } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { expectWrites } from '../../keyspace/write-limit.js';
@@ -39,7 +39,7 @@ export function saveSet(keyspace: Keyspace, key: Buffer, set: SortedSet, event: 
   if (set.size === 0) keyspace.notify(EVENT_GENERIC, 'del', key);
 }
 
-/** Before the members for `storeSet` are read. @throws as expectWrites */
+/** Checks the write limit before the members for `storeSet` are read. @throws as expectWrites */
 export function expectStore(keyspace: Keyspace, count: number): void {
   expectWrites(keyspace.view, ROWS_PER_MEMBER * count);
 }

@@ -33,7 +33,7 @@ const UNICODE_ESCAPE =
   /\\u(?:[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(?![dD][89a-fA-F])[\da-fA-F]{4})/y;
 const C_NUMBER =
   /[-+]?(?:0x(?:[\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[-+]?\d+)?|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?|inf(?:inity)?|nan)/iy;
-/** How numbers begin that C has and JSON has not. */
+/** Matches the start of a number that is valid in C but not in JSON. */
 const NOT_JSON_NUMBER = /\+|-?(?:0[x\d]|inf|nan)/iy;
 
 /** Pushes the value of the JSON in argument 1. */
@@ -44,7 +44,7 @@ export function decodeJson(lua: Lua): void {
 class JsonDecoder {
   readonly #lua: Lua;
   readonly #text: string;
-  /** Of the same text in Lua's heap. */
+  /** The address of the same text in Lua's heap. */
   readonly #address: number;
   #at = 0;
   /** The name of the last token, or what is wrong with it, and its offset. */
@@ -162,7 +162,7 @@ class JsonDecoder {
     return 'T_STRING';
   }
 
-  /** Returns what is wrong with it, if anything. */
+  /** Decodes an escape sequence. Returns an error text if it is invalid. */
   #escape(output: StringBuilder): string | undefined {
     const start = this.#at;
     const letter = this.#text.charAt(start + 1);

@@ -14,7 +14,7 @@ import type { Lua } from './lua.js';
 import { StringBuilder } from './string-builder.js';
 import { shapeOfTable } from './table-shape.js';
 
-/** By byte; undefined for one that stands for itself. */
+/** The escape sequence for each byte, or undefined if the byte needs none. */
 const ESCAPES = Array.from({ length: 256 }, (_, byte) => {
   if (byte === 0x2f) return '\\/';
   if (byte === 0x7f) return '\\u007f';

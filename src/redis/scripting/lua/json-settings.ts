@@ -39,12 +39,12 @@ export const INITIAL_SETTINGS = Int32Array.from(
   ({ initial }) => initial,
 );
 
-/** Its value for the running function. */
+/** Returns the value of a setting for the running function. */
 export function settingOf(lua: Lua, { slot }: JsonSetting): number {
   return lua.words[(lua.pointer(FIRST_UPVALUE) >> 2) + slot] as number;
 }
 
-/** Sets those that have an argument, and returns all to Lua. */
+/** Updates the settings for which an argument is given, and returns all of them to Lua. */
 export function configure(lua: Lua, settings: readonly JsonSetting[]): number {
   if (lua.top > settings.length) lua.badArgument(settings.length + 1, 'found too many arguments');
   lua.setTop(settings.length);

@@ -7,7 +7,7 @@
  */
 import { assert } from '../../../base/assert.js';
 
-/** Of the counter, an int32. Emscripten leaves the first 1024 bytes of memory unused. */
+/** The address of the counter, an int32. Emscripten leaves the first 1024 bytes of memory unused. */
 export const FUEL_ADDRESS = 512;
 
 const HEADER_BYTES = 8;

@@ -82,7 +82,7 @@ export class Lua extends Machine {
     return this.c.luaL_checklstring(this.state, index, this.#lengthAddress);
   }
 
-  /** Of the string that `address` was asked for last. */
+  /** The length of the string that was last passed to `address`. */
   get length(): number {
     return this.words[this.#lengthAddress >> 2] as number;
   }
@@ -93,7 +93,7 @@ export class Lua extends Machine {
     return this.heap.toString('latin1', start, start + this.length);
   }
 
-  /** A copy. */
+  /** Returns a copy of the string at `index`. */
   bytes(index: number): Buffer {
     const start = this.address(index);
     const { heap, length } = this;

@@ -1,15 +1,14 @@
 /**
- * One instance of the interpreter's WebAssembly: its memory, and all that it can reach outside. That is a longjmp, a copy
- * of memory, more memory up to a limit, and the check of time. Its imports for files and processes
- * throw. The JavaScript of the package is not used.
+ * One WebAssembly instance of the interpreter, with its memory and its imports. The imports provide only longjmp, memcpy, memory
+ * growth up to a limit, and the time check. Those for files and processes throw. The package's own JavaScript is not used.
  *
- * Only a longjmp is caught by Lua. Any other exception passes through all of Lua's frames, pcall too.
+ * Lua catches only a longjmp. Any other exception unwinds through all of Lua's frames, including pcall.
  */
 import { GIB, KIB } from '../../../base/limits.js';
 import type { CApi, CFunction } from './c-api.js';
 import { FUEL_ADDRESS, withLoopChecks } from './loop-checks.js';
 
-/** Node has it; its types come only with those of browsers. */
+/** Node provides this global, but its types come only with the DOM typings. */
 declare const WebAssembly: {
   readonly Module: {
     new (binary: Uint8Array): object;
@@ -21,7 +20,7 @@ declare const WebAssembly: {
 
 export const MEMORY_BYTES_MAX = GIB;
 const PAGE_BYTES = 64 * KIB;
-/** Turns of loops between two checks of time: about a millisecond. */
+/** The number of loop iterations between two time checks, which is about a millisecond. */
 const FUEL = 100_000;
 /** The import that loop checks call. Only the os library would use it, and that is never opened. */
 const CHECK_IMPORT = 'emscripten_date_now';
@@ -98,7 +97,7 @@ export class Machine {
     return (this.#functions[pointer] ??= this.c.__indirect_function_table.get(pointer));
   }
 
-  /** Counts work of the host, in turns of a loop, towards the next check of time. */
+  /** Charges work of the host, measured in loop iterations, towards the next time check. */
   spend(turns: number): void {
     const left = (this.words[FUEL_ADDRESS >> 2] as number) - turns;
     this.words[FUEL_ADDRESS >> 2] = left;
@@ -107,7 +106,7 @@ export class Machine {
     this.#checkTime();
   }
 
-  /** For a new piece of work. An exception may have left frames on the C stack. */
+  /** Resets the C stack and the fuel before a new call, because an exception may have left frames on the stack. */
   restart(): void {
     this.c.stackRestore(this.#emptyStack);
     this.#refuel();
@@ -129,7 +128,7 @@ export class Machine {
         this.spend(length >>> 4);
       },
       emscripten_resize_heap: (bytes) => this.#grow(bytes >>> 0),
-      // An error: the C library starts without an environment.
+      // This returns an error, so the C library starts without an environment.
       environ_sizes_get: () => 1,
     };
     const imports: Record<string, Record<string, unknown>> = {};

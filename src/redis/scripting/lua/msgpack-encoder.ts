@@ -75,7 +75,7 @@ function addFloat(output: StringBuilder, value: number): void {
   else output.bytes.writeDoubleBE(value, at);
 }
 
-/** `tag`: of the form with one byte. Those with 2, 4 and 8 bytes follow it. */
+/** `tag` is the tag of the one-byte form. The tags of the forms with 2, 4 and 8 bytes follow it. */
 function addUnsigned(output: StringBuilder, tag: number, value: number): void {
   if (value < 2 ** 8) addInteger(output, tag, value, 1);
   else if (value < 2 ** 16) addInteger(output, tag + 1, value, 2);

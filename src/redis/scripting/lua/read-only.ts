@@ -7,7 +7,7 @@ import type { HostFunction, Lua } from './lua.js';
 
 const READ_ONLY = 'Attempt to modify a readonly table';
 
-/** Call it last, on the main thread. Returns the reference of the real table of globals. */
+/** Must be called on the main thread, after all libraries are opened. Returns the reference of the real table of globals. */
 export function protectGlobals(lua: Lua): number {
   const proxies = new Proxies(lua);
   lua.pushCopy(GLOBALS);

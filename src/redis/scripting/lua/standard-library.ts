@@ -5,7 +5,7 @@ import { StringBuilder } from './string-builder.js';
 import { widenIntegers } from './wide-integers.js';
 
 const REMOVED = ['dofile', 'loadfile', 'print', 'getfenv', 'setfenv', 'newproxy'];
-/** Byte code begins with it. Lua does not verify byte code well enough to run it safely. */
+/** The first byte of Lua byte code. Lua does not verify byte code well enough to run it safely. */
 const ESCAPE = 27;
 /** LUAI_MAXCSTACK. */
 const RESULTS_MAX = 8000;
@@ -86,7 +86,7 @@ function nilAndMessage(lua: Lua): number {
   return 2;
 }
 
-/** As in Redis, pcall gives the text of an error reply, not its table. */
+/** Wraps pcall so that, as in Redis, it returns the text of an error reply instead of its table. */
 function protectedCall(lua: Lua, original: HostFunction): number {
   const results = original();
   if (lua.boolean(1) || lua.type(-1) !== TABLE) return results;

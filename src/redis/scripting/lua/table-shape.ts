@@ -8,7 +8,7 @@ export interface TableShape {
   readonly lastPosition: number;
 }
 
-/** Of the table on top. Needs two free slots. */
+/** Returns the shape of the table on top of the stack. It needs two free stack slots. */
 export function shapeOfTable(lua: Lua): TableShape {
   let count = 0;
   let lastPosition = 0;

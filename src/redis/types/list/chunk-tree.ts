@@ -17,11 +17,11 @@ const PAGE_CHILDREN_MAX = 64;
 
 interface Node {
   readonly number: number;
-  /** Items below it. */
+  /** The number of items in or under this node. */
   readonly count: number;
 }
 
-/** Returns what takes the place of a run whose first item has the position `start`; the run itself for no change. */
+/** Returns the replacement for a run whose first item is at position `start`, or the same run to leave it unchanged. */
 export type RunEdit = (run: Run, start: number) => Run;
 
 /** Returns the nodes that take the place of a chunk. */
@@ -40,7 +40,7 @@ export class ChunkTree {
     this.#rows = rows;
   }
 
-  /** The items [from, to). Either bound may lie outside. Reads level by level, which a cluster does in few calls. */
+  /** Reads the items [from, to); either bound may be out of range. It reads level by level, so that a cluster needs few requests. */
   read(from: number, to: number): Run[] {
     if (!this.#overlaps(from, to)) return [];
     let nodes: Node[] = [{ number: this.root, count: this.count }];
@@ -165,7 +165,10 @@ export class ChunkTree {
     return this.#write(PAGE, contents, old);
   }
 
-  /** The first row replaces `old`. While its count stays, it is the same node, and its parent is not written. */
+  /**
+   * Writes nodes, the first in the row of `old`. If its count is unchanged, the same node is returned and its parent is not
+   * rewritten.
+   */
   #write(tag: number, contents: readonly Content[], old: Node | undefined): Node[] {
     const { collection } = this.#rows;
     if (old !== undefined && contents.length === 0) collection.delete(tag, old.number);

@@ -15,17 +15,17 @@ import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem, Run } from '.
 
 const ELEMENT = 0x65; // 'e', on disk, frozen
 const CRC_BYTES = 4;
-/** An element up to here is always stored in its item: a row would cost more than the element. */
+/** An element up to this size is always stored inline in its item, because a row would cost more than the element. */
 export const SHORT_BYTES_MAX = 48;
 
 /** The rows of one list. */
 export interface ListRows {
   readonly collection: Collection;
-  /** Chunks, pages and elements take their numbers from here. */
+  /** The next unused row number. Chunks, pages and elements share this counter. */
   nextNumber: number;
 }
 
-/** A run with these elements between two others. Long elements get rows, unless all new items fit into `room` bytes. */
+/** Returns a run of `before`, the elements and `after`. Long elements get rows, unless all new items fit into `room` bytes. */
 export function storeElements(
   rows: ListRows,
   before: Run,
@@ -100,7 +100,7 @@ export function readElements(collection: Collection, runs: readonly Run[]): Uint
   return elements;
 }
 
-/** undefined: some element has a row. */
+/** Returns the elements as a reply without copying them, or undefined if any element is stored in a row. */
 export function packedElements(runs: readonly Run[]): BulkArray | undefined {
   if (referencesIn(runs).length > 0) return undefined;
   const length = runs.reduce((sum, { count }) => sum + count, 0);

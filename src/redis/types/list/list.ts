@@ -28,9 +28,9 @@ import { EMPTY_RUN, joinRuns, Run } from './run.js';
 
 export type Side = 'left' | 'right';
 
-/** Items up to here stay in the body of a list that has no middle. */
+/** A list without a middle keeps its items in the body up to this total size. */
 export const PACKED_BYTES_MAX = 880;
-/** More than a chunk, so that pushes and pops in turn do not move one chunk back and forth. */
+/** The size limit of an end. It exceeds a chunk, so that alternating pushes and pops do not move one chunk back and forth. */
 export const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
 /** A trim that removes so many elements, and keeps fewer, copies those it keeps and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
@@ -71,7 +71,7 @@ export class List {
     return readElements(this.#rows.collection, this.#read(from, to));
   }
 
-  /** As `range`, for a reply. Short elements need no object each. */
+  /** Like `range`, but for a reply. It allocates no object per element if all elements are short. */
   rangeReply(from: number, to: number): Uint8Array[] | BulkArray {
     const runs = this.#read(from, to);
     return packedElements(runs) ?? readElements(this.#rows.collection, runs);
@@ -148,7 +148,7 @@ export class List {
     if (isMostRemoved && this.#maybeRebuild(from, to)) return;
     const { collection } = this.#rows;
     const deletes = this.rowsToWrite(0, from) + this.rowsToWrite(to, this.length);
-    // Where the deletes do not fit one write, a copy is the only way.
+    // If the deletes do not fit into one write, copying the kept elements is the only option.
     if (!isMostRemoved && !collection.canWrite(deletes) && this.#maybeRebuild(from, to)) return;
     collection.expectWrites(deletes);
     if (from > 0) this.#removeOuter('left', from, this.#outerRuns('left', from));
@@ -204,7 +204,7 @@ export class List {
     collection.saveHead(head);
   }
 
-  /** With room for both ends behind the fields. */
+  /** Allocates a head with the fields filled in, and with room for both ends after them. */
   #newHead(left: Run, right: Run): Uint8Array {
     const { count, root, height } = this.#middle;
     const fields = [this.#rows.nextNumber, count, root, height, left.count, right.count, left.size];
@@ -216,7 +216,7 @@ export class List {
     return head;
   }
 
-  /** In one copy where they still lie side by side. */
+  /** Copies both ends, in a single step if they are still adjacent in memory. */
   #copyEnds(target: Uint8Array, at: number): void {
     const left = this.#left;
     const right = this.#right;
@@ -225,7 +225,7 @@ export class List {
     } else right.copyTo(target, left.copyTo(target, at));
   }
 
-  /** Bytes that the body can still take as a packed list. Negative when it is none. */
+  /** The bytes that the body of a packed list can still take. Negative if the list is not packed. */
   get #room(): number {
     return this.#middle.count > 0 ? -1 : PACKED_BYTES_MAX - this.#left.size - this.#right.size;
   }
@@ -275,7 +275,7 @@ export class List {
     else this.#rewrite(kept, this.length, (run, start) => run.slice(0, kept - start));
   }
 
-  /** Keeps a copy of the elements [from, to). false: they are too many, and nothing was changed. */
+  /** Rebuilds the list from the elements [from, to). Returns false, and changes nothing, if they are too many. */
   #maybeRebuild(from: number, to: number): boolean {
     const { collection } = this.#rows;
     if (!collection.canWrite(this.rowsToWrite(from, to))) return false;

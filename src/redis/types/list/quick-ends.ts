@@ -12,7 +12,7 @@ import { SHORT_BYTES_MAX } from './element-rows.js';
 import { END_BYTES_MAX, PACKED_BYTES_MAX, type Side } from './list.js';
 import { isReferenceAt, itemBytes, itemEnd, payloadStart, putItem } from './run.js';
 
-/** The fields of a head (list.ts), and their places in it. */
+/** The fields of a head (list.ts), and their offsets in it. */
 interface Ends {
   readonly middleCount: number;
   readonly leftCount: number;

@@ -48,14 +48,14 @@ export class Run {
     readonly count: number,
   ) {}
 
-  /** Of bytes from the store. @throws RedisError unless they are exactly `count` items */
+  /** Validates stored bytes and wraps them in a run. @throws RedisError unless they are exactly `count` items */
   static stored(bytes: Uint8Array, start: number, end: number, count: number): Run {
     const run = new Run(bytes, start, end, count);
     requireIntact(end <= bytes.length && count <= run.size && run.#skip(start, count) === end);
     return run;
   }
 
-  /** Bytes. */
+  /** The size in bytes. */
   get size(): number {
     return this.end - this.start;
   }

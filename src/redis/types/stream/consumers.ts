@@ -15,7 +15,7 @@ import {
 
 export interface Consumer {
   readonly number: number;
-  /** Wall milliseconds, from 0 on. */
+  /** When the consumer was last seen, in wall-clock milliseconds. Never negative. */
   seenAt: number;
   /** Only the group changes it. */
   readonly pendingIds: Tree;
@@ -52,12 +52,12 @@ export class Consumers {
     );
   }
 
-  /** Says that these are opened next. */
+  /** Announces that these consumers will be opened next. */
   prefetch(numbers: () => Iterable<number>): void {
     this.#rows.collection.prefetch(CONSUMER, numbers);
   }
 
-  /** In the order of their names. */
+  /** Returns all consumers, sorted by name. */
   all(): [name: Uint8Array, consumer: Consumer][] {
     const entries = this.#names.tree.slice(0, this.size);
     this.prefetch(() => entries.map(({ value }) => numberIn(value)));
@@ -85,7 +85,7 @@ export class Consumers {
     return consumer;
   }
 
-  /** For the group, which deletes its own pending entries. */
+  /** Deletes a consumer. The group calls this, and must remove the consumer's entries from its own pending tree. */
   delete(name: Uint8Array, { number, pendingIds }: Consumer): void {
     pendingIds.deleteRanks(0, pendingIds.size);
     this.#names.tree.delete(name);

@@ -6,7 +6,7 @@ import type { TreeEntry } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';
 import { ENTRIES_ROOT, StoredTree, type StreamRows } from './stream-rows.js';
 
-/** They fit in one page. */
+/** The maximum number of recent ids, chosen so that they fit in one page. */
 const RECENT_COUNT_MAX = 24;
 
 export class EntryIndex {
@@ -47,7 +47,7 @@ export class EntryIndex {
   /** Requires a key above all others. */
   append(key: Uint8Array, value: Uint8Array): void {
     if (this.recent.size >= RECENT_COUNT_MAX) {
-      // The last id stays: readers that wait ask for what comes after it.
+      // The last id stays in the recent page, because blocked readers ask for the entries after it.
       const count = this.recent.size - 1;
       for (const entry of this.recent.slice(0, count)) this.older.tree.put(entry.key, entry.value);
       this.recent.deleteRanks(0, count);

@@ -15,7 +15,7 @@ import { GROUP, type StreamRows } from './stream-rows.js';
 
 export interface Delivery {
   readonly id: StreamId;
-  /** Wall milliseconds, from 0 on. */
+  /** The time of the last delivery in wall-clock milliseconds. Never negative. */
   readonly deliveredAt: number;
   readonly deliveries: bigint;
 }
@@ -107,7 +107,7 @@ export class Group {
     );
   }
 
-  /** Says that these ids are acknowledged next, or assigned to `receiver`: see Collection.prefetch. */
+  /** Announces that these ids will be acknowledged next, or assigned to `receiver`. See Collection.prefetch. */
   prefetch(ids: readonly StreamId[], receiver?: Consumer): void {
     if (!this.#rows.trees.isRemote) return;
     const keys = ids.map(keyOfId);
@@ -126,7 +126,7 @@ export class Group {
     receiver?.pendingIds.prefetchKeys(() => keys);
   }
 
-  /** Makes an id pending for this consumer, whoever had it before. */
+  /** Makes an id pending for this consumer, and removes it from its previous owner. */
   assign(consumer: Consumer, { id, deliveredAt, deliveries }: Delivery): void {
     const key = keyOfId(id);
     const owner = this.#ownerOf(key);
@@ -137,14 +137,14 @@ export class Group {
     this.#pending.put(key, encodeRecord([consumer.number, deliveredAt, deliveries]));
   }
 
-  /** Was it pending? */
+  /** Removes an id from the pending entries. Returns true if it was pending. */
   acknowledge(id: StreamId): boolean {
     const key = keyOfId(id);
     this.#ownerOf(key)?.pendingIds.delete(key);
     return this.#pending.delete(key);
   }
 
-  /** Returns how many pending entries went with it; undefined when it is not there. */
+  /** Deletes a consumer and returns the number of its pending entries, or undefined if it does not exist. */
   deleteConsumer(name: Uint8Array): number | undefined {
     const consumer = this.consumers.get(name);
     if (consumer === undefined) return undefined;

@@ -7,7 +7,7 @@ import { GROUP, GROUPS_ROOT, StoredTree, type StreamRows } from './stream-rows.j
 export class Groups {
   readonly #rows: StreamRows;
   readonly #names: StoredTree;
-  /** By number: a group has one object. */
+  /** The opened groups by number, so that each group has only one object. */
   #opened: Map<number, Group> | undefined;
 
   constructor(rows: StreamRows, size: number) {
@@ -24,7 +24,7 @@ export class Groups {
     return record === undefined ? undefined : this.#open(name, record);
   }
 
-  /** In the order of their names. */
+  /** Returns all groups, sorted by name. */
   all(): Group[] {
     const { collection } = this.#rows;
     const names = this.#names.tree.slice(0, this.size).map(({ key }) => key);

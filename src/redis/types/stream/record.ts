@@ -12,7 +12,7 @@ import { pooledBytes } from '../../../base/pooled-bytes.js';
 import { msOf, seqOf, type StreamId, streamId } from './stream-id.js';
 
 const FIELD_BYTES_MAX = 18;
-/** So many bytes are handled as a number, which is faster than a bigint. */
+/** Values of up to this many bytes are handled as a number, which is faster than a bigint. */
 const LOW_BYTES = 6;
 const LOW_END = 2n ** 48n;
 
@@ -28,7 +28,7 @@ export function encodeRecord(fields: readonly (number | bigint)[], rest?: Uint8A
   return bufferOver(bytes.buffer, bytes.byteOffset, at + restLength);
 }
 
-/** A half from 2^48 on always takes 8 bytes. */
+/** Writes one 64-bit half of a wide. A value of 2^48 or more always takes 8 bytes. */
 function putHalf(bytes: Buffer, at: number, half: bigint): number {
   if (half >= LOW_END) {
     bytes[at] = 8;
@@ -78,7 +78,7 @@ export function idOfKey(key: Uint8Array): StreamId {
   return new RecordReader(key).wide();
 }
 
-/** Of a record that is one number. */
+/** Decodes a record that consists of one number. */
 export function numberIn(record: Uint8Array): number {
   return new RecordReader(record).read();
 }

@@ -4,7 +4,7 @@ import { fieldsBytes } from './entry-fields.js';
 import { Stream } from './stream.js';
 
 const SAMPLE_COUNT = 5;
-/** The key of its row and its place in a tree, about. */
+/** The approximate overhead of an entry: its row key and its cell in the index. */
 const ROW_OVERHEAD_BYTES = 40;
 
 export const STREAM_KIND: CollectionKind = {

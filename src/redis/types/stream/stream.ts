@@ -22,7 +22,7 @@ const NODE_BYTES_MAX = 4 * KIB;
 /** A trim that removes so many entries, and keeps far less, copies what it keeps and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
-/** An entry and its share of the pages of the index, at most about. */
+/** An estimated upper bound for the rows per entry: its own row plus its share of the index pages. */
 const ROWS_PER_ENTRY = 1.1;
 
 export interface StreamEntry {
@@ -32,17 +32,17 @@ export interface StreamEntry {
 }
 
 export class Stream {
-  /** No entry has a higher id; the next one must. */
+  /** The highest id so far. The next entry must have a higher one. */
   lastId: StreamId;
   /** The highest id that XDEL has removed, or 0. */
   maxDeletedId: StreamId;
-  /** All entries that were ever added. */
+  /** The number of entries that were ever added. */
   entriesAdded: bigint;
   readonly #rows: StreamRows;
   #firstId: StreamId;
   #firstNode: number;
   #lastNode: number;
-  /** What was added to the last node. No entries: the next one begins a node. */
+  /** The entries and bytes that were added to the last node. With no entries, the next entry begins a new node. */
   #nodeEntries: number;
   #nodeBytes: number;
   #groups: Groups;
@@ -89,7 +89,7 @@ export class Stream {
     return this.#index.size;
   }
 
-  /** Of the first entry; 0 when there is none. */
+  /** The id of the first entry, or 0 if the stream is empty. */
   get firstId(): StreamId {
     return this.#firstId;
   }
@@ -131,7 +131,7 @@ export class Stream {
     return this.#readEntries(ids.map(keyOfId));
   }
 
-  /** Requires an id above `lastId`. `nodeEntriesMax` 0: only bytes end a node. */
+  /** Appends an entry, whose id must be above `lastId`. With `nodeEntriesMax` 0, nodes are limited by size only. */
   add(
     id: StreamId,
     fields: readonly Uint8Array[],
@@ -166,7 +166,7 @@ export class Stream {
     this.#noteFirst();
   }
 
-  /** Returns how many were there. */
+  /** Deletes entries, and returns how many of them existed. */
   delete(ids: readonly StreamId[]): number {
     const before = this.length;
     const keys = ids.map(keyOfId);
@@ -209,10 +209,10 @@ export class Stream {
     this.#noteFirst();
   }
 
-  /** false: too much would have to be copied, and nothing was changed. */
+  /** Rebuilds the stream from the entries at `rank` and later. Returns false, and changes nothing, if too much would be copied. */
   #maybeRebuildFrom(rank: number): boolean {
     const { collection } = this.#rows;
-    // Where the deletes do not fit one write, a copy is the only way.
+    // If the deletes do not fit into one write, copying the kept entries is the only option.
     const copiedMax = collection.canWrite(ROWS_PER_ENTRY * rank) ? rank / 4 : rank;
     let budget = copiedMax - (this.length - rank) - this.#groups.size;
     if (budget < 0 || !collection.canWrite(this.length - rank)) return false;
@@ -240,7 +240,7 @@ export class Stream {
     this.#rows.collection.put(ENTRY, key, row);
   }
 
-  /** From a rank on, read in growing portions. */
+  /** Yields the entries from a rank on, reading them in growing portions. */
   *#storedEntries(rank: number): Generator<[indexed: TreeEntry, row: Uint8Array]> {
     const { collection } = this.#rows;
     for (const [from, to] of portionsOf(rank, this.length, collection.isRemote)) {

@@ -24,7 +24,7 @@ export class NameSet {
     return this.#holds(watchName(refOf(name)));
   }
 
-  /** Is it new? */
+  /** Adds a name. Returns true if it is new. */
   add(name: Uint8Array): boolean {
     const text = watchName(refOf(name));
     if (this.#holds(text)) return false;

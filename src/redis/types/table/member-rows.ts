@@ -29,9 +29,9 @@ const LONG_VALUE_BYTES = 1000;
 /** Adding or deleting a member changes at least so many rows. */
 export const ROWS_PER_MEMBER = 2;
 
-/** The keys and numbers in the two rows of a member, about. */
+/** The approximate size of the keys and numbers in the two rows of a member. */
 const MEMBER_OVERHEAD_BYTES = 32;
-/** A view gives a short row an ArrayBuffer of its own, which costs more than a copy. */
+/** Values up to this size are copied. A view would force a short row to get its own ArrayBuffer, which costs more. */
 const COPIED_BYTES_MAX = 64;
 
 export class MemberRows implements Members {
@@ -54,7 +54,7 @@ export class MemberRows implements Members {
     return row === undefined ? undefined : this.#valueIn(row, ref);
   }
 
-  /** As `get`, of a member that must be there. */
+  /** Like `get`, for a member that must exist. */
   require(name: Uint8Array): Uint8Array {
     const ref = refOf(name);
     return this.#valueIn(this.#rows.require(MEMBER, ref), ref);
@@ -78,7 +78,7 @@ export class MemberRows implements Members {
     return false;
   }
 
-  /** As `set`, but a member that exists keeps its value. */
+  /** Like `set`, but an existing member keeps its value. */
   add(name: Uint8Array, value: Uint8Array): boolean {
     const ref = refOf(name);
     if (this.#rows.get(MEMBER, ref) !== undefined) return false;
@@ -119,12 +119,12 @@ export class MemberRows implements Members {
 
   // For a cluster: see Collection.prefetch. Each callback may be called more than once.
 
-  /** Before `valueLength`, `set` or `add` of many names. */
+  /** Call this before `valueLength`, `set` or `add` of many names. */
   prefetch(names: () => Iterable<Uint8Array>): void {
     this.#rows.prefetch(MEMBER, () => Array.from(names(), refOf));
   }
 
-  /** Before `get` of many names. */
+  /** Call this before `get` of many names. */
   prefetchValues(names: () => Iterable<Uint8Array>): void {
     this.prefetch(names);
     this.#rows.prefetch(LONG_VALUE, () =>
@@ -135,13 +135,13 @@ export class MemberRows implements Members {
     );
   }
 
-  /** Before `nameAt` of many slots. */
+  /** Call this before `nameAt` of many slots. */
   prefetchSlots(slots: () => Iterable<number>): void {
     this.#rows.prefetch(SLOT, slots);
     this.#rows.prefetch(LONG_NAME, () => this.#refsAt(slots()).filter(isLong));
   }
 
-  /** Before `delete` of these names. */
+  /** Call this before `delete` of these names. */
   prefetchDeletes(names: readonly Uint8Array[]): void {
     const moving = (): Iterable<number> =>
       slotRange(Math.max(0, this.size - names.length), this.size);

@@ -56,17 +56,17 @@ export class MemberTable {
     return this.#members.size;
   }
 
-  /** Stored bytes, about. */
+  /** The approximate number of stored bytes. */
   get bytes(): number {
     return this.#members.bytes;
   }
 
-  /** As Collection.isRemote. */
+  /** See Collection.isRemote. */
   get isRemote(): boolean {
     return this.#collection.isRemote;
   }
 
-  /** For prefetching. undefined: the table is packed. */
+  /** The member rows, for prefetching. Undefined if the table is packed. */
   get rows(): MemberRows | undefined {
     return this.#members instanceof MemberRows ? this.#members : undefined;
   }
@@ -88,7 +88,7 @@ export class MemberTable {
     this.#collection.expectWrites(ROWS_PER_MEMBER * members);
   }
 
-  /** Is the member new? */
+  /** Sets a member. Returns true if it is new. */
   set(name: Uint8Array, value: Uint8Array): boolean {
     this.#makeRoom(name, value);
     const isNew = this.#members.set(name, value);
@@ -96,7 +96,7 @@ export class MemberTable {
     return isNew;
   }
 
-  /** As `set`, but a member that exists stays as it is, and nothing is written. */
+  /** Like `set`, but an existing member is left unchanged and nothing is written. */
   add(name: Uint8Array, value: Uint8Array = NO_VALUE): boolean {
     const { rows } = this;
     if (rows === undefined) return !this.has(name) && this.set(name, value);
@@ -105,7 +105,7 @@ export class MemberTable {
     return true;
   }
 
-  /** Returns how many of them were there. */
+  /** Deletes members, and returns how many of them existed. */
   delete(names: readonly Uint8Array[]): number {
     const before = this.size;
     this.rows?.prefetchDeletes(names);
@@ -113,7 +113,7 @@ export class MemberTable {
     return before - this.size;
   }
 
-  /** Deletes all members, at the cost of one. */
+  /** Deletes all members in constant time. */
   clear(): void {
     this.#collection.dropRows();
     this.#members = new PackedMembers(NO_VALUE);
@@ -128,7 +128,7 @@ export class MemberTable {
     return this.isCompact && this.type === 'set' ? inIntsetOrder(names) : names;
   }
 
-  /** As `names`, with the values. */
+  /** Like `names`, but with the values. */
   entries(): Iterable<Entry> {
     const members = this.#members;
     const isAtHand = members instanceof PackedMembers && this.type === 'hash';

@@ -6,14 +6,14 @@ export const NO_VALUE = new Uint8Array(0);
 /** Bytes that are returned stay valid, and may be replied. */
 export interface Members {
   readonly size: number;
-  /** Stored bytes, about. */
+  /** The approximate number of stored bytes. */
   readonly bytes: number;
   get(name: Uint8Array): Uint8Array | undefined;
-  /** Reads no long value. undefined: there is no such member. */
+  /** Returns the length of a member's value without reading a long value, or undefined if there is no such member. */
   valueLength(name: Uint8Array): number | undefined;
-  /** Is the member new? A new one takes the slot after the last. */
+  /** Sets a member and returns true if it is new. A new member takes the slot after the last one. */
   set(name: Uint8Array, value: Uint8Array): boolean;
-  /** Was it there? Other members may move to lower slots, never to higher ones. */
+  /** Deletes a member and returns true if it existed. Other members may move to lower slots, but never to higher ones. */
   delete(name: Uint8Array): boolean;
   nameAt(slot: number): Uint8Array;
   /** All names, the oldest first. */

@@ -23,7 +23,7 @@ export class PackedMembers implements Members {
   /** The length of the body. */
   bytes: number;
   #body: Uint8Array;
-  /** The buffer was made here. A stored one must not change. */
+  /** True if this object allocated the buffer. A buffer that came from the backend must not be modified. */
   #isOwn: boolean;
 
   /** An empty body has no members. */

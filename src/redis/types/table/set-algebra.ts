@@ -8,7 +8,7 @@ const FIRST_PORTION = 512;
 /** With up to so many sets, members are looked up in each of them. With more, they are remembered in memory. */
 const FEW_SETS = 4;
 
-/** The least size of a result, from the sizes of the sets. */
+/** Computes a lower bound for the size of a result from the sizes of the sets. */
 export type LeastSize = (sizes: readonly number[]) => number;
 
 export const LEAST_SIZES = {

@@ -27,9 +27,9 @@ import {
 import { childIndex, keyIndex } from './search.js';
 import type { TreeEntry, TreeRows } from './tree-rows.js';
 
-/** One put on its way down and up again. */
+/** The state of one insertion, which descends to a leaf and splits pages on the return path. */
 export class Insertion {
-  /** The key was not there. */
+  /** True if the key did not exist before. */
   isNew = false;
   readonly #rows: TreeRows;
   readonly #key: Uint8Array;
@@ -101,7 +101,10 @@ export class Insertion {
     return spliced(leaf, ~index, ~index, this.#rows.newCell(this.#key, this.#value));
   }
 
-  /** Keys that come in order leave full pages behind. Otherwise the cut is the one nearest to the middle. */
+  /**
+   * Chooses where to split. At either end of the tree it leaves a full page, which suits ordered inserts; otherwise it splits
+   * near the middle.
+   */
   #splitIndex(page: Page): number {
     if (this.#isLast) return cellCount(page) - 1;
     if (this.#isFirst) return 1;

@@ -15,7 +15,10 @@ import { requireIntact } from '../../keyspace/intact.js';
 
 export type Page = Uint8Array;
 
-/** A root fits in a head that stays out of the value log. A cell takes 4 bytes or more, so their count fits a byte. */
+/**
+ * The page size limit. It keeps a head with a root page out of the value log. A cell takes at least 4 bytes, so the count fits a
+ * byte.
+ */
 export const PAGE_BYTES_MAX = 896;
 /** Two cells of any size fit in a page. */
 export const VALUE_BYTES_MAX = 256;
@@ -25,7 +28,7 @@ export const PREFIX_BYTES = 48; // on disk, frozen
 export const NUMBER_BYTES = 5; // on disk, frozen
 export const LONG_KEY_BYTES = 1 + PREFIX_BYTES + 2 * NUMBER_BYTES;
 export const HEADER_BYTES = 2;
-/** What a cell takes beside its own bytes. */
+/** The per-cell overhead: the u16 that stores the cell's end. */
 export const END_BYTES = 2;
 
 export const NO_BYTES: Uint8Array = Buffer.alloc(0);
@@ -86,7 +89,7 @@ export function keyEnd(bytes: Uint8Array, at: number): number {
   return at + (length === LONG_KEY ? LONG_KEY_BYTES : 1 + length);
 }
 
-/** Of bytes from the store. @throws RedisError unless its cells fill it exactly, and each holds its key */
+/** Validates a stored page. @throws RedisError unless its cells fill it exactly, and each holds its key */
 export function storedPage(page: Uint8Array): Page {
   const first = cellStart(page, 0);
   const valueBytesMin = isLeaf(page) ? 0 : 2 * NUMBER_BYTES;

@@ -59,7 +59,7 @@ export function prefetchKeyPaths(
   }
 }
 
-/** The rows of the long keys that begin as a key that is searched in their page. */
+/** Returns the rows of the long keys that a search must read, because their stored prefix equals that of the searched key. */
 function rowsToCompare(level: readonly KeyInPage[]): Set<number> {
   const wanted = new Set<number>();
   for (const { page, key } of level) {

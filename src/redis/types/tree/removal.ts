@@ -26,7 +26,7 @@ import type { TreeRows } from './tree-rows.js';
 /** A shorter page is sparse. */
 const PAGE_BYTES_MIN = PAGE_BYTES_MAX / 4;
 
-/** undefined: the key is not there. */
+/** Returns the page without the key, or undefined if the key does not exist. */
 export function withoutKey(rows: TreeRows, page: Page, key: Uint8Array): Page | undefined {
   if (isLeaf(page)) {
     const index = keyIndex(rows, page, key);

@@ -11,7 +11,7 @@ import {
 } from './page.js';
 import type { TreeRows } from './tree-rows.js';
 
-/** The order of a cell's key and `key`. undefined: the rows of a long key decide. */
+/** Compares a cell's key with `key`. Returns undefined if the key is long and its stored prefix does not decide the order. */
 export function compareInPage(page: Page, index: number, key: Uint8Array): number | undefined {
   const at = cellStart(page, index);
   const length = page[at] as number;

@@ -76,7 +76,7 @@ export class TreeRows {
   child(branch: Page, index: number): Page {
     const row = childRow(branch, index);
     const page = this.#held?.get(row) ?? storedPage(this.read(row));
-    // So every descent ends.
+    // Levels must decrease, so that a descent ends even in a corrupt tree.
     requireIntact(levelOf(page) < levelOf(branch));
     return page;
   }

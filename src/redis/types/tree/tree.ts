@@ -35,13 +35,13 @@ export class Tree {
   readonly #rows: TreeRows;
   #root: Page;
 
-  /** No root, or one of no bytes: an empty tree. */
+  /** A missing or zero-length root gives an empty tree. */
   constructor(rows: TreeRows, root: Uint8Array = EMPTY_PAGE) {
     this.#rows = rows;
     this.#root = root.length === 0 ? EMPTY_PAGE : storedPage(root);
   }
 
-  /** At most PAGE_BYTES_MAX long. A change makes another array. */
+  /** The root page, of at most PAGE_BYTES_MAX bytes. Each change replaces the array. */
   get root(): Uint8Array {
     return this.#root;
   }
@@ -94,7 +94,7 @@ export class Tree {
     return entries;
   }
 
-  /** As `slice`, read in growing portions. No key may be added or deleted meanwhile. */
+  /** Like `slice`, but reads in growing portions. No key may be added or deleted during the iteration. */
   *entries(from = 0, to = this.size, isReverse = false): Generator<TreeEntry> {
     let low = Math.max(from, 0);
     let high = Math.min(to, this.size);
@@ -111,7 +111,7 @@ export class Tree {
     }
   }
 
-  /** Is the key new? The value has at most VALUE_BYTES_MAX bytes. Keys that come in order leave full pages. */
+  /** Sets a key and returns true if it is new. The value has at most VALUE_BYTES_MAX bytes. Ordered inserts leave full pages. */
   put(key: Uint8Array, value: Uint8Array = NO_BYTES): boolean {
     const insertion = new Insertion(this.#rows, key, value);
     this.#root = insertion.intoRoot(this.#root);
@@ -124,7 +124,7 @@ export class Tree {
     this.#root = buildPages(this.#rows, entries);
   }
 
-  /** Was it there? */
+  /** Deletes a key. Returns true if it existed. */
   delete(key: Uint8Array): boolean {
     const root = withoutKey(this.#rows, this.#root, key);
     if (root === undefined) return false;
@@ -139,12 +139,12 @@ export class Tree {
     this.#root = lowestRoot(this.#rows, withoutRanks(this.#rows, this.#root, from, to));
   }
 
-  /** Says that these keys are looked up, put or deleted next: see Collection.prefetch. */
+  /** Announces that these keys will be looked up, put or deleted next. See Collection.prefetch. */
   prefetchKeys(keys: () => Iterable<Uint8Array>, isForDelete = false): void {
     if (this.#rows.isRemote) prefetchKeyPaths(this.#rows, this.#root, [...keys()], isForDelete);
   }
 
-  /** Says that the entries of these ranks are read next. */
+  /** Announces that the entries at these ranks will be read next. */
   prefetchRanks(ranks: readonly number[]): void {
     prefetchRankRanges(this.#rows, this.#root, () => ranks.map((rank) => [rank, rank + 1]), true);
   }

@@ -12,7 +12,7 @@ import type { ScoredMember } from './score-key.js';
 import { compareScored, type SortedSet } from './sorted-set.js';
 
 const PORTION_FIRST = 128;
-/** A result is sorted in memory. */
+/** The size limit for a result, which is sorted in memory. */
 const RESULT_MEMBERS_MAX = 5_000_000;
 const TOO_LARGE = new RedisError(`ERR the result has more than ${RESULT_MEMBERS_MAX} members`);
 
@@ -90,7 +90,7 @@ export function* intersection(
   }
 }
 
-/** Much smaller sources are read once, the others are asked for each member. So the cost is at most that of the input. */
+/** Much smaller sources are read once; in the others each member is looked up. The cost is therefore bounded by the input size. */
 export function* difference(operands: readonly Operand[]): Generator<ScoredMember> {
   const [first, ...others] = operands.map(({ source }) => source) as [Source, ...Source[]];
   const excluded = new NameSet();

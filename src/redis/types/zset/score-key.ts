@@ -36,7 +36,7 @@ export function decodeScore(bytes: Uint8Array, at = 0): number {
   return SCRATCH.getFloat64(0);
 }
 
-/** Without a member: the least key of this score. */
+/** Builds the tree key of a member. Without a member, it is the smallest key with this score. */
 export function scoreKey(score: number, member = NO_BYTES): Uint8Array {
   return encodeScore(score === 0 ? 0 : score, member);
 }

@@ -45,7 +45,7 @@ const COMPACT_BYTES_MAX = 64;
 const NEW_HEAD = Buffer.from(encodeHead('zset', undefined, Uint8Array.of(COMPACT), 1));
 /** A delete of so many ranks, and of half the set or more, copies the other members and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
-/** Of the copied members. Each is stored three times. */
+/** The size limit for the members that a rebuild copies. Each is stored three times. */
 const REBUILD_BYTES_MAX = 3 * MIB;
 
 export class SortedSet {
@@ -55,11 +55,12 @@ export class SortedSet {
   #pages: TreeRows;
   #appliedTree: Tree;
   /**
-   * Changes that the tree has not seen yet; no value is a delete. They wait because each makes pages that are garbage
-   * soon. Member rows that were allocated between those pages would keep all their memory until the commit.
+   * Changes that are not yet applied to the tree; an undefined value is a delete. They are deferred because each one allocates
+   * short-lived pages from a buffer pool. Member rows allocated between those pages would pin all of that memory until the
+   * commit.
    */
   #waiting: { key: Uint8Array; value: Uint8Array | undefined }[] = [];
-  /** undefined: the set is packed. */
+  /** The member rows. Undefined if the set is packed. */
   #members: MemberRows | undefined;
 
   constructor(collection: Collection) {
@@ -89,17 +90,17 @@ export class SortedSet {
     return this.#members?.size ?? this.#tree.size;
   }
 
-  /** Stored bytes, about. Member rows hold each member twice, the tree once. */
+  /** The approximate number of stored bytes. The member rows hold each member twice, and the tree holds it once. */
   get bytes(): number {
     return this.#tree.root.length + Math.ceil(1.5 * (this.#members?.bytes ?? 0));
   }
 
-  /** As Collection.isRemote. */
+  /** See Collection.isRemote. */
   get isRemote(): boolean {
     return this.#collection.isRemote;
   }
 
-  /** The members have slots, for a scan in steps. */
+  /** True if the members have slots, which an incremental scan needs. */
   get hasSlots(): boolean {
     return this.#members !== undefined;
   }
@@ -130,7 +131,7 @@ export class SortedSet {
       const key = scoreKey(score, member);
       return orEqual ? this.#tree.rankAfter(key) : this.#tree.rank(key);
     }
-    // The scores differ, so no key stands for the bound.
+    // The scores differ, so the bound cannot be expressed as a tree key. Use a binary search by rank.
     let low = 0;
     for (let high = this.size; low < high;) {
       const middle = Math.floor((low + high) / 2);
@@ -166,25 +167,25 @@ export class SortedSet {
     return members.map((member) => ({ member, score: decodeScore(rows.require(member)) }));
   }
 
-  /** Before `score` of many members: see Collection.prefetch. */
+  /** Call this before `score` of many members. See Collection.prefetch. */
   prefetchScores(members: () => Iterable<Uint8Array>): void {
     this.#members?.prefetch(members);
   }
 
-  /** Before `set` of many members. */
+  /** Call this before `set` of many members. */
   prefetchUpdates(updates: readonly ScoredMember[]): void {
     this.#tree.prefetchKeys(() => this.#keysOf(updates.map(({ member }) => member)), true);
     this.#tree.prefetchKeys(() => updates.map(({ member, score }) => scoreKey(score, member)));
   }
 
-  /** Is the member new? */
+  /** Sets the score of a member. Returns true if the member is new. */
   set(member: Uint8Array, score: number): boolean {
     const before = this.score(member);
     if (before !== score) this.change(member, before, score);
     return before === undefined;
   }
 
-  /** As `set`, for a caller that has read the score: `before` is undefined for a new member. */
+  /** Like `set`, for a caller that has already read the score. `before` is undefined for a new member. */
   change(member: Uint8Array, before: number | undefined, score: number): void {
     if (before !== undefined)
       this.#waiting.push({ key: scoreKey(before, member), value: undefined });
@@ -208,7 +209,7 @@ export class SortedSet {
     for (const { member, score } of few) this.change(member, undefined, score);
   }
 
-  /** Returns how many of them were there. */
+  /** Deletes members, and returns how many of them existed. */
   delete(members: readonly Uint8Array[]): number {
     const before = this.size;
     const keys = this.#keysOf(members);
@@ -220,7 +221,7 @@ export class SortedSet {
     return before - this.size;
   }
 
-  /** Before so many members are read for `deleteRanks`. @throws as Collection.expectWrites */
+  /** Checks the write limit before `count` members are read for `deleteRanks`. @throws as Collection.expectWrites */
   expectRemoval(count: number): void {
     this.#collection.expectWrites(ROWS_PER_MEMBER * Math.min(count, this.size - count));
   }
@@ -288,7 +289,10 @@ export class SortedSet {
     this.#appliedTree = new Tree(this.#pages);
   }
 
-  /** Requires member rows. false: too much would have to be copied, and nothing was changed. */
+  /**
+   * Rebuilds a set with member rows without the ranks [from, to). Returns false, and changes nothing, if too much would be
+   * copied.
+   */
   #maybeRebuildWithout(from: number, to: number): boolean {
     const kept: ScoredMember[] = [];
     let bytes = 0;
@@ -312,7 +316,7 @@ export class SortedSet {
     return true;
   }
 
-  /** The tree keys of those that are members. */
+  /** Returns the tree keys of the given members, skipping those that do not exist. */
   #keysOf(members: readonly Uint8Array[]): Uint8Array[] {
     this.prefetchScores(() => members);
     const keys: Uint8Array[] = [];
