@@ -65,7 +65,7 @@ export class GatewayConfig {
   streamNodeEntries: number;
   /** Keys that are tracked for the caches of clients; 0: any number. */
   trackedKeysMax: number;
-  /** After a script has run for so long, other clients are told BUSY; 0: never. */
+  /** The script run time in milliseconds after which other clients get BUSY, or 0 for never. */
   busyMs: number;
   scriptMsMax: number;
   readonly outputBytesMax: number;

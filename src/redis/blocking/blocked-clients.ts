@@ -63,7 +63,7 @@ export class BlockedClients implements CommitWaiter {
     if (waiter !== undefined) this.#end(waiter, undefined);
   }
 
-  /** See LineServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends. */
+  /** See WaitQueueServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends. */
   serve(lines: Iterable<WaitLine>): Promise<void> | undefined {
     return this.#host.pause.mode === 'none' ? this.#server.serve(lines) : undefined;
   }

@@ -1,4 +1,4 @@
-/** CLIENT: who is connected, and what they are called. */
+/** CLIENT: lists, names and controls the connected clients. */
 import type { Client, SessionCommand } from '../session/client.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
@@ -89,7 +89,7 @@ function list(client: Client, args: readonly Buffer[]): Reply {
   return new VerbatimText(listed.map((one) => `${describe(one)}\n`).join(''));
 }
 
-/** @throws RedisError for what is no type of clients in Redis */
+/** Parses a TYPE filter. @throws RedisError unless it is a client type of Redis */
 function typeFilter(type: Buffer): Filter {
   const name = word(type);
   if (name === 'NORMAL') return (one) => one.subscriptions === undefined;

@@ -27,7 +27,7 @@ function infoOf({ command }: TableEntry): Reply {
   ];
 }
 
-/** Words of ACL, by group and flags. */
+/** Derives the ACL categories of a command from its group and flags. */
 function categoriesOf({ group, flags, keys }: CommandSpec): string[] {
   const categories = [];
   if (flags.includes('write')) categories.push('@write');

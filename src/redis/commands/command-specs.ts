@@ -1,10 +1,10 @@
-/** Short words for the entries of commands. */
+/** Shorthands for defining commands. */
 import { COUNT_ALL, COUNT_NONE, COUNT_VALUES, type Counting } from '../backend.js';
 import type { CommandFlag, CommandGroup, KeyCommand, KeyspaceCommand } from '../command.js';
 
 export const READ: readonly CommandFlag[] = ['readonly'];
 export const READ_FAST: readonly CommandFlag[] = ['readonly', 'fast'];
-/** Writes that do not grow. */
+/** The flags of writes that do not grow the data. */
 export const WRITE: readonly CommandFlag[] = ['write'];
 export const WRITE_FAST: readonly CommandFlag[] = ['write', 'fast'];
 export const GROW: readonly CommandFlag[] = ['write', 'denyoom'];
@@ -17,7 +17,7 @@ export const ALL_ARGUMENTS: Keys = [1, -1, 1];
 export const EVERY_OTHER: Keys = [1, -1, 2];
 export const NO_KEYS: Keys = [0, 0, 0];
 
-/** Writes that tell what was there. SET and BITFIELD may, and say so themselves. */
+/** Write commands whose lookups count as keyspace hits and misses. SET and BITFIELD may count too, and decide that per call. */
 const TELLING = ['getset', 'getdel', 'getex', 'copy', 'bitop'];
 
 function countingOf(name: string, flags: readonly CommandFlag[]): Counting {
@@ -25,7 +25,7 @@ function countingOf(name: string, flags: readonly CommandFlag[]): Counting {
   return TELLING.includes(name) ? COUNT_VALUES : COUNT_NONE;
 }
 
-/** What a group of commands shares, then each by itself. */
+/** Defines a data command on named keys. The group comes first, so that a file can bind it once for all its commands. */
 export function keyCommand(
   group: CommandGroup,
   name: string,

@@ -8,7 +8,7 @@ import { int32Arg, isDatabase, NO_SUCH_DATABASE } from './database-argument.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 import { setClientName } from './client.js';
 
-/** What clients are told that they talk to: they decide by it what they may use. */
+/** The Redis version that the server reports. Clients use it to decide which features they may use. */
 export const REDIS_VERSION = '7.0.15';
 
 const NO_PASSWORD = new RedisError(
@@ -29,7 +29,7 @@ function auth(client: Client, args: readonly Buffer[]): Reply {
   return logIn(client, args[1] as Buffer, args[2] as Buffer) ? OK : WRONGPASS;
 }
 
-/** There is one user. Without a password any is right, as for Redis' user with nopass. */
+/** Authenticates as the only user, `default`. If no password is set, any password is accepted, as for a Redis user with nopass. */
 function logIn(client: Client, user: Buffer, password: Buffer): boolean {
   if (user.toString('latin1') !== 'default') {
     client.server.counters.authFailures++;
@@ -74,7 +74,10 @@ function hello(client: Client, args: readonly Buffer[]): Reply {
   ]);
 }
 
-/** A server of Redis has 16 databases, or some more: what is no number of one changes nothing there. */
+/**
+ * A Redis server may be configured with more than 16 databases. An index beyond this bound is assumed to fail on any Redis server
+ * too, so it only gets an error and does not mark the client as astray.
+ */
 const DATABASES_MAX = 65_536;
 
 function isOtherDatabase(index: number): boolean {
@@ -82,8 +85,8 @@ function isOtherDatabase(index: number): boolean {
 }
 
 /**
- * Some libraries do not look at the answer, and FLUSHDB may be next. Nor would it help to close the connection: they
- * open another one and go on. So the client gets no data until it selects one that is there.
+ * Some libraries ignore a failed SELECT, and their next command may be FLUSHDB. Closing the connection would not help, because
+ * they reconnect and continue. So the client's data commands are refused until it selects a database that exists.
  */
 function select(client: Client, args: readonly Buffer[]): Reply {
   const index = int32Arg(args, 1);
@@ -113,7 +116,7 @@ function reset(client: Client): Reply {
   return RESET_REPLY;
 }
 
-/** Flags that most of them have. */
+/** The flags that most connection commands have. */
 const ANY_TIME = ['noscript', 'loading', 'stale', 'fast'] as const;
 
 export const CONNECTION_COMMANDS: readonly SessionCommand[] = [

@@ -36,7 +36,7 @@ function add(keyspace: Keyspace, key: Buffer, increment: number | bigint): Reply
   return after;
 }
 
-/** @throws RedisError beyond 64 bits */
+/** Adds two integers. @throws RedisError if the sum overflows 64 bits */
 export function sumOf(a: number | bigint, b: number | bigint): number | bigint {
   if (typeof a === 'number' && typeof b === 'number') {
     const sum = a + b;
@@ -47,7 +47,7 @@ export function sumOf(a: number | bigint, b: number | bigint): number | bigint {
   return narrow(sum);
 }
 
-/** As text. @throws RedisError unless it is finite */
+/** Adds two floats, and returns the sum as text. @throws RedisError unless it is finite */
 export function floatSumOf(a: LongDouble, b: LongDouble): Buffer {
   const sum = addLongDoubles(a, b);
   if (sum === undefined) throw new RedisError('ERR increment would produce NaN or Infinity');

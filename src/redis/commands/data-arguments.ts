@@ -15,7 +15,7 @@ export const INT64_MIN = -9_223_372_036_854_775_808n;
 /** Longest value, bytes: proto-max-bulk-len. */
 export const STRING_BYTES_MAX = 512 * 1024 * 1024;
 
-/** Integers of at most so many digits are exact as numbers. */
+/** Integers of at most this many digits are exact as numbers. */
 const EXACT_DIGITS = 15;
 const INT64_CHARACTERS_MAX = 20;
 const MINUS = 0x2d;
@@ -141,7 +141,7 @@ export function wrongNumberOfArguments(name: string): RedisError {
   return new RedisError(`ERR wrong number of arguments for '${name}' command`);
 }
 
-/** @throws RedisError when a string of so many bytes is too long */
+/** @throws RedisError if `bytes` exceeds the maximum length of a string */
 export function checkStringLength(bytes: number): void {
   if (bytes > STRING_BYTES_MAX) {
     throw new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');

@@ -1,4 +1,4 @@
-/** DUMP and RESTORE, with the payloads of Redis. Page: docs/guides/redis-import.md. */
+/** DUMP and RESTORE, with the payloads of Redis. See docs/guides/redis-import.md. */
 import { MIB } from '../../base/limits.js';
 import { COUNT_VALUES, NO_EXPIRY } from '../backend.js';
 import type { KeyCommand } from '../command.js';
@@ -18,7 +18,7 @@ import { goneAfter } from './expiry-time.js';
 import { valueOf } from './object.js';
 
 const DUMP_BYTES_MAX = 1024 * MIB;
-/** RESTORE is one commit, which lies in memory. */
+/** The size limit for RESTORE, which is a single commit that must fit in memory. */
 const RESTORE_ELEMENTS_MAX = 1_000_000;
 const PORTION_ITEMS = 4096;
 const FREQUENCY_MAX = 255;
@@ -91,7 +91,7 @@ function restore(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return OK;
 }
 
-/** Reads all of it, before anything is written. @throws RedisError */
+/** Validates the whole payload before anything is written. @throws RedisError */
 function checkedPayload(bytes: Buffer): Payload {
   const payload = openPayload(bytes);
   if (payload === undefined || !isKnownVersion(payload.version)) {

@@ -1,6 +1,6 @@
 /**
- * The time of a key, from what a command says: seconds or milliseconds, from now or from 1970. To Redis it is the last
- * millisecond in which the key is there; the store wants the first one in which it is gone.
+ * Converts the expiry arguments of commands, which are seconds or milliseconds, relative or absolute. For Redis the expiry is the
+ * last millisecond in which the key exists, but the backend stores the first millisecond in which it is gone.
  */
 import { NO_EXPIRY } from '../backend.js';
 import { RedisError } from '../protocol/reply.js';
@@ -9,12 +9,12 @@ import { arg, INT64_MAX, INT64_MIN, NOT_AN_INTEGER, parseInteger } from './data-
 /** Times up to this many units need no bigint: seconds in milliseconds stay exact. */
 const EXACT_MAX = 4_000_000_000_000;
 
-/** For the store, of the last millisecond of a key. */
+/** Converts the last millisecond of a key to the expiry that the backend stores. */
 export function goneAfter(lastMs: number): number {
   return Math.min(lastMs + 1, Number.MAX_SAFE_INTEGER);
 }
 
-/** The other way round; NO_EXPIRY stays what it is. */
+/** The inverse of `goneAfter`. NO_EXPIRY is returned unchanged. */
 export function lastMsOf(expiresAt: number): number {
   return expiresAt === NO_EXPIRY ? NO_EXPIRY : expiresAt - 1;
 }
@@ -24,8 +24,8 @@ export function invalidExpireTime(command: string): RedisError {
 }
 
 /**
- * The argument at `i`, in milliseconds since 1970; times past the safe integers are those. `baseMs`: what it counts
- * from. @throws RedisError when it is no integer, or no 64-bit number of milliseconds
+ * Parses the argument at `i` as a time relative to `baseMs`, and returns Unix milliseconds, clamped to the safe integers.
+ * @throws RedisError when it is not an integer, or the milliseconds overflow 64 bits
  */
 export function timeArg(
   args: readonly Buffer[],
@@ -47,7 +47,7 @@ export function timeArg(
   return Number(atMs);
 }
 
-/** As timeArg, of commands that take no time before they begin. @throws RedisError also when it is not positive */
+/** Like `timeArg`, for commands that require a positive time. @throws RedisError also when it is not positive */
 export function futureArg(
   args: readonly Buffer[],
   i: number,

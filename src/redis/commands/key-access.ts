@@ -1,7 +1,7 @@
 /**
- * What commands do with their keys, in the words of Redis' key specs: RO reads, RW reads and writes, OW overwrites, RM
- * removes; access tells something of the value, update, insert and delete change keys. For COMMAND INFO and
- * COMMAND GETKEYSANDFLAGS.
+ * Describes what commands do with their keys, for COMMAND INFO and COMMAND GETKEYSANDFLAGS. The flags are those of Redis key
+ * specs: RO reads, RW reads and writes, OW overwrites, and RM removes. `access` means that the command reveals the value;
+ * `update`, `insert` and `delete` mean that it changes the key.
  */
 import type { CommandSpec } from '../command.js';
 import { isWord } from './data-arguments.js';
@@ -99,7 +99,7 @@ const SEVERAL: Readonly<Record<string, readonly (readonly [string, number, numbe
   ],
 };
 
-/** Of a command as such; empty when it has no keys. */
+/** Returns the key specs of a command, which are empty if it has no keys. */
 export function keySpecsOf(command: CommandSpec): KeySpec[] {
   const { name, keys } = command;
   const [first, last, step] = keys;
@@ -133,13 +133,13 @@ export function keysWithFlags(
     return found;
   });
   const movable = command.findKeys?.(args).slice(fixed.length) ?? [];
-  // Keys behind a fixed one are sources, as in ZUNIONSTORE. Or it is the destination.
+  // Keys that follow a fixed key are sources, as in ZUNIONSTORE, or the destination of a STORE option.
   const behind = WITH_STORE_OPTION.includes(command.name) ? 'OW update' : 'RO access';
   const flags = (fixed.length > 0 ? behind : flagsOfCommand(command)).split(' ');
   return [...fixed, ...movable.map((key) => [key, flags] as const)];
 }
 
-/** SET tells something of the old value with GET only; BITFIELD may read only. */
+/** Returns the flags that depend on the arguments: SET reveals the old value only with GET, and BITFIELD may be read-only. */
 function flagsOfCall(name: string, args: readonly Buffer[]): readonly string[] {
   const has = (word: string, from: number): boolean =>
     args.slice(from).some((arg) => isWord(arg, word));

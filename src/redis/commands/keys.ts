@@ -1,4 +1,4 @@
-/** Commands on keys as such: deleting, asking, renaming, moving, copying. */
+/** Commands on keys of any type: delete, test for existence, rename, move and copy. */
 import { NO_EXPIRY, type StoredValue } from '../backend.js';
 import type { KeyCommand } from '../command.js';
 import { EVENT_GENERIC } from '../keyspace/events.js';
@@ -42,7 +42,7 @@ function type(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return new SimpleString(keyspace.facts(arg(args, 1))?.type ?? 'none');
 }
 
-/** False: it is there already, and may not be replaced, or is the same. */
+/** Renames a key. Returns false if the destination exists and may not be replaced, or is the same key. */
 function renameKey(keyspace: Keyspace, args: readonly Buffer[], mayReplace: boolean): boolean {
   const from = arg(args, 1);
   const to = arg(args, 2);
@@ -95,7 +95,7 @@ function copy(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   });
 }
 
-/** Opens a key that is there. The function that it returns may be called in another database. */
+/** Opens a key that exists. The function that it returns may be called in another database. */
 function copierOf(
   keyspace: Keyspace,
   from: Buffer,

@@ -53,7 +53,10 @@ function keysSlowly(
   return backend.visitKeys?.(db, visit, () => (found.length = 0)).then(() => found);
 }
 
-/** A few keys may lie behind very many that are gone. With more of them the view finds one at once. */
+/**
+ * The asynchronous RANDOMKEY. If there are only a few live keys, they may follow very many deleted ones, and finding them takes
+ * long. With more live keys, the view finds one quickly.
+ */
 function randomSlowly(
   backend: Backend,
   db: number,
@@ -80,8 +83,8 @@ function keyReply(row: Uint8Array | undefined): Reply {
 }
 
 /**
- * COUNT keys are looked at. A cursor stands for the last of them, so that a key that is there all the time is told
- * whatever comes and goes around it. A store that keeps no cursors tells all at once.
+ * SCAN examines COUNT keys. The cursor stands for the last of them, so a key that exists throughout the scan is returned
+ * regardless of other inserts and deletes. A backend without cursors returns all keys at once.
  */
 function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const before = cursorNumber(arg(args, 1));
@@ -100,7 +103,7 @@ function scan(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return [cursors.keep(last, after === undefined ? 0 : before), found];
 }
 
-/** `last`: where the next step goes on, if there is one. */
+/** Runs one step of a scan. `last` is the key after which the next step resumes, or undefined at the end. */
 function scanStep(
   { view, db }: Keyspace,
   after: Uint8Array | undefined,
@@ -109,7 +112,7 @@ function scanStep(
   if (view.cursors === undefined) return { rows: [...view.keysAfter(db, after)], last: undefined };
   const rows: Uint8Array[] = [];
   for (const row of view.stepsAfter?.(db, after) ?? view.keysAfter(db, after)) {
-    // Fewer keys than asked for, or none: the client comes again.
+    // Return fewer keys than requested, possibly none. The client continues with the cursor.
     if (row instanceof PassedKeys) return { rows, last: row.key };
     if (rows.length === count) return { rows, last: rows.at(-1) };
     rows.push(row);
@@ -226,6 +229,6 @@ export const KEYSPACE_COMMANDS: readonly DataCommand[] = [
     'Remove all keys from all databases',
     flushall,
   ),
-  // It reads and then writes: as a command on all keys, later ones could overtake it on a cluster.
+  // SWAPDB reads and then writes. If it were a keyspace command, later commands could overtake it on a cluster.
   keyCommand('server', 'swapdb', 3, WRITE_FAST, NO_KEYS, '4.0.0', 'Swap two databases', swapdb),
 ];

@@ -5,7 +5,7 @@
  */
 
 export interface LongDouble {
-  /** With the sign; at most 64 bits. */
+  /** The signed mantissa, of at most 64 bits. */
   readonly mantissa: bigint;
   readonly exponent: number;
   /** +1 or -1: the infinity of that sign, and the mantissa does not count. */
@@ -15,17 +15,20 @@ export interface LongDouble {
 export const ZERO: LongDouble = { mantissa: 0n, exponent: 0, infinite: 0 };
 
 const MANTISSA_BITS = 64;
-/** Of the last bit, in the smallest numbers. */
+/** The exponent of the lowest mantissa bit in the smallest numbers. */
 const EXPONENT_MIN = -16_445;
-/** Of the bit above the first one, in the largest numbers. */
+/** The exponent of the bit above the highest mantissa bit in the largest numbers. */
 const TOP_MAX = 16_384;
-/** Redis reads no longer ones. */
+/** The maximum length of a number that Redis parses. */
 const CHARACTERS_MAX = 5 * 1024 - 1;
 const DECIMALS = 17;
 /** No power of ten beyond this one matters: the smallest number is above 10^-4951, the mantissa has 5119 digits. */
 const DECIMAL_EXPONENT_MAX = 20_000;
 
-/** A decimal or hexadecimal number or infinity, as C reads it, all of it; undefined when it is none, or out of range. */
+/**
+ * Parses the whole input as C does: a decimal or hexadecimal number, or infinity. Returns undefined if it is invalid or out of
+ * range.
+ */
 export function parseLongDouble(bytes: Uint8Array): LongDouble | undefined {
   if (bytes.length === 0 || bytes.length > CHARACTERS_MAX) return undefined;
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
@@ -66,12 +69,12 @@ function clampExponent(text: string): number {
   return Math.max(-DECIMAL_EXPONENT_MAX, Math.min(DECIMAL_EXPONENT_MAX, Number(text)));
 }
 
-/** C calls a number that became infinite, or nothing, out of range. */
+/** C reports a number that overflowed to infinity or underflowed to zero as out of range. */
 function inRange(value: LongDouble): LongDouble | undefined {
   return value.infinite !== 0 || value.mantissa === 0n ? undefined : value;
 }
 
-/** undefined: the sum is infinite, or not a number. */
+/** Returns the sum, or undefined if it is infinite or not a number. */
 export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undefined {
   if (a.infinite !== 0 || b.infinite !== 0) return undefined;
   if (a.mantissa === 0n) return b;
@@ -83,12 +86,12 @@ export function addLongDoubles(a: LongDouble, b: LongDouble): LongDouble | undef
   return rounded.infinite === 0 ? rounded : undefined;
 }
 
-/** numerator / denominator x 2^exponent in as many bits as there are. */
+/** Computes numerator / denominator x 2^exponent, rounded to the available precision. */
 function roundQuotient(numerator: bigint, denominator: bigint, exponent: number): LongDouble {
   if (numerator === 0n) return ZERO;
   const isNegative = numerator < 0n;
   const above = isNegative ? -numerator : numerator;
-  // So that the quotient has one bit more than wanted, or two; the lowest of them and the rest decide on rounding.
+  // Shift so that the quotient has one or two extra bits. They and the remainder decide the rounding.
   const shift = MANTISSA_BITS + 1 - (bitLength(above) - bitLength(denominator));
   const up = shift > 0 ? above << BigInt(shift) : above;
   const down = shift < 0 ? denominator << BigInt(-shift) : denominator;
@@ -115,13 +118,13 @@ function bitLength(value: bigint): number {
   return value === 0n ? 0 : value.toString(16).length * 4 - leadingZeros(value);
 }
 
-/** Of the first hexadecimal digit. */
+/** Counts the leading zero bits of the first hexadecimal digit. */
 function leadingZeros(value: bigint): number {
   const first = Number.parseInt(value.toString(16).charAt(0), 16);
   return Math.clz32(first) - 28;
 }
 
-/** With up to 17 decimals, and no zeros at their end. Requires that it is finite. */
+/** Formats a finite number with up to 17 decimals and no trailing zeros. */
 export function formatLongDouble(value: LongDouble): string {
   const isNegative = value.mantissa < 0n;
   const mantissa = isNegative ? -value.mantissa : value.mantissa;

@@ -1,6 +1,6 @@
 /**
- * Every command of Redis 7.0 by its group, and why those that are not here are not: for the error of a client that
- * calls one, and for `nokv redis compat`.
+ * All commands of Redis 7.0 by group, and the reasons why some are unsupported. They are used for the error reply to such a
+ * command, and by `nokv redis compat`.
  */
 
 /** Names, lower case, with a space between them. */
@@ -84,7 +84,7 @@ export function reasonOf({ name, group }: RedisCommand): string {
   return REASONS[name] ?? GROUP_REASONS[group] ?? REASON_OTHERWISE;
 }
 
-/** What is missing of commands that are here. */
+/** The limitations of commands that are only partly supported. */
 export const PARTLY: Readonly<Record<string, string>> = {
   acl: 'WHOAMI and USERS only: there is one user, "default", with the password of requirepass',
   auth: 'the one user is "default"',

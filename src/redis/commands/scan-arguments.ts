@@ -11,7 +11,7 @@ const COUNT_DEFAULT = 10;
 const CURSOR_MAX = 18_446_744_073_709_551_615n;
 const CURSOR_DIGITS_MAX = 20;
 
-/** undefined: everything fits. */
+/** Returns the MATCH pattern, or undefined if it matches everything. */
 export function patternOf(bytes: Uint8Array): Uint8Array | undefined {
   return bytes.length === 1 && bytes[0] === STAR ? undefined : bytes;
 }
@@ -19,7 +19,7 @@ export function patternOf(bytes: Uint8Array): Uint8Array | undefined {
 export interface ScanOptions {
   readonly pattern: Uint8Array | undefined;
   readonly count: number;
-  /** The word behind TYPE, which only SCAN takes. */
+  /** The argument of the TYPE option, which only SCAN takes. */
   readonly type: Uint8Array | undefined;
 }
 
@@ -42,8 +42,9 @@ export function scanOptionsOf(args: readonly Buffer[], first: 2 | 3): ScanOption
 }
 
 /**
- * The number of a cursor. Read as by strtoul: nothing is 0, a sign may be there. A negative number is none that was given
- * out. @throws RedisError unless it is a 64-bit number
+ * Parses a cursor as strtoul does: an empty string is 0, and a sign is allowed. A negative number matches no cursor that the
+ * server has issued.
+ * @throws RedisError unless it is a 64-bit number
  */
 export function cursorNumber(cursor: Uint8Array): number {
   const hasSign = cursor[0] === PLUS || cursor[0] === MINUS;

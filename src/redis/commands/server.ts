@@ -1,4 +1,4 @@
-/** Commands about the server as a whole: saving, time, the slow log, what scripts and tests of Redis ask for. */
+/** Commands about the server as a whole: saving, the time, the slow log, and commands that Redis tooling and tests expect. */
 import type { Client, SessionCommand } from '../session/client.js';
 import type { CommandFlag } from '../command.js';
 import { shown, SYNTAX_ERROR } from '../protocol/error-text.js';
@@ -30,7 +30,7 @@ async function save({ server }: Client): Promise<Reply> {
   return OK;
 }
 
-/** Durable when it answers: there is nothing left to do in the background. */
+/** Implements a background save by syncing before the reply, so nothing is left to do in the background. */
 function backgroundSave(text: string): Run {
   return async ({ server }, args) => {
     if (args.length > 2 || (args.length === 2 && word(args[1]) !== 'SCHEDULE')) return SYNTAX_ERROR;
@@ -48,7 +48,7 @@ function shutdown(client: Client, args: readonly Buffer[]): Reply {
     return words.length > 1 ? SYNTAX_ERROR : new RedisError('ERR No shutdown in progress.');
   }
   client.server.shutdown();
-  // As Redis: the end of the connection is the answer.
+  // As in Redis, SHUTDOWN sends no reply and just closes the connection.
   client.replyMode = 'off';
   client.closeAfterReplies();
   return OK;
@@ -128,7 +128,7 @@ const SLOWLOG: Subcommands<Run> = {
   ],
 };
 
-/** Of the named commands, or of all, those that were called. */
+/** Returns the latency histograms of the named commands, or of all commands, omitting those that were never called. */
 function histograms({ server: { table } }: Client, args: readonly Buffer[]): Reply {
   const asked = args.slice(2).map((name) => table.find(name));
   const entries = args.length === 2 ? table.entries : new Set(asked);

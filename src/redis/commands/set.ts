@@ -8,7 +8,7 @@ import { arg, isWord, SYNTAX_ERROR } from './data-arguments.js';
 import { GROW, GROW_FAST, keyCommand, ONE_KEY, WRITE_FAST } from './command-specs.js';
 import { futureArg, goneAfter, lastMsOf } from './expiry-time.js';
 
-/** Options; those of time exclude one another. */
+/** The option bits. The expiry options are mutually exclusive. */
 const NX = 1;
 const XX = 2;
 const GET = 4;
@@ -29,7 +29,7 @@ function timeOption(word: Uint8Array): number {
   return 0;
 }
 
-/** The bit of a word of SET, or 0 when it is unknown or in the way of an earlier one. */
+/** Returns the bit of a SET option, or 0 if the option is unknown or conflicts with an earlier one. */
 function setOption(word: Uint8Array, before: number): number {
   if (isWord(word, 'nx')) return (before & XX) === 0 ? NX : 0;
   if (isWord(word, 'xx')) return (before & NX) === 0 ? XX : 0;
@@ -46,7 +46,7 @@ function getexOption(word: Uint8Array, before: number): number {
   return (before & (TIMES | PERSIST) & ~time) === 0 ? time : 0;
 }
 
-/** The options from argument `first` on. The time is the argument after the last of its words: `timeAt`. */
+/** Parses the options from argument `first` on. `timeAt` is the index of the value of the last expiry option. */
 class Options {
   bits = 0;
   timeAt = 0;
@@ -138,7 +138,7 @@ function getex(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   const old = keyspace.get(key);
   if (old === undefined) return null;
   const expiresAt = options.expiresAt(args, keyspace.nowMs, 'getex');
-  // One that is over deletes, if only just.
+  // An expiry that is not in the future deletes the key, even if it is the current millisecond.
   if (options.timeAt !== 0) {
     const isOver = lastMsOf(expiresAt) <= keyspace.nowMs;
     keyspace.set(key, old.bytes, isOver ? keyspace.nowMs : expiresAt);

@@ -136,7 +136,7 @@ export class Collection {
     return canWrite(this.#host.view, rows);
   }
 
-  /** The command will change at least so many rows. @throws TOO_MANY_ROWS */
+  /** Fails early if the backend cannot write `rows` rows at once. @throws TOO_MANY_ROWS */
   expectWrites(rows: number): void {
     expectWrites(this.#host.view, rows);
   }

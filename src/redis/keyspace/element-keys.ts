@@ -1,5 +1,5 @@
 /**
- * The keys of the rows of a collection: section, id of the collection, tag, then a name or a number. Page:
+ * The keys of the rows of a collection: section, id of the collection, tag, then a name or a number. See
  * docs/internals/redis-storage.md.
  *
  * Ids and numbers are written in digits of 7 bits with the top bit set, because the engine stores the bytes 0 and 1 of a
@@ -15,7 +15,7 @@ const BASE = 128;
 const TIME_DIGITS = 4;
 const RANDOM_DIGITS = 8;
 export const ID_BYTES = TIME_DIGITS + RANDOM_DIGITS;
-/** All rows of one collection share so many bytes. */
+/** The length of the key prefix that all rows of one collection share. */
 export const COLLECTION_PREFIX_BYTES = SECTION_BYTES + ID_BYTES;
 const NAME_AT = COLLECTION_PREFIX_BYTES + 1;
 /** A longer name is replaced by its SHA-256. */

@@ -4,7 +4,7 @@
  *   MARK (12 bytes) | type u8 | id length u8 | id | body
  *
  * The id names the rows of the collection; a collection without rows has none. The body belongs to the type. A string
- * that begins with MARK is stored as the body of a head, so no client can forge one. Page: docs/internals/redis-storage.md.
+ * that begins with MARK is stored as the body of a head, so no client can forge one. See docs/internals/redis-storage.md.
  */
 import { copyBytes } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
@@ -30,7 +30,7 @@ export function hasHeadMark(value: Uint8Array): boolean {
   return value.length >= HEAD_BYTES_MIN && MARK.every((byte, i) => value[i] === byte);
 }
 
-/** Is bytes[start, start + length) a head? */
+/** True if bytes[start, start + length) is a head. */
 export function isHead(bytes: Uint8Array, start = 0, length = bytes.length): boolean {
   if (length < HEAD_BYTES_MIN) return false;
   for (let i = 0; i < TYPE_AT; i++) if (bytes[start + i] !== MARK[i]) return false;

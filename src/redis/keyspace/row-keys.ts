@@ -1,6 +1,6 @@
 /**
  * The keys of the rows that hold Redis data. A key of database 0 is the row with the same bytes. Everything else lies
- * behind one reserved prefix. Page: docs/internals/redis-storage.md.
+ * behind one reserved prefix. See docs/internals/redis-storage.md.
  *
  *   PREFIX 'A' + db, key        a key of database 1 to 15
  *   PREFIX 'e', id, tag, name   a row of a collection
@@ -45,13 +45,13 @@ export const OWNER_ROWS = sectionOf(0x6f);
 export const DUE_ROWS = sectionOf(0x74);
 /** All rows that are not keys of database 0. */
 export const RESERVED_ROWS: BoundedSpan = { start: PREFIX, end: sectionStart(ESCAPED) };
-/** Where the keys of all databases lie. */
+/** The spans that hold the keys of all databases. */
 export const KEY_ROWS: readonly RowSpan[] = [
   { start: new Uint8Array(1), end: sectionStart(FIRST_DATABASE + DATABASES) },
   { start: RESERVED_ROWS.end, end: undefined },
 ];
 
-/** Does bytes[start, start + length) begin with the reserved prefix? */
+/** True if bytes[start, start + length) begins with the reserved prefix. */
 export function hasReservedPrefix(bytes: Uint8Array, start: number, length: number): boolean {
   if (length < PREFIX.length) return false;
   for (let i = 0; i < PREFIX.length; i++) if (bytes[start + i] !== PREFIX[i]) return false;

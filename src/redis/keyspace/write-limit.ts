@@ -21,7 +21,7 @@ export function canWrite(view: View, rows: number): boolean {
   return view.writeRowsMax === undefined || rows <= view.writeRowsMax;
 }
 
-/** The command will change at least so many rows. @throws TOO_MANY_ROWS */
+/** Fails early if the backend cannot write `rows` rows at once. @throws TOO_MANY_ROWS */
 export function expectWrites(view: View, rows: number): void {
   if (!canWrite(view, rows)) throw TOO_MANY_ROWS;
 }

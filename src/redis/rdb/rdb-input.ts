@@ -107,14 +107,14 @@ export class RdbInput {
   }
 }
 
-/** Reads a count, then so many items. */
+/** Reads a count, then that many items. */
 export function* counted<T>(input: RdbInput, read: () => T): Parser<T> {
   for (let left = yield* input.whole(() => input.length()); left > 0; left--) {
     yield yield* input.whole(read);
   }
 }
 
-/** Reads a count, then runs so many parsers. */
+/** Reads a count, then runs the parser that many times. */
 export function* repeated<T>(input: RdbInput, parse: () => Parser<T, unknown>): Parser<T> {
   for (let left = yield* input.whole(() => input.length()); left > 0; left--) yield* parse();
 }

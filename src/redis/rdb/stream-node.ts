@@ -45,7 +45,7 @@ export function* readStreamNode(base: RawId, listpack: Buffer): Generator<Stream
   check(live === 0 && deleted === 0, DAMAGED);
 }
 
-/** A count of fields, then so many strings for each. */
+/** Reads a count of fields, then `perField` strings for each. */
 function readStrings(elements: Elements, perField: number): Uint8Array[] {
   const fields = Number(elements.integer());
   check(fields > 0 && fields <= FIELDS_MAX, DAMAGED);

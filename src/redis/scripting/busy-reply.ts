@@ -1,4 +1,4 @@
-/** What other clients are told in the pause of a slow script (slow-scripts.ts). */
+/** The replies that other clients get while a slow script is paused (slow-scripts.ts). */
 import type { Client, Entry } from '../session/client.js';
 import { word } from '../commands/arguments.js';
 import { OK, RedisError, type Reply } from '../protocol/reply.js';

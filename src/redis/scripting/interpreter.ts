@@ -85,7 +85,7 @@ export class Interpreter implements LibraryHost {
     return !this.#isInLua && this.#lua.heap.length <= HEAP_BYTES_KEPT;
   }
 
-  /** Has an exception come from the interpreter itself, and not from a command? */
+  /** True if an exception came from the interpreter itself instead of from a command. */
   get hasFailed(): boolean {
     return this.#isInLua;
   }

@@ -49,7 +49,7 @@ export class SlowRun extends Postponed {
 }
 
 export class SlowScripts {
-  /** Is any script in a pause? */
+  /** True if any script is paused. */
   isPaused = false;
   readonly #host: SlowScriptsHost;
   readonly #log: Log;

@@ -14,7 +14,7 @@ import type { ByteSink } from '../protocol/resp-writer.js';
 export const OUTPUT_BYTES_MAX = GIB;
 /** A client with more unread bytes than this is disconnected. */
 export const UNREAD_BYTES_MAX = 2 * GIB;
-/** A client that must read before it is served again, and reads nothing for so long, is cut off. */
+/** A client that must read before it is served again is disconnected if it reads nothing for this long. */
 export const UNREAD_MS_MAX = 60_000;
 /** The free allowance: a client may always have this many unread bytes. */
 const OUTPUT_BYTES_FREE = 64 * KIB;

@@ -8,7 +8,7 @@ import {
   type Position,
 } from './geohash.js';
 
-/** The values of Redis. */
+/** These constants have the same values as in Redis. */
 const EARTH_RADIUS = 6372797.560856;
 const HALF_EQUATOR = 20037726.37;
 const DEGREE = Math.PI / 180;
@@ -26,14 +26,14 @@ const NEIGHBORS = [
   [-1, -1],
 ] as const;
 
-/** Of a circle, both halves are its radius. */
+/** A box or a circle. For a circle, both `halfWidth` and `halfHeight` are the radius. */
 export interface Shape {
   readonly isBox: boolean;
   readonly halfWidth: number;
   readonly halfHeight: number;
 }
 
-/** By the haversine formula. */
+/** Computes the distance with the haversine formula. */
 export function distanceBetween(a: Position, b: Position): number {
   const [from, to] = [a.latitude * DEGREE, b.latitude * DEGREE];
   if (a.longitude === b.longitude) return EARTH_RADIUS * Math.abs(to - from);

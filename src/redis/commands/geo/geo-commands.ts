@@ -25,7 +25,7 @@ function geoadd(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return zadd(keyspace, scored);
 }
 
-/** Of the members that follow the key. */
+/** Returns the scores of the members that are named after the key. */
 function scoresOf(keyspace: Keyspace, args: readonly Buffer[]): (number | undefined)[] {
   const set = SortedSet.open(keyspace, arg(args, 1));
   const members = args.slice(2);

@@ -29,7 +29,7 @@ export function coordinatesArg(args: readonly Buffer[], at: number): Position {
   );
 }
 
-/** The meters of a unit. @throws RedisError */
+/** Parses a unit, and returns its length in meters. @throws RedisError */
 export function unitArg(args: readonly Buffer[], at: number): number {
   const meters = METERS.get(word(args[at]));
   if (meters !== undefined) return meters;
@@ -47,7 +47,7 @@ export function coordinatesReply(score: number): Reply {
   );
 }
 
-/** As `%.{digits}f` in C, which rounds a tie to the even digit. */
+/** Formats like `%.{digits}f` in C, which rounds a tie to the even digit. */
 function fixed(value: number, digits: number): string {
   if (!Number.isFinite(value)) return value < 0 ? '-inf' : 'inf';
   const isTie = Math.abs(value * 2 ** (digits + 1)) % 2 === 1;

@@ -28,7 +28,7 @@ export class Query {
   order: 'ASC' | 'DESC' | undefined;
   count = Infinity;
   isAny = false;
-  /** Those of DETAILS that are asked for. */
+  /** The options from DETAILS that the command has requested. */
   readonly details = new Set<string>();
   destination: Buffer | undefined;
   storesDistance = false;
@@ -55,7 +55,7 @@ export class Query {
     if (this.count !== Infinity && !this.isAny) this.order ??= 'ASC';
   }
 
-  /** Passes so many arguments, and returns where they start. */
+  /** Consumes `count` arguments, and returns the index of the first. */
   #take(count: number): number {
     this.#at += count;
     if (this.#at > this.#args.length) throw SYNTAX_ERROR;

@@ -10,7 +10,7 @@ import { coordinatesReply, distanceReply } from './geo-values.js';
 import { decodePosition } from './geohash.js';
 import { Query, type QueryForm, sourceAt } from './query.js';
 
-/** Members that are read at once, or collected before the worst are dropped. */
+/** The minimum number of members that are read at once, or collected before the worst matches are dropped. */
 const PORTION_MIN = 128;
 
 interface Match extends ScoredMember {

@@ -14,7 +14,7 @@ const ZERO_RANK = new RedisError(
     'or use negative to start from the end of the list',
 );
 
-/** A negative index counts from the right. undefined: outside the list. */
+/** Converts an index to a position; a negative index counts from the right. Returns undefined if it is out of range. */
 function positionIn({ length }: List, index: number): number | undefined {
   const position = index < 0 ? length + index : index;
   return position >= 0 && position < length ? position : undefined;

@@ -41,7 +41,7 @@ export function push(side: Side, ifMissing: 'create' | 'skip'): Run {
   };
 }
 
-/** undefined: the key is not there. */
+/** Pops up to `count` elements. Returns undefined if the key does not exist. */
 function popFrom(
   keyspace: Keyspace,
   key: Buffer,
@@ -71,7 +71,7 @@ export function pop(side: Side): Run {
   };
 }
 
-/** Pops from the first key that is there. */
+/** Pops from the first key that exists. */
 function popFirst(
   keyspace: Keyspace,
   { keys, side, count }: MultiPop<Side>,

@@ -3,7 +3,7 @@ import { EVENT_GENERIC, EVENT_LIST } from '../../keyspace/events.js';
 import type { Keyspace } from '../../keyspace/keyspace.js';
 import { List } from '../../types/list/list.js';
 
-/** undefined: the key is not there. @throws WRONG_TYPE */
+/** Opens a list, or returns undefined if the key does not exist. @throws WRONG_TYPE */
 export function openList(keyspace: Keyspace, key: Buffer): List | undefined {
   const collection = keyspace.open(key, 'list');
   return collection === undefined ? undefined : new List(collection);

@@ -12,7 +12,7 @@ import { activeConsumer, groupOfCommand, type OpenGroup } from './stream-key.js'
 const BAD_COUNT = new RedisError('ERR COUNT must be > 0');
 const AUTO_COUNT_DEFAULT = 100;
 const AUTO_COUNT_MAX = INT64_MAX / 16n;
-/** XAUTOCLAIM looks at so many pending entries for each that it may claim. */
+/** XAUTOCLAIM looks at this many pending entries for each that it may claim. */
 const ATTEMPTS_PER_COUNT = 10;
 
 interface ClaimRules {
@@ -139,7 +139,7 @@ export function xautoclaim(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   }
   const opened = groupOfCommand(keyspace, args);
   const attempts = count * ATTEMPTS_PER_COUNT;
-  // One more, for the cursor.
+  // Read one extra id, which becomes the next cursor.
   const ids = opened.group.pendingRange(first, ID_MAX, attempts + 1).map(({ id }) => id);
   const claims = claim(keyspace, opened, ids.slice(0, attempts), rules, count);
   return [

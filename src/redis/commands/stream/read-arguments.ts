@@ -8,7 +8,7 @@ import { timeoutArg } from '../timeout-argument.js';
 const UNBALANCED = new RedisError(
   "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.",
 );
-/** Without COUNT, a client that has waited gets at most so many entries. */
+/** Without COUNT, a client that has waited gets at most this many entries. */
 const COUNT_AFTER_WAIT = 1000;
 /** How many arguments each option takes, with its name. */
 const OPTION_LENGTHS: ReadonlyMap<string, number> = new Map([

@@ -113,7 +113,7 @@ export function xreadgroup(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return foundReply(keyspace, found);
 }
 
-/** undefined: there is nothing new, and nothing has changed. */
+/** Delivers new entries to a consumer. Returns undefined, and changes nothing, if there are none. */
 function deliverNew(
   keyspace: Keyspace,
   opened: OpenGroup,

@@ -16,7 +16,7 @@ const LIMIT_WITHOUT_RULE = new RedisError(
 const LIMIT_WITHOUT_TILDE = new RedisError(
   'ERR syntax error, LIMIT cannot be used without the special ~ option',
 );
-/** Without LIMIT, a trim with `~` removes at most so many full nodes, and at most so many entries. */
+/** Without LIMIT, a trim with `~` removes at most this many full nodes, and at most this many entries. */
 const DEFAULT_LIMIT_NODES = 100;
 const DEFAULT_LIMIT_MAX = 1_000_000;
 
@@ -30,7 +30,7 @@ export class Trimming {
     return this.#lengthMax !== undefined || this.#idMin !== undefined;
   }
 
-  /** Reads the options from `from` on. Returns the index of the first argument that is none. @throws RedisError */
+  /** Parses the options from `from` on. Returns the index of the first argument that is not an option. @throws RedisError */
   parse(args: readonly Buffer[], from: number): number {
     let i = from;
     for (; i + 1 < args.length; i += 2) {

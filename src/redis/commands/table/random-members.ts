@@ -52,7 +52,7 @@ export function distinctSlots(keyspace: Keyspace, size: number, count: number): 
 }
 
 /**
- * `count` different members, or with a negative count so many that may repeat. `read` gives the members in some slots,
+ * `count` different members, or with a negative count -count members that may repeat. `read` gives the members in some slots,
  * and gets each slot once. Requires count <= size, and size > 0.
  * @throws RedisError when the reply would be too large
  */

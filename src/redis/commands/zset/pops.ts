@@ -43,7 +43,7 @@ export function bzmpop(keyspace: Keyspace, args: readonly Buffer[]): Reply {
   return takeFromFirst(keyspace, request, timeoutArg(args, 1, 'seconds', keyspace.nowMs));
 }
 
-/** Pops from the first key that is there. With a timeout, the client blocks when there is none. */
+/** Pops from the first key that exists. With a timeout, the client blocks when there is none. */
 function takeFromFirst(
   keyspace: Keyspace,
   { keys, side, count }: MultiPop<Side>,

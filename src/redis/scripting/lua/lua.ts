@@ -49,12 +49,12 @@ export class Lua extends Machine {
     return this.type(index) <= NIL;
   }
 
-  /** Is it a string or a number? */
+  /** True if the value is a string or a number. */
   isString(index: number): boolean {
     return this.c.lua_isstring(this.state, index) !== 0;
   }
 
-  /** Is it a number, or a string that reads as one? */
+  /** True if the value is a number, or a string that converts to one. */
   isNumber(index: number): boolean {
     return this.c.lua_isnumber(this.state, index) !== 0;
   }
@@ -77,7 +77,7 @@ export class Lua extends Machine {
     return Math.trunc(this.number(index)) || 0;
   }
 
-  /** Where a string lies in the heap. A zero follows it. */
+  /** Returns the heap address of a string, which is followed by a NUL. */
   address(index: number): number {
     return this.c.luaL_checklstring(this.state, index, this.#lengthAddress);
   }

@@ -32,7 +32,7 @@ const ADAPTER = '0061736d01000000' + '01060160017f017f' + '020701016d01660000' +
 /** A script wants more than MEMORY_BYTES_MAX. */
 export class OutOfMemory extends Error {}
 
-/** Has the interpreter run out of native stack, or hit a trap? */
+/** True if the interpreter has run out of native stack or hit a trap. */
 export function isCrash(error: unknown): error is Error {
   return error instanceof RangeError || error instanceof WebAssembly.RuntimeError;
 }

@@ -1,6 +1,6 @@
 /**
  * The middle of a long list: chunks of items, under a tree of pages that finds them by position. A chunk is a run in a
- * row. A page holds, for each child, the varints `row number | items below`. Page: docs/internals/formats/redis-list.md.
+ * row. A page holds, for each child, the varints `row number | items below`. See docs/internals/formats/redis-list.md.
  *
  * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not
  * merged, so a change writes one path.

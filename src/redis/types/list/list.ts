@@ -1,6 +1,6 @@
 /**
- * A list, for the time of one command. Its two ends are runs in the body, so most pushes and pops touch no other row. The
- * items between them are in a ChunkTree. Page: docs/internals/formats/redis-list.md.
+ * A list, valid for one command. Its two ends are runs in the body, so most pushes and pops touch no other row. The
+ * items between them are in a ChunkTree. See docs/internals/formats/redis-list.md.
  *
  *   varints: next row number | items, root and height of the middle | left items | right items | left bytes
  *   then the left run, then the right run
@@ -32,7 +32,7 @@ export type Side = 'left' | 'right';
 export const PACKED_BYTES_MAX = 880;
 /** The size limit of an end. It exceeds a chunk, so that alternating pushes and pops do not move one chunk back and forth. */
 export const END_BYTES_MAX = CHUNK_BYTES_MAX + 64;
-/** A trim that removes so many elements, and keeps fewer, copies those it keeps and drops all rows at once. */
+/** A trim that removes at least this many elements, and far more than it keeps, copies the kept ones and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
 const SAMPLE_COUNT = 64;

@@ -1,5 +1,5 @@
 /**
- * A run: neighbouring items of a list, in one piece of memory. Runs never change. Page: docs/internals/formats/redis-list.md.
+ * A run: neighbouring items of a list, in one piece of memory. Runs never change. See docs/internals/formats/redis-list.md.
  *
  *   item       varint (2 * payload length + is reference), of 1 or 2 bytes | payload
  *   payload    the element, or a reference to its row (element-rows.ts)

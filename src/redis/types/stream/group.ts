@@ -1,5 +1,5 @@
 /**
- * A consumer group. Page: docs/internals/formats/redis-stream.md.
+ * A consumer group. See docs/internals/formats/redis-stream.md.
  *
  *   record          number | last id | entries read + 1, or 0 | count of consumers | root of the pending tree
  *   pending entry   id -> number of the consumer | time of the last delivery | deliveries

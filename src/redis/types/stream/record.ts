@@ -1,5 +1,5 @@
 /**
- * The records that a stream stores: fields behind one another. Page: docs/internals/formats/redis-stream.md.
+ * The records that a stream stores: fields behind one another. See docs/internals/formats/redis-stream.md.
  *
  *   number   varint
  *   bigint   "wide": the high and the low 64 bits, each as byte count u8 | big-endian bytes. Wides sort as bytes.

@@ -1,4 +1,4 @@
-/** The kinds of rows of a stream, and trees whose root has a row. Page: docs/internals/formats/redis-stream.md. */
+/** The kinds of rows of a stream, and trees whose root has a row. See docs/internals/formats/redis-stream.md. */
 import type { Collection } from '../../keyspace/collection.js';
 import type { TreeRows } from '../tree/tree-rows.js';
 import { Tree } from '../tree/tree.js';

@@ -1,6 +1,6 @@
 /**
- * A stream, for the time of one command. Each entry is a row, and EntryIndex keeps their order. Call `save` after any
- * change, also of a group. Page: docs/internals/formats/redis-stream.md.
+ * A stream, valid for one command. Each entry is a row, and EntryIndex keeps their order. Call `save` after any
+ * change, also of a group. See docs/internals/formats/redis-stream.md.
  *
  * Redis packs entries into nodes, and a trim with `~` removes whole nodes only. Here a node is just a number that
  * neighbouring entries share, so that such trims come in the same steps.
@@ -19,7 +19,7 @@ import type { StreamId } from './stream-id.js';
 import { ENTRY, type StreamRows } from './stream-rows.js';
 
 const NODE_BYTES_MAX = 4 * KIB;
-/** A trim that removes so many entries, and keeps far less, copies what it keeps and drops all rows at once. */
+/** A trim that removes at least this many entries, and far more than it keeps, copies the kept ones and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 const REBUILD_BYTES_MAX = 8 * MIB;
 /** An estimated upper bound for the rows per entry: its own row plus its share of the index pages. */

@@ -1,7 +1,7 @@
 /**
  * The large form of a member table: two rows for each member. Slots are dense, because a delete moves the last member
  * into the hole. Long names and values have rows of their own, so a move copies neither.
- * Page: docs/internals/formats/redis-hash-set.md.
+ * See docs/internals/formats/redis-hash-set.md.
  *
  *   'm' ref    slot varint | value length varint | value, unless it is long
  *   's' slot   age varint | ref
@@ -26,7 +26,7 @@ const LONG_NAME = 0x6e;
 const LONG_VALUE = 0x76;
 const LONG_VALUE_BYTES = 1000;
 
-/** Adding or deleting a member changes at least so many rows. */
+/** Adding or deleting a member changes at least this many rows. */
 export const ROWS_PER_MEMBER = 2;
 
 /** The approximate size of the keys and numbers in the two rows of a member. */

@@ -1,7 +1,7 @@
 /**
- * A hash or a set, for the time of one command. A set is a hash whose values are empty. A table begins packed in the
+ * A hash or a set, valid for one command. A set is a hash whose values are empty. A table begins packed in the
  * body (packed-members.ts), and moves to rows (member-rows.ts) when it outgrows that. It never moves back.
- * Page: docs/internals/formats/redis-hash-set.md.
+ * See docs/internals/formats/redis-hash-set.md.
  *
  *   body with rows:   flags u8 | size varint | bytes varint | added varint
  *
@@ -43,7 +43,7 @@ export class MemberTable {
     this.#members = flags & HAS_ROWS ? decodeRows(collection, body) : new PackedMembers(body);
   }
 
-  /** A key that is not there gives an empty table. @throws WRONG_TYPE */
+  /** A key that does not exist gives an empty table. @throws WRONG_TYPE */
   static open(keyspace: Keyspace, key: Uint8Array, type: TableType): MemberTable {
     return new MemberTable(keyspace.openOrCreate(key, type));
   }
@@ -83,7 +83,7 @@ export class MemberTable {
     return this.#members.valueLength(name);
   }
 
-  /** At least so many members will be added or deleted. @throws as Collection.expectWrites */
+  /** Checks the write limit before at least `members` members are added or deleted. @throws as Collection.expectWrites */
   expectChanges(members: number): void {
     this.#collection.expectWrites(ROWS_PER_MEMBER * members);
   }

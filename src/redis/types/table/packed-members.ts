@@ -1,5 +1,5 @@
 /**
- * The small form of a member table: all members in the body, the oldest first. Page: docs/internals/formats/redis-hash-set.md.
+ * The small form of a member table: all members in the body, the oldest first. See docs/internals/formats/redis-hash-set.md.
  *
  *   flags u8 | size u8 | for each member: name length varint, name, value length varint, value
  *
@@ -35,7 +35,7 @@ export class PackedMembers implements Members {
     requireIntact(this.bytes >= HEADER_BYTES);
   }
 
-  /** Is the table still small after this `set`? */
+  /** True if the table still fits the packed form after this member is set. */
   hasRoomFor(name: Uint8Array, value: Uint8Array): boolean {
     const grown = this.bytes + sizedLength(value);
     if (this.size < MEMBERS_MAX && grown + sizedLength(name) <= BODY_BYTES_MAX) return true;

@@ -5,7 +5,7 @@ import type { MemberTable } from './member-table.js';
 import { slotRange } from './members.js';
 
 const FIRST_PORTION = 512;
-/** With up to so many sets, members are looked up in each of them. With more, they are remembered in memory. */
+/** With up to this many sets, members are looked up in each of them. With more, they are remembered in memory. */
 const FEW_SETS = 4;
 
 /** Computes a lower bound for the size of a result from the sizes of the sets. */

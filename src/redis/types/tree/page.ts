@@ -1,5 +1,5 @@
 /**
- * A page of a tree. Pages are never altered: a change makes a new one. Page: docs/internals/formats/redis-tree.md.
+ * A page of a tree. Pages are never altered: a change makes a new one. See docs/internals/formats/redis-tree.md.
  *
  *   page        level u8 (0: leaf) | cell count u8 | end of each cell u16, from the first cell on | cells
  *   cell        stored key | value

@@ -1,6 +1,6 @@
 /**
  * A counted B+tree in the rows of a collection: byte keys of any length in their order, each with a short value. A key
- * is found by its bytes or by its rank (its position, from 0) in O(log n). Page: docs/internals/formats/redis-tree.md.
+ * is found by its bytes or by its rank (its position, from 0) in O(log n). See docs/internals/formats/redis-tree.md.
  *
  * The root is not a row. After a change the caller stores `tree.root` and `rows.next`:
  *

@@ -1,6 +1,6 @@
 /**
  * A member as an entry of the tree of a sorted set. The key is the score in 8 bytes that sort as the numbers do, then
- * the member. -0 sorts as 0, so only the value of the entry tells them apart. Page: docs/internals/formats/redis-zset.md.
+ * the member. -0 sorts as 0, so only the value of the entry tells them apart. See docs/internals/formats/redis-zset.md.
  */
 import { copyBytes } from '../../../base/bytes.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';

@@ -1,7 +1,7 @@
 /**
- * A sorted set, for the time of one command. A counted tree holds the members in their order. While that is one page of
+ * A sorted set, valid for one command. A counted tree holds the members in their order. While that is one page of
  * short members, the set is packed: it has no rows, and a member is found by a walk through the page. A larger set also
- * has member rows with the scores. It is never packed again. Page: docs/internals/formats/redis-zset.md.
+ * has member rows with the scores. It is never packed again. See docs/internals/formats/redis-zset.md.
  *
  *   packed body      flags u8 | root
  *   body with rows   flags u8 | size varint | bytes of member rows varint | next tree row varint | root
@@ -43,7 +43,7 @@ const COMPACT_MEMBERS_MAX = 128;
 const COMPACT_BYTES_MAX = 64;
 
 const NEW_HEAD = Buffer.from(encodeHead('zset', undefined, Uint8Array.of(COMPACT), 1));
-/** A delete of so many ranks, and of half the set or more, copies the other members and drops all rows at once. */
+/** A delete of at least this many ranks, and of half the set or more, copies the other members and drops all rows at once. */
 const REBUILD_REMOVED_MIN = 1024;
 /** The size limit for the members that a rebuild copies. Each is stored three times. */
 const REBUILD_BYTES_MAX = 3 * MIB;
@@ -81,7 +81,7 @@ export class SortedSet {
     this.#appliedTree = new Tree(this.#pages, pooledPart(head, rootAt, head.length - rootAt));
   }
 
-  /** A key that is not there gives an empty set. @throws WRONG_TYPE */
+  /** A key that does not exist gives an empty set. @throws WRONG_TYPE */
   static open(keyspace: Keyspace, key: Uint8Array): SortedSet {
     return new SortedSet(keyspace.openOrCreate(key, 'zset'));
   }
