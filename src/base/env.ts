@@ -164,7 +164,7 @@ export interface ClientTls {
   readonly cert?: Uint8Array | undefined;
 }
 
-/** As ClientTls. 'public': the authorities that Node trusts. */
+/** Like ClientTls, but `ca` may be 'public' to use the certificate authorities that Node trusts. */
 export interface DialTls extends Omit<ClientTls, 'ca'> {
   readonly ca: Uint8Array | 'public';
 }

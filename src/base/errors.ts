@@ -89,7 +89,7 @@ const DEFAULT_HINTS: Readonly<Record<NokvErrorCode, string>> = {
   NOKV_TXN_TOO_LARGE: 'Commit or roll back what there is; split the work into several transactions',
   NOKV_READ_ONLY: 'Open the workdir without readOnly, or reopen it after the named failure',
   NOKV_CHANGED: 'The workdir is in use and changed while it was read; run the command again',
-  NOKV_HISTORY_GONE: 'Read the rows anew, and watch from then on',
+  NOKV_HISTORY_GONE: 'Read the rows again, and start a new watch from that point',
   NOKV_ENCODING: 'Read it with the encoding it was written with, or as bytes',
   NOKV_INVALID: 'Correct the option or argument that the message names',
   NOKV_UNHEALTHY: 'See the listed findings',
@@ -98,7 +98,7 @@ const DEFAULT_HINTS: Readonly<Record<NokvErrorCode, string>> = {
   NOKV_PROPOSAL_DROPPED: 'Propose again later, or at the leader',
   NOKV_NOT_LEADER: 'Ask the leader; while there is none, ask again soon',
   NOKV_EPOCH: 'Ask for the regions again, then repeat the call',
-  NOKV_KEY_LOCKED: 'Ask what became of the transaction, then repeat the call; the client does so',
+  NOKV_KEY_LOCKED: 'Resolve the lock, then retry the call; the client does this automatically',
   NOKV_REFUSED: 'Check address, cluster id, secret and certificates of both sides',
 };
 
@@ -290,14 +290,14 @@ export class ConflictError extends NokvError {
       details,
       // A conditional write would fail again, whereas a retried transaction reads the new values.
       retryable: !isCondition,
-      ...(isCondition ? { hint: 'Read the key again, and decide by what it has now' } : {}),
+      ...(isCondition ? { hint: 'Read the key again, and decide based on its current value' } : {}),
     });
   }
 }
 
 const CONFLICT_MESSAGES: Readonly<Record<ConflictReason, string>> = {
-  condition: 'Cannot write: a key has not the value that the write was meant for',
-  write: 'Cannot commit: a key of the transaction was written by somebody else first',
+  condition: 'Cannot write: a key does not have the expected value',
+  write: 'Cannot commit: a key of the transaction was changed by another writer first',
   read: 'Cannot commit: a key that the transaction has read was written since',
   range: 'Cannot commit: a range that the transaction has read was written to since',
   version: 'Cannot commit: a key of the transaction has a version above readVersion',

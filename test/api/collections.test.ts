@@ -143,7 +143,7 @@ describe('batches and transactions over collections', () => {
         { type: 'put', key: 'last', value: `${id}` },
       ]);
     await add(1);
-    await expect(add(2)).rejects.toThrow('has not the value');
+    await expect(add(2)).rejects.toThrow('does not have the expected value');
     expect([users.get(1), users.get(2), names.get('Ada')]).toEqual([ADA, undefined, 1]);
     await db.transaction((txn) => {
       const id = txn.in(names).get('Ada') as number;

@@ -74,7 +74,7 @@ export class GarbageJudge {
     return isPassed && (isHeavy || entriesOf(runs) >= IDLE_L0_RATIO * entriesOf(below));
   }
 
-  /** Like isL0Worth, but for flushing the active memtable. `began` is the highest version at the time the memtable was created. */
+  /** Like isL0Worth, but for flushing the active memtable. `began` is the highest version when the memtable was first checked. */
   isMemoryWorth(tree: Tree, { entries }: MemtableFigures, began: number): boolean {
     const { movesOn, keepVersionsFrom } = this.#retention;
     const isPassed = movesOn === true && began <= keepVersionsFrom;

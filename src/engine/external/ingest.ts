@@ -296,7 +296,7 @@ export class Ingester {
         this.#host.mustWrite();
         await queue.sync();
         if (this.#isInMemory(replaced)) {
-          throw new NokvError('NOKV_BUSY', 'Cannot replace a range: somebody writes there', {
+          throw new NokvError('NOKV_BUSY', 'Cannot replace a range: it has concurrent writes', {
             retryable: true,
           });
         }

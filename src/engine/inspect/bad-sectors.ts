@@ -1,6 +1,6 @@
 /**
- * A disk whose unreadable places are damage: where the system answers EIO to a read, readers of files meet a CorruptionError with
- * the offset, as they do for bytes that are wrong, and can go on behind it.
+ * Treats unreadable sectors as corruption. A read that fails with EIO throws a CorruptionError with the offset, so readers can
+ * skip it as they skip a checksum mismatch.
  */
 import type { Fs, FsFile } from '../../base/env.js';
 import { CorruptionError, IoError } from '../../base/errors.js';

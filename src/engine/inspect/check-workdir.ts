@@ -1,7 +1,7 @@
 /**
- * Checks every checksum of a workdir and everything that its files say of each other: manifest against
- * files, order and ranges of tables, filters, logs against the manifest they continue, value-log records
- * and the pointers to them. Goes on behind damage, so that one report shows the full extent.
+ * Verifies every checksum of a workdir and the consistency between its files: the manifest against the files, the order, ranges
+ * and filters of tables, the WALs against the manifest, and value-log records against their pointers. It continues after
+ * corruption, so that one report shows the full extent.
  */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -133,7 +133,7 @@ class WorkdirCheck {
     };
   }
 
-  /** Lets signals in between files. */
+  /** Yields to the event loop between files, so that an abort is noticed. */
   async #turn(): Promise<void> {
     await this.#inspection.env.clock.nextTurn();
     this.#options.signal?.throwIfAborted();
@@ -158,7 +158,7 @@ class WorkdirCheck {
     this.#done(wal.length);
   }
 
-  /** Each log tells how long the manifest was when it began, also one that it does not name. */
+  /** Checks the manifest against the length that each WAL header recorded for it, including WALs that the manifest does not name. */
   #checkContinuity(): void {
     const { env, fs, workdir, wals, findings } = this.#inspection;
     let loaded: LoadedManifest | undefined;
@@ -179,8 +179,8 @@ class WorkdirCheck {
   }
 
   /**
-   * Recovery cuts a log at the first value that was lost, and drops the logs behind it: that is no damage, unless a later
-   * record says that it had been synced.
+   * Recovery truncates a WAL at the first lost value and drops the later WALs. This is corruption only if a later record says
+   * that the value had been synced.
    */
   #checkLogPointers(): void {
     const { wals, version } = this.#inspection;
@@ -196,7 +196,7 @@ class WorkdirCheck {
     }
   }
 
-  /** Answers where recovery will end the log. */
+  /** Checks the pointers of a WAL, and returns the offset at which recovery will truncate it. */
   #checkWalPointers(wal: WalInspection): number {
     const { view, bytes, entries, header } = wal;
     const lost = lostEntryOf(this.#inspection, wal);
@@ -277,7 +277,7 @@ function recordsOf(wal: WalInspection): number {
   return wal.counts.records.reduce((sum, count) => sum + count, 0);
 }
 
-/** The keys that damage at this offset may concern: those of its block, or of the whole table. */
+/** The keys that corruption at this offset may concern: those of its block, or of the whole table. */
 function rangeAt(table: TableReader, offset: number): KeyRange {
   const { lower, upper } = table.rangeAt(offset);
   return keyRangeOf(lower, upper);
@@ -286,7 +286,7 @@ function rangeAt(table: TableReader, offset: number): KeyRange {
 const PART_OF_COPY =
   'part of a copy of a region, under way or left over: the next start of the node removes it';
 
-/** Files that nothing refers to, and files that are none of ours. */
+/** Adds findings for orphaned files and for foreign files. */
 export function listStrays(inspection: Inspection): void {
   const { findings, version, manifest, files } = inspection;
   const tables = new Set(version.levels.flat().map((meta) => meta.fileNumber));

@@ -1,7 +1,7 @@
 /**
- * Judges every entry of the tables of a workdir as a compaction without open snapshots would: live, old, or a
- * tombstone. Entries of the logs take part, because they hide older ones, but are not counted themselves: they
- * are known by their sequence numbers, which are above those of every table.
+ * Classifies every table entry of a workdir as live, old or a tombstone, as a compaction without open snapshots would. WAL
+ * entries take part because they shadow older entries, but are not counted. They are recognized by their sequence numbers, which
+ * are above those of every table.
  */
 import { compareBytes, equalBytes } from '../../base/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -37,11 +37,11 @@ export interface JudgedEntries {
   tombstones: number;
   /** Bytes of value-log records that live entries point to, by segment. */
   readonly liveValues: Map<number, number>;
-  /** Tables that are damaged: nothing of them is judged. */
+  /** Tables that are corrupt: nothing of them is judged. */
   readonly unreadable: Set<number>;
 }
 
-/** Reads all tables. A damaged one becomes a finding, and the rest is judged without it. */
+/** Reads all tables. A corrupt one becomes a finding, and the rest is judged without it. */
 export function judgeEntries(inspection: Inspection): JudgedEntries {
   const unreadable = new Set<number>();
   for (;;) {
@@ -84,7 +84,7 @@ function judge(inspection: Inspection, unreadable: Set<number>): JudgedEntries {
   }
 }
 
-/** What a table points to that is missing or damaged may be all alive. */
+/** Counts as live all values that a missing or corrupt table points to. */
 function keepUnjudgedValues(
   { version }: Inspection,
   judged: readonly TableReader[],

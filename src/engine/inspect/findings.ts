@@ -1,13 +1,13 @@
 /**
- * What an inspection met that is not as it should be, as plain data. Inspectors go on where they can:
- * damage becomes a finding, and everything readable is still read.
+ * The problems that an inspection found, as plain data. Inspectors record corruption as a finding and continue with what is
+ * readable.
  *
- *   damage   bytes that are not what was written: the exit status of a command is that of corruption
- *   format   a file of a newer format than this build reads: nothing is wrong with it as far as one can tell
- *   missing  a file that the manifest names is not there: the same
- *   tail     what a crash, or a writer at work, leaves at the end of a log: the next open cuts it
- *   orphan   a file of ours that nothing refers to: the next open removes it
- *   foreign  a file that is none of ours: never touched
+ *   damage   corrupt bytes; commands exit with the status for corruption
+ *   format   a file in a newer format than this build reads, which may well be intact
+ *   missing  a file that the manifest names does not exist; treated like corruption
+ *   tail     an incomplete end of a log, left by a crash or a live writer; the next open truncates it
+ *   orphan   a database file that nothing refers to; the next open removes it
+ *   foreign  a file that does not belong to the database; it is never touched
  */
 import type { Fs } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
@@ -19,10 +19,10 @@ export type FindingKind = 'damage' | 'format' | 'missing' | 'tail' | 'orphan' | 
 export interface KeyRange {
   readonly lower: Uint8Array;
   readonly upper: Uint8Array;
-  /** The column families of the two, where they differ: the keys by themselves may be the wrong way round then. */
+  /** The column families of the two bounds, if they differ. `lower` may then sort after `upper`. */
   readonly lower_family?: string;
   readonly upper_family?: string;
-  /** It reaches to the end of a column family: `upper` is empty, and no key. */
+  /** True if the range extends to the end of a column family. `upper` is then empty and meaningless. */
   readonly is_open_ended?: true;
 }
 
@@ -50,7 +50,7 @@ export class FindingList {
     this.#seen = new Set();
   }
 
-  /** Damage was met, a file is missing, or one can not be read by this build. */
+  /** True if a file is corrupt, missing, or in a format that this build cannot read. */
   get isDamaged(): boolean {
     return this.all.some(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   }
@@ -76,7 +76,7 @@ export class FindingList {
     });
   }
 
-  /** Adds what an error says of a file. @throws the error itself when it is about anything else */
+  /** Adds the finding that an error describes. Rethrows an error that is not about a file. */
   addError(error: unknown, keyRange?: KeyRange): void {
     if (error instanceof CorruptionError) {
       const what = String(error.details['what'] ?? error.message);
@@ -99,7 +99,7 @@ export class FindingList {
     throw error;
   }
 
-  /** Runs a step; what it meets becomes a finding. False when it met something. */
+  /** Runs a step and records its error as a finding. Returns true if the step succeeded. */
   attempt(step: () => void, keyRange?: KeyRange): boolean {
     try {
       step();

@@ -1,9 +1,9 @@
 /**
- * A log segment that a follower has read, and where it stopped: the next refresh reads on from there, into the same
- * arena, so that following costs what was written and not what lies there.
+ * A WAL segment that a read-only follower is tailing. Each refresh continues where the last one stopped and reads into the same
+ * arena, so its cost depends on the new data and not on the size of the segment.
  *
- * Entries become part of the memtable at once, but nobody sees them before the follower's sequence number moves:
- * a refresh that fails half way leaves readers where they were, and the next one goes on behind them.
+ * New entries enter the memtable at once, but stay invisible until the follower's sequence number advances. A refresh that fails
+ * halfway therefore does not affect readers, and the next one continues after those entries.
  */
 import { readU32 } from '../../base/codec.js';
 import type { Fs, FsFile } from '../../base/env.js';
@@ -22,15 +22,18 @@ export class FollowedLog {
   maxSeq: number;
   /** Value-log files that its entries point to. */
   readonly valueLogs: Set<number>;
-  /** undefined when it can not be read on. */
+  /** Undefined if the segment cannot be tailed. */
   readonly #header: LogHeader | undefined;
-  /** Behind the last whole record. */
+  /** The offset after the last complete record. */
   #end: number;
   #chain: number;
-  /** Where the file holds that value; undefined when it has no header yet. */
+  /** The file offset at which #chain is stored. Undefined if the file has no header yet. */
   #chainAt: number | undefined;
 
-  /** `bootId` is that of the machine now: only what a living process may still write is read on. */
+  /**
+   * `bootId` is the current boot id. Only a segment from this boot can still have a live writer, so only such a segment is
+   * tailed.
+   */
   constructor(segment: ReplayedSegment, memtable: LoggedMemtable | undefined, bootId: string) {
     const { header } = segment;
     this.memtable = memtable;
@@ -45,8 +48,8 @@ export class FollowedLog {
   }
 
   /**
-   * Is what was read still there? Not when the workdir was begun anew, whose files have the same names, or when a
-   * record was cut off and another one of its length took its place. @throws IoError
+   * Returns true if the file still holds what was read. It does not if the workdir was recreated with the same file names, or if
+   * a record was truncated and replaced by another of the same length. @throws IoError
    */
   isIn(file: FsFile): boolean {
     if (this.#chainAt === undefined) return true;
@@ -55,8 +58,8 @@ export class FollowedLog {
   }
 
   /**
-   * Takes over what was appended. `expected` is where the segment ends, once it is sealed. False, with nothing taken
-   * over, when only reading it as a whole can tell: it was cut, is damaged, or outgrew its arena.
+   * Reads the appended records. `expected` is the end of the segment if it is sealed. Returns false, without applying anything,
+   * if the segment must be reread in full because it was truncated, is corrupt or outgrew its arena.
    * @throws IoError, CorruptionError
    */
   readOn(fs: Fs, path: string, expected: { bytes: number; chain: number } | undefined): boolean {
@@ -78,7 +81,10 @@ export class FollowedLog {
     return true;
   }
 
-  /** Reads what lies behind the last record to its place in the arena; the length of the file, if that had room. */
+  /**
+   * Reads the bytes after the last record into the arena. Returns the file length, or undefined if the file does not fit or was
+   * replaced.
+   */
   #load(fs: Fs, path: string, data: Uint8Array): number | undefined {
     const file = fs.open(path, 'read');
     try {
@@ -111,7 +117,7 @@ function entriesOf(scanner: RecordScanner, path: string): number[] | undefined {
   return found;
 }
 
-/** A record may be half written, but not damaged; and a sealed segment ends where its seal says. */
+/** A record may be half written, but not corrupt; and a sealed segment ends where its seal says. */
 function isEnd(
   scanner: RecordScanner,
   expected: { bytes: number; chain: number } | undefined,

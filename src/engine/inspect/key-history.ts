@@ -1,6 +1,7 @@
 /**
- * Everything that a workdir stores of one key, newest first: entries of logs and tables, range deletes that cover it, and where their
- * values lie. What is hidden is hidden by what stands before it, whatever file that is in: order is by version, then by number.
+ * Finds everything that a workdir stores for one key: entries in WALs and tables, the range deletes that cover the key, and the
+ * location of each value. The result is ordered by version and then sequence number, newest first, and an entry is hidden by
+ * those before it.
  */
 import { compareArrays, compareBytes, equalBytes } from '../../base/bytes.js';
 import { RECORD_HEADER_BYTES, scanRecords } from '../../log/record-log.js';
@@ -32,8 +33,12 @@ import { type TableOrigin, tableOrigins } from './table-origins.js';
 import type { WalInspection } from './wal-inspection.js';
 
 /**
- * What a reader gets of an entry. visible: its value. delete: that there is nothing. shadowed, deleted: nothing, because a newer put, or
- * a newer delete, hides it (`hidden_by`). expired: nothing any more. cut: nothing, the next open drops this end of the log.
+ * The effect of an entry on a reader.
+ * - visible: the reader gets its value.
+ * - delete: the reader finds the key absent.
+ * - shadowed, deleted: a newer put or a newer delete hides the entry (`hidden_by`).
+ * - expired: the entry's time to live has passed.
+ * - cut: the entry is in a WAL tail that the next open truncates.
  */
 export type EntryState = 'visible' | 'delete' | 'shadowed' | 'deleted' | 'expired' | 'cut';
 
@@ -46,16 +51,19 @@ export interface StoredVersion {
   readonly version: number;
   /** Wall milliseconds; null: never. */
   readonly expires_at_ms: number | null;
-  /** Of a put. */
+  /** The length of the value, for a put. */
   readonly value_bytes: number | null;
-  /** Of a range delete. */
+  /** The deleted range, for a range delete. */
   readonly key_range: KeyRange | null;
-  /** Name in the workdir; of its record there, or of its block, the offset. null: the part with range deletes. */
+  /**
+   * The file's name in the workdir, and the offset of the WAL record or table block. The offset is null for a table's range
+   * deletes.
+   */
   readonly file: string;
   readonly offset: number | null;
-  /** In a log: the next open has it in memory. */
+  /** True if the entry is in a WAL, so that the next open loads it into a memtable. */
   readonly is_in_memory: boolean;
-  /** In a table. */
+  /** This field and the next two are set only for an entry in a table. */
   readonly level: number | null;
   readonly block: number | null;
   readonly origin: TableOrigin | null;
@@ -66,18 +74,18 @@ export interface StoredVersion {
 export interface ValuePlace {
   readonly file: string;
   readonly offset: number;
-  /** Of the record. */
+  /** The length of the value-log record. */
   readonly bytes: number;
   readonly is_sound: boolean;
 }
 
-/** In which column family, and what a reader gets there. */
+/** The history of a key in one column family. */
 export interface KeyHistory {
   readonly family: string;
-  /** unknown: something newer may have been in what cannot be read, or the value is damaged. */
+  /** unknown: something newer may have been in what cannot be read, or the value is corrupt. */
   readonly reader_sees: 'value' | 'nothing' | 'unknown';
   readonly versions: readonly StoredVersion[];
-  /** More are there than were asked for. */
+  /** The number of versions omitted because of the limit. */
   readonly versions_left_out: number;
 }
 
@@ -87,14 +95,14 @@ interface Found {
   readonly seq: number;
   readonly version: number;
   readonly expiresAt: number;
-  /** Of a range delete: its end; else the value, or the pointer to it. Owned. */
+  /** An owned copy of the value, of the value pointer, or of the end of a range delete. */
   readonly value: Uint8Array;
   readonly lower: Uint8Array;
   readonly wal: WalInspection | undefined;
   readonly table: TableReader | undefined;
   readonly level: number;
   readonly block: number | undefined;
-  /** Of the entry in a log, of the block in a table. */
+  /** The offset of the entry in a WAL, or of its block in a table. */
   readonly at: number | undefined;
 }
 
@@ -138,7 +146,10 @@ export class KeyFinder {
     };
   }
 
-  /** The values of a key, newest first, hidden ones included; nothing in the place of a delete or of one that cannot be read. */
+  /**
+   * Returns all versions of a key, newest first, including hidden ones. `value` is absent for a delete and for an unreadable
+   * value.
+   */
   values(family: number, key: Uint8Array): { readonly version: number; value?: Uint8Array }[] {
     return this.#collect(encodeKey(family, key), []).map(({ kind, version, value }) => {
       if (kind === KIND_DELETE || kind === KIND_RANGE_DELETE) return { version };
@@ -216,7 +227,7 @@ export class KeyFinder {
     );
   }
 
-  /** May it have held what a reader would get instead? */
+  /** Returns true if the gap may have held an entry that would change what a reader gets. */
   #isDoubtful(gap: Gap, ekey: Uint8Array, found: readonly Found[]): boolean {
     const newest = found.find((one) => !this.#isCut(one));
     if (!mayHold(gap, ekey)) return false;
@@ -292,7 +303,7 @@ export class KeyFinder {
     let isSound = false;
     let valueBytes: number | undefined;
     findings.attempt(() => {
-      // Says what is wrong, of a segment that could not be opened, too.
+      // If the segment could not be opened, this read throws the error that explains why.
       if (segment === undefined) {
         valueBytes = this.#valueLog.read(pointer, 0).length;
         isSound = true;

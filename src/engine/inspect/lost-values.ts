@@ -1,11 +1,14 @@
-/** Values of a log that a crash has taken: recovery ends the log before the first of them, and drops the logs behind it. */
+/**
+ * Finds WAL entries whose separated values were lost in a crash. Recovery truncates the WAL before the first one and drops later
+ * WALs.
+ */
 import { crashOf } from '../../log/record-log-tail.js';
 import { ValueProbe } from '../recovery/value-probe.js';
 import { firstLostValue, recordToCut } from '../recovery/wal-recovery.js';
 import type { Inspection } from './open-inspection.js';
 import type { WalInspection } from './wal-inspection.js';
 
-/** The first entry whose value was lost; undefined when there is none. Reads the values that may be. */
+/** Returns the offset of the first entry whose value was lost, or undefined. It reads the values that may not have been synced. */
 export function lostEntryOf(inspection: Inspection, wal: WalInspection): number | undefined {
   const { env, fs, workdir, version } = inspection;
   if (wal.isSealed || wal.header === undefined) return undefined;
@@ -18,8 +21,8 @@ export function lostEntryOf(inspection: Inspection, wal: WalInspection): number 
 }
 
 /**
- * Where the next open ends each log, by file number. In the boot of the writer values are there, unless the disk was set back; then only
- * checkWorkdir tells, which reads them all.
+ * Returns where the next open will truncate each WAL, by file number. Without a reboot, values are assumed to be present. They
+ * can still be missing if the disk was rolled back, which only checkWorkdir detects, because it reads them all.
  */
 export function recoveredEnds(inspection: Inspection): Map<number, number> {
   const { env, findings, wals, version } = inspection;

@@ -35,7 +35,7 @@ export interface ManifestReport {
   readonly last_seq: number;
   readonly min_wal_number: number;
   readonly is_clean_close: boolean;
-  /** Of each bucket the segment written to last. */
+  /** The most recently written segment of each bucket. */
   readonly value_log_heads: readonly ValueLogHead[];
   readonly levels: readonly {
     readonly level: number;
@@ -118,7 +118,7 @@ export interface DumpedTable {
   readonly bytes: number;
   readonly entries: number;
   readonly key_range: KeyRange;
-  /** What the numbers of an ingested table count from; null for others. */
+  /** The sequence number base of an ingested table; null for other tables. */
   readonly seq_base: number | null;
 }
 

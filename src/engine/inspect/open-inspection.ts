@@ -1,6 +1,6 @@
 /**
  * Opens a workdir to look at it: nothing is locked, nothing is written, and whatever can be read is read,
- * with a list of findings about the rest. It works on a stopped, crashed or damaged workdir, and beside
+ * with a list of findings about the rest. It works on a stopped, crashed or corrupt workdir, and beside
  * the process that writes to it.
  *
  * A live writer removes a file only after the manifest edit that replaces it. So:
@@ -11,8 +11,8 @@
  *   4. if a file was not there, or a log points into a value-log segment that the version does not know,
  *      read the manifest again: when it has changed, start over; when it has not, the file is missing
  *
- * A file that is missing under an unchanged manifest is damage; a manifest that keeps changing is
- * NOKV_CHANGED, and never reported as damage.
+ * A file that is missing under an unchanged manifest is corruption; a manifest that keeps changing is
+ * NOKV_CHANGED, and never reported as corruption.
  */
 import type { Env } from '../../base/env.js';
 import { ChangedError, CorruptionError, NokvError } from '../../base/errors.js';
@@ -45,13 +45,13 @@ export interface SegmentInspection {
   readonly state: ValueLogState;
   /** Length of the file. */
   readonly bytes: number;
-  /** undefined when its header is damaged. */
+  /** undefined when its header is corrupt. */
   readonly file: ValueLogFile | undefined;
 }
 
 /** Times the whole is started over while a live writer moves on. */
 const ATTEMPTS_MAX = 20;
-/** Blocks are read once: a cache would only cost. */
+/** Each block is read only once, so a cache would be pure overhead. */
 const NO_CACHE_BYTES = 0;
 
 export class Inspection {
@@ -60,7 +60,7 @@ export class Inspection {
   readonly fs: ReadOnlyFs;
   readonly findings: FindingList;
   readonly manifest: ManifestInspection;
-  /** What the manifest says, value-log segments included that a log mentions and a later edit adds. */
+  /** The manifest's version, plus the value-log segments that a WAL mentions and a later edit adds. */
   readonly version: Version;
   /** Those that could be opened, by file number. */
   readonly tables: Map<number, TableReader>;
@@ -225,7 +225,7 @@ class Opening {
     this.#fs.unpin();
   }
 
-  /** The manifest itself reads as damaged: perhaps it was replaced between CURRENT and its file. */
+  /** Returns true if the manifest appears corrupt, which may only mean that it was replaced after CURRENT was read. */
   #hasFault(): boolean {
     return this.#manifest.findings.some(({ kind }) => kind !== 'tail');
   }
@@ -233,7 +233,7 @@ class Opening {
   #hasChanged(): boolean {
     const now = readManifest(this.#fs, this.#workdir, this.#env.host.bootId);
     const before = this.#manifest;
-    // A workdir that was begun anew may have come as far.
+    // A recreated workdir may have the same manifest number and length, so compare the header checksums too.
     const isOther = now.header?.chain !== before.header?.chain;
     return isOther || now.fileNumber !== before.fileNumber || now.bytes !== before.bytes;
   }
@@ -265,7 +265,10 @@ class Opening {
     } else this.#findings.add('missing', path, 0, FILE_MISSING, range);
   }
 
-  /** A segment of another boot that was never synced may be gone without harm (recovery.ts, wal-recovery.ts). */
+  /**
+   * A WAL segment from an earlier boot that was never synced may be missing without being corruption (recovery.ts,
+   * wal-recovery.ts).
+   */
   #isLostWithPower(path: string): boolean {
     const { wals, sealedWals, valueLog } = this.#version;
     for (const wal of wals.values()) {
@@ -315,7 +318,7 @@ class Opening {
     const valueLog = new Map(this.#version.valueLog);
     for (const fileNumber of unknown) {
       const state = later.get(fileNumber);
-      // Not known to the manifest at all: each pointer into it will be found.
+      // The manifest does not know this segment. Each pointer into it becomes a finding.
       if (state === undefined) return !this.#hasChanged();
       valueLog.set(fileNumber, state);
       if (!this.#fs.pin(this.#segmentPath(fileNumber, state))) return false;
@@ -344,7 +347,7 @@ class Opening {
       file = ValueLogFile.open(this.#fs, path, { fileNumber, identity: state.identity });
       checkLength(path, state, bytes);
     } catch (error) {
-      // Whether a log that points into it may be cut there is judged with its pointers.
+      // The check of the WAL's pointers decides whether a WAL that points into this segment may be truncated.
       if (this.#isOtherBoot() && mayBeLost(this.#version, fileNumber)) {
         this.#findings.add('tail', path, 0, 'segment was not finished being created');
       } else this.#findings.addError(error);

@@ -1,27 +1,25 @@
 /**
- * Opens a database to read it, without lock and without writing a byte, also beside the process that writes
- * to it. Strict where an inspection is lenient: what an ordinary open refuses as damaged is refused here.
+ * Opens a database read-only, without a lock and without writing, even next to a live writer. Unlike an inspection it is strict:
+ * it rejects the same corruption as an ordinary open.
  *
- * What is opened is one version: all its files are held open, so that the writer may remove them. The rule
- * that tells a file that vanished from one that is missing is that of open-inspection.ts: a failure under a
- * manifest that has changed meanwhile is tried again, any other is true.
+ * It opens one version and keeps all its files open, so the writer may remove them. As in open-inspection.ts, a failure is
+ * retried if the manifest changed meanwhile, and is a real error otherwise.
  *
- * Following: `refresh` takes over a later version. Tables and value-log segments that are still named are kept; the
- * manifest and the logs (followed-log.ts) are read on where they ended before.
+ * `refresh` advances to a later version. Tables and value-log segments that are still live stay open, and the manifest and the
+ * WALs (followed-log.ts) are read from where the last read ended.
  *
- * The workdir may have been begun anew, or copied back: another database, whose files have the same numbers. It is taken
- * over like a later version when nothing of it would be mistaken for what is open. What is kept is compared with what
- * lies there: manifest and logs by their chain values, tables and segments by their identities, and one that differs
- * is refused, since older readers still look files up by number.
+ * The workdir may have been recreated or restored from a copy, so that different files have the same numbers. The follower
+ * detects this by the chain values of the manifest and WALs, and by the identities of tables and value-log segments. It adopts
+ * the new database like a later version, unless an open file's number now means another file, because older readers still look
+ * files up by number.
  *
- * A follower that was slow finds other logs than those it knows, as many again. The memtables that readers see stay until
- * others take their place, so both would be in memory. It then stops between two logs: what lies in the tables and in
- * the first new logs is what the database was at a moment, later than the one seen before, because all logs that are
- * named no more lie in the tables. The rest comes when the old memtables have gone. Not so when a table holds what is
- * newer than the logs read so far, as an ingested one does: then all are read.
+ * A slow follower may find a whole new set of WALs. The old memtables stay until they are replaced, so both sets would be in
+ * memory. The follower then reads only the first new WALs, and the rest once the old memtables are released. The result is still
+ * a consistent and later state, because every retired WAL has been flushed to tables. The exception is a table newer than the
+ * WALs read so far, such as an ingested one; then all WALs are read.
  *
- * The manifest is read before the logs, which go on meanwhile. What is flushed then is in a log that is held open; what is
- * ingested is in no log, and a write behind it must not show without it: then all is read anew.
+ * The manifest is read before the WALs, which keep growing. Data flushed in between is still in a WAL that is held open. Ingested
+ * data is in no WAL, and later writes must not appear without it, so an ingest in between restarts the load.
  */
 import type { Env } from '../../base/env.js';
 import { ChangedError, CorruptionError, IoError, NokvError } from '../../base/errors.js';
@@ -65,14 +63,14 @@ export async function openReadOnlyCore(env: Env, workdir: string, options: Optio
   const fs = new ReadOnlyFs(env.fs);
   const readEnv: Env = { ...env, fs };
   if (fs.stat(fs.join(workdir, CURRENT_NAME)) === undefined) throw notFound(fs, workdir);
-  // A memtable that the writer has flushed gives way to a new one. Were its arena dropped instead, they would pile
-  // up, because the garbage collector does not know what a shared buffer weighs.
+  // Recycle the arenas of flushed memtables. Dropped ones would pile up, because the garbage collector does not account for the
+  // size of shared buffers.
   const pool = arenaPoolFor(options, options.memtableCount);
   const follower = new WorkdirFollower(readEnv, fs, workdir, options, pool);
   return Promise.resolve(follower.open());
 }
 
-/** Nothing there, or CURRENT lost beside the files of a database. */
+/** Returns the error for a workdir without CURRENT: either there is no database, or its CURRENT was lost. */
 function notFound(fs: ReadOnlyFs, workdir: string): NokvError {
   const stat = fs.stat(workdir);
   if (stat?.isDirectory === false) return workdirIsFile(workdir);
@@ -87,7 +85,7 @@ function notFound(fs: ReadOnlyFs, workdir: string): NokvError {
 /** One version with its files open, before it is part of a database. */
 interface Loaded {
   readonly manifest: LoadedManifest;
-  /** That of the manifest, and value-log segments that only a log mentions. */
+  /** The manifest's version, plus the value-log segments that only a WAL mentions. */
   readonly version: Version;
   /** Segments that were read as a whole, oldest first. */
   readonly replayed: readonly ReplayedSegment[];
@@ -105,7 +103,7 @@ class WorkdirFollower implements Follower {
   /** Set by `open`. */
   #tree: Tree | undefined;
   #fixed: FixedManifest | undefined;
-  /** As it was last read. */
+  /** The manifest as it was last read. */
   #manifest: LoadedManifest | undefined;
   #stamp: string;
   /** By segment number. */
@@ -171,7 +169,8 @@ class WorkdirFollower implements Follower {
     this.#remember(loaded, (segment) =>
       segment.memtable === undefined ? undefined : this.#logged(segment, segment.memtable),
     );
-    // Not that of before: what another database writes must not show before it is taken over as a whole.
+    // Do not start from the previous lastSeq. If the database was replaced, its writes must not become visible before they are
+    // fully loaded.
     this.#lastSeq = loaded.version.lastSeq;
     const sealed: LoggedMemtable[] = [];
     for (const [, log] of [...this.#logs].sort(([a], [b]) => a - b)) {
@@ -207,7 +206,7 @@ class WorkdirFollower implements Follower {
     return logged;
   }
 
-  /** Loads until the files hold still for the length of one load. */
+  /** Retries until a load completes without the files changing under it. */
   #load<T>(install: (loaded: Loaded) => T, mayStop = false): T {
     let failure: unknown;
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
@@ -245,7 +244,8 @@ class WorkdirFollower implements Follower {
     } catch (error) {
       for (const segment of newSegments) segment.file.close();
       this.#discard(replayed);
-      // Logs may have been read on that have not grown since: the next refresh must not believe that there is nothing new.
+      // Some WALs may have been read further already. Clear the stamp so that the next refresh does not conclude that nothing is
+      // new.
       this.#stamp = '';
       throw error;
     }
@@ -261,7 +261,7 @@ class WorkdirFollower implements Follower {
     throw new ChangedError('tables may have been ingested meanwhile', { workdir: this.#workdir });
   }
 
-  /** @throws ChangedError when files that are open would be taken for those of another database */
+  /** @throws ChangedError if an open file has the same number as a different file of the new version */
   #checkFollows(version: Version): void {
     const file = this.#tree?.conflictWith(version);
     if (file === undefined) return;
@@ -279,7 +279,7 @@ class WorkdirFollower implements Follower {
     return this.#manifest;
   }
 
-  /** As a writer would: one that has lost its end must not pass for a shorter one, with less in it. */
+  /** Loads the manifest as strictly as a writer does, so that a truncated manifest is not mistaken for a valid shorter one. */
   #loadManifest(): LoadedManifest | undefined {
     const load = (): LoadedManifest | undefined =>
       loadManifest(this.#fs, this.#workdir, this.#env.host.bootId);
@@ -314,8 +314,8 @@ class WorkdirFollower implements Follower {
   }
 
   /**
-   * Reads on in the stale segments that allow it, which then are no longer stale. Returns the value-log files that
-   * their entries point to.
+   * Tails the stale WAL segments that allow it, and removes them from `stale`. Returns the value-log files that their entries
+   * point to.
    */
   #readOn(version: Version, stale: Set<number>): Set<number> {
     const pointedTo = new Set<number>();
@@ -371,19 +371,19 @@ class WorkdirFollower implements Follower {
   }
 
   /**
-   * How many of these logs may be read before memory is short. A log that was seen before is among them in any case:
-   * without it what is seen would be of an earlier moment.
+   * Returns how many of these WALs may be read within the memory limit. Every WAL that was read before is included, or the
+   * visible state would move backwards.
    */
   #room(fileNumbers: Iterable<number>): number {
     let known = 0;
     for (const fileNumber of fileNumbers) if (this.#logs.has(fileNumber)) known++;
-    // As many as the writer has.
+    // Allow as many memtables as the writer has.
     return Math.max(known + 1, this.#options.memtableCount - this.#pool.inspect().used);
   }
 
   /**
-   * A log that was read after the manifest may point into segments that were made in between; they are in the
-   * manifest by then. @throws ChangedError when one of them is gone again
+   * Adds the value-log segments that were created between reading the manifest and reading a WAL that points into them. The
+   * manifest names them by now. @throws ChangedError if one of them has been removed again
    */
   #withSegmentsOf(manifest: LoadedManifest, pointedTo: ReadonlySet<number>): Version {
     const { version } = manifest;
@@ -398,12 +398,15 @@ class WorkdirFollower implements Follower {
       else if (later === undefined || stampOf(later) !== stampOf(manifest)) {
         throw new ChangedError('a value-log segment came and went', { workdir: this.#workdir });
       }
-      // Else known to nobody: each read of such a value will say so.
+      // Otherwise the manifest does not know the segment, and each read of such a value reports an error.
     }
     return { ...version, valueLog };
   }
 
-  /** As an ordinary open: a segment has to be there, and a sealed one whole; its header waits for a read. */
+  /**
+   * Like an ordinary open, requires each segment to exist and each sealed one to be complete. Headers are verified at the first
+   * read.
+   */
   #openSegments(manifest: LoadedManifest, version: Version, opened: ValueLogFile[]): void {
     const open = this.#tree?.current.version.valueLog;
     for (const [fileNumber, { bucket, identity, sealedBytes }] of version.valueLog) {

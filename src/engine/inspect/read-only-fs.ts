@@ -1,7 +1,6 @@
 /**
- * A disk that can only be read: every call that would change it is refused, so that an inspector cannot
- * write even by mistake. It also pins files: opened at once, before a live writer can remove them, and
- * handed to the first who opens the same path.
+ * A file system that rejects every modification, so that an inspector cannot write by mistake. It can also pin a file: the file
+ * is opened at once, before a live writer can remove it, and the first `open` of that path gets the descriptor.
  */
 import type { DirectoryLock, FileStat, Fs, FsFile, OpenMode } from '../../base/env.js';
 import { IoError, ReadOnlyError } from '../../base/errors.js';
@@ -27,7 +26,7 @@ export class ReadOnlyFs implements Fs {
     }
   }
 
-  /** A file that is pinned, and stays so; undefined when it was not there. */
+  /** Returns a pinned file without unpinning it, or undefined if the file did not exist. */
   pinned(path: string): FsFile | undefined {
     return this.#pinned.get(path);
   }

@@ -1,7 +1,7 @@
 /**
- * Everything in a damaged workdir that may hold rows. As long as the manifest can be read, that is what it names. When it is
- * damaged, or gone, the files say themselves what they are: every table, log and segment that lies there takes part. Entries have
- * sequence numbers, so that the newest of a key is known wherever it was found.
+ * Finds every file of a corrupt workdir that may hold rows. If the manifest is intact, these are the files that it names. If it
+ * is corrupt or missing, every table, WAL segment and value-log segment in the directory is used. Sequence numbers then identify
+ * the newest entry of a key, whichever file holds it.
  */
 import { CorruptionError } from '../../base/errors.js';
 import { BlockCache } from '../cache/block-cache.js';
@@ -22,10 +22,10 @@ export interface SalvageSources {
   close(): void;
 }
 
-/** Of what only the files say: the sequence number alone tells which entry is newer. */
+/** The level assumed for a table that the manifest does not name. Only sequence numbers order its entries. */
 const UNKNOWN_LEVEL = 0;
 
-/** What is closed with the inspection stays open until then. */
+/** Opens the sources. Files that the inspection owns stay open until the inspection is closed. */
 export function openSalvageSources(inspection: Inspection): SalvageSources {
   const { version, tables, wals } = inspection;
   const known = version.levels.flatMap((metas, level) => metas.map((meta) => ({ meta, level })));
@@ -40,7 +40,7 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
       ...found.map((table) => ({ table, level: UNKNOWN_LEVEL })),
     ],
     wals: isCut ? [...wals, ...walsBeside(inspection)] : wals,
-    // Under a manifest that is cut, a table that is gone was replaced later on.
+    // If the manifest is truncated, a missing table was probably replaced by one of the lost edits.
     lost: isCut ? [] : known.filter(({ meta }) => !tables.has(meta.fileNumber)),
     valueLog: new ValueLogReader((fileNumber) => openSegment(inspection, fileNumber)),
     close: () => {
@@ -49,7 +49,7 @@ export function openSalvageSources(inspection: Inspection): SalvageSources {
   };
 }
 
-/** Is the manifest missing, or does it say less than it once did? */
+/** Returns true if the manifest is missing or has lost edits. */
 export function isManifestCut({ manifest }: Inspection): boolean {
   const { path, findings } = manifest;
   return (
@@ -90,7 +90,7 @@ function walsBeside({ env, fs, files, version, findings }: Inspection): WalInspe
     .map(({ path, fileNumber }) => inspectWal(fs, path, fileNumber, facts, findings));
 }
 
-/** @throws CorruptionError when it is not there, or is none */
+/** @throws CorruptionError if the segment is missing or invalid */
 function openSegment({ fs, files, segments }: Inspection, fileNumber: number): ValueLogFile {
   const known = segments.get(fileNumber);
   if (known?.file !== undefined) return known.file;

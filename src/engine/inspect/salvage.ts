@@ -1,12 +1,11 @@
 /**
- * Reads the rows of a damaged database, past everything that cannot be read.
+ * Reads the rows of a corrupt database, skipping everything unreadable.
  *
- * What is lost may have been newer than what is left: a value that replaced another, or a delete. So a gap, the keys between two
- * sound entries of a table, makes doubtful what older parts of the tree say of them; unless the filter of that table knows that it
- * never held the key. A row in doubt is left out, or kept where the caller prefers an old value to none; it is counted in
- * either case.
+ * A lost entry may have been an overwrite or a delete of one that survives. A *gap* is the key range between two readable entries
+ * of a table. Older entries for keys in a gap are doubtful, unless that table's filter shows that it never held the key. A
+ * doubtful row is omitted, or kept if the caller prefers a stale value to none. It is counted in both cases.
  *
- * A damaged log is another matter: its last writes are missing, whatever their keys. Nothing is left out for that.
+ * A corrupt WAL loses its last writes, whose keys are unknown. No rows are omitted for that.
  */
 import { compareArrays, equalBytes } from '../../base/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -31,25 +30,25 @@ export interface SalvagedRow {
   readonly value: Uint8Array;
   /** Wall milliseconds, or NO_EXPIRY. */
   readonly expiresAt: number;
-  /** Of a managed row. */
+  /** Set only for a managed row. */
   readonly version: number | undefined;
 }
 
-/** Keys of which a table may have held newer entries than others show; both bounds included. */
+/** An inclusive key range in which a table may have lost entries that are newer than the surviving ones. */
 export interface Gap {
   readonly lower: Uint8Array;
   upper: Uint8Array;
   readonly meta: TableMeta;
   readonly level: number;
-  /** Its filter knows its keys; undefined when nothing does. */
+  /** The table, whose filter can rule out keys. Undefined if the table cannot be opened. */
   readonly table: TableReader | undefined;
 }
 
-/** Values that are named one by one; the rest are counted. */
+/** The maximum number of lost values that are reported individually. The rest are only counted. */
 const VALUES_NAMED_MAX = 1000;
 
 export class Salvage {
-  /** So far: rows read, those of them or beside them that may be out of date, and values that cannot be read. */
+  /** Running counts of the rows returned, the doubtful rows (returned or omitted), and the unreadable values. */
   rows = 0;
   doubtfulRows = 0;
   lostValues = 0;
@@ -71,10 +70,10 @@ export class Salvage {
     this.#findTableGaps();
   }
 
-  /** What is damaged; complete for a range when its rows have been taken. */
+  /** The problems found. The list is complete for a range once all its rows have been read. */
   get findings(): readonly Finding[] {
     const { all } = this.#inspection.findings;
-    // Under a manifest that is cut, a file that is gone was replaced later on.
+    // If the manifest is truncated, a missing file was probably replaced by one of the lost edits.
     return isManifestCut(this.#inspection) ? all.filter(({ kind }) => kind !== 'missing') : all;
   }
 
@@ -129,7 +128,7 @@ export class Salvage {
     const { table, level } = source;
     const entries = soundEntries(table, range, this.#inspection.findings, (lower, upper) => {
       const last = this.#gaps.at(-1);
-      // Damaged blocks in a row are one gap.
+      // Corrupt blocks in a row are one gap.
       if (last?.table === table && compareArrays(lower, last.upper) <= 0) last.upper = upper;
       else this.#gaps.push({ lower, upper, meta: table.meta, level, table });
     });
@@ -158,7 +157,7 @@ export class Salvage {
     return { key: userKeyOf(key), value, expiresAt, version: managed };
   }
 
-  /** May a gap have held a newer entry of the key? */
+  /** Returns true if a gap may have held a newer entry of the key. */
   #isInDoubt(entry: EntryCursor, key: Uint8Array, sound: readonly SoundCursor[]): boolean {
     this.#gaps = this.#gaps.filter(({ upper }) => compareArrays(key, upper) <= 0);
     const at = sound.find(
@@ -189,7 +188,7 @@ export class Salvage {
   }
 }
 
-/** `level` is that of the entry. */
+/** Returns true if the gap's table may have held an entry newer than `entry`, which lies at `level`. */
 export function mayBeNewer(
   { meta, level: gapLevel }: Gap,
   entry: Pick<EntryCursor, 'version' | 'seq'>,
@@ -199,7 +198,7 @@ export function mayBeNewer(
   const isManaged = version !== seq || meta.maxVersion > meta.maxSeq;
   if (isManaged)
     return version < meta.maxVersion || (version === meta.maxVersion && seq < meta.maxSeq);
-  // Of one key, what lies higher in the tree is newer.
+  // For a given key, an entry at a higher level of the tree is newer.
   return seq < meta.maxSeq && level >= gapLevel;
 }
 

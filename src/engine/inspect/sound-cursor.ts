@@ -1,6 +1,6 @@
 /**
- * The sound entries of a table as a source of a merge: one pass from the first to the last, over what is damaged
- * (sound-entries.ts).
+ * Adapts the readable entries of a table (sound-entries.ts) as a merge source. It supports one forward pass and skips corrupt
+ * blocks.
  */
 import { unreachable } from '../../base/assert.js';
 import { NO_EXPIRY } from '../entry.js';
@@ -20,7 +20,7 @@ export class SoundCursor implements EntryCursor {
   valueBytes: Uint8Array = EMPTY;
   valueStart = 0;
   valueLength = 0;
-  /** Of its table. */
+  /** The level of the table. */
   readonly level: number;
   readonly #entries: Generator<EntryCursor, void, void>;
 

@@ -1,5 +1,5 @@
 /**
- * The entries of a table that can be read: a damaged block becomes a finding, and reading goes on behind it.
+ * The entries of a table that can be read: a corrupt block becomes a finding, and reading goes on behind it.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -16,7 +16,7 @@ export interface EntryRange {
 
 export const ALL_ENTRIES: EntryRange = { lower: undefined, upper: undefined };
 
-/** Told of encoded keys, both included, whose entries are lost: before any entry behind them is taken. */
+/** Receives an inclusive range of encoded keys whose entries are lost, before any later entry is yielded. */
 type OnDamage = (lower: Uint8Array, upper: Uint8Array) => void;
 
 /** Entries in internal order: each is the cursor itself, borrowed until the next one is taken. */
@@ -32,7 +32,7 @@ export function* soundEntries(
   }
 }
 
-/** The entries from a key on; where the sound part behind damage begins, or undefined at the end. */
+/** Yields entries from a key on, until corruption. Returns the key at which to resume, or undefined at the end. */
 function* entriesUpToDamage(
   table: TableReader,
   from: Uint8Array,
@@ -53,7 +53,7 @@ function* entriesUpToDamage(
     const damaged = table.rangeAt(error.offset);
     findings.addError(error, keyRangeOf(damaged.lower, damaged.upper));
     onDamage(damaged.lower, damaged.upper);
-    // Damage that is not in one block leaves nothing to go on with.
+    // Reading can resume only if the corruption is confined to one block.
     const isOneBlock = compareArrays(damaged.upper, table.meta.upper) < 0;
     const next = keySuccessor(damaged.upper);
     return isOneBlock && compareArrays(next, from) > 0 ? next : undefined;

@@ -76,7 +76,7 @@ export function spaceReport(inspection: Inspection, ratio: number): SpaceReport 
   };
 }
 
-/** Only a node of a cluster has them, or a database that somebody watches. */
+/** The categories that occur only on a cluster node or in a database with watchers. */
 const OF_SOME: ReadonlySet<SpaceCategory> = new Set([
   'raft_log',
   'region_copies',
@@ -194,7 +194,7 @@ function liveValueBytes({ wals }: Inspection, judged: JudgedEntries, fileNumber:
   return logged + (judged.liveValues.get(fileNumber) ?? 0);
 }
 
-/** Block bytes go by the bytes of the entries; what rounding leaves is live. */
+/** Divides the data block bytes in proportion to the entry bytes. The rounding remainder counts as live. */
 function divideData({ live, old, tombstones }: JudgedEntries, sums: Sums): void {
   const whole = live + old + tombstones;
   const share = (part: number): number =>

@@ -20,12 +20,12 @@ export interface DumpedEntry {
   readonly version: number;
   /** Wall milliseconds; null: never. */
   readonly expires_at_ms: number | null;
-  /** Of a put: the value; owned. */
+  /** The value of a put, as an owned copy. */
   readonly value?: Uint8Array;
-  /** Of a put whose value is not wanted. */
+  /** The length of a put's value, given instead of the value in a keys-only dump. */
   readonly value_bytes?: number;
   readonly pointer?: { readonly fid: number; readonly offset: number; readonly bytes: number };
-  /** Of a range delete: the first key that is not deleted; null: to the end of the column family. */
+  /** The exclusive end of a range delete. Null means the end of the column family. */
   readonly end?: Uint8Array | null;
 }
 

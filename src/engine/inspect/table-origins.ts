@@ -1,4 +1,4 @@
-/** How each table came into the tree, as far as the manifest still says it: a manifest that was rewritten begins with the whole tree. */
+/** The origin of each table, as far as the manifest records it. A manifest rewrite discards this history. */
 import type { VersionEdit } from '../manifest/version-edit.js';
 
 export interface TableOrigin {
@@ -6,7 +6,7 @@ export interface TableOrigin {
   readonly how: string;
   /** Wall milliseconds. */
   readonly at_ms: number;
-  /** Tables that it replaced, with others made beside it. */
+  /** The tables that the same edit removed. */
   readonly from_tables: readonly number[];
 }
 

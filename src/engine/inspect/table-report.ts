@@ -1,4 +1,4 @@
-/** Tables as plain data: what one says of itself for `sst inspect`, its entries for `sst dump`. */
+/** Tables as plain data: their properties for `sst inspect`, and their entries for `sst dump`. */
 import { checksumName } from '../../base/checksum.js';
 import type { Env } from '../../base/env.js';
 import type { CorruptionError } from '../../base/errors.js';
@@ -15,7 +15,7 @@ import { mustBeFile, splitPath } from './wal-report.js';
 
 export interface ReportedTable {
   readonly file_number: number;
-  /** null for a table looked at by itself. */
+  /** Null for a table that is inspected outside a workdir. */
   readonly level: number | null;
   readonly bytes: number;
   readonly identity: string;
@@ -35,19 +35,19 @@ export interface ReportedTable {
     readonly count: number;
   }[];
   readonly created_ms: number;
-  /** Made outside of a database; looked at by itself, its sequence numbers are relative. */
+  /** True for an external table. Outside a workdir, its sequence numbers are relative. */
   readonly is_external: boolean;
-  /** What the stored sequence numbers of an ingested table count from; null for others, and for one by itself. */
+  /** The sequence number base of an ingested table. Null for other tables, and outside a workdir. */
   readonly seq_base: number | null;
-  /** Of its blocks; null when it can not be opened. */
+  /** The checksum type of the blocks. Null if the table cannot be opened. */
   readonly checksum: 'crc32' | 'xxh64' | null;
   readonly blocks: {
     readonly count: number;
-    /** Stored bytes of the data blocks, trailers included, and their payload restored. */
+    /** The stored size of the data blocks, including trailers, and their uncompressed size. */
     readonly bytes: number;
     readonly payload_bytes: number;
   } | null;
-  /** What the builder was told. */
+  /** The options that the table was built with. */
   readonly options: Readonly<Record<string, unknown>> | null;
 }
 

@@ -1,10 +1,9 @@
 /**
- * Checks value-log segments from both ends: every record of a segment in turn, and every pointer of the
- * tables and logs. A segment is read once: the walk notes where each sound record lies and whose it is, and
- * a pointer only has to agree with that. Behind a damaged record, where the walk may have lost its way,
- * pointers are followed one by one.
+ * Verifies every record of the value-log segments, and every pointer in the tables and WALs. Each segment is scanned once,
+ * recording the position and key of each valid record, and pointers are compared with that list. After a corrupt record the scan
+ * may have lost the record boundaries, so pointers into that area are followed individually.
  *
- * Memory: 16 bytes per record.
+ * It needs 16 bytes of memory per record.
  */
 import { viewOf } from '../../base/codec.js';
 import { CorruptionError } from '../../base/errors.js';
@@ -49,7 +48,7 @@ class U32List {
   }
 }
 
-/** The sound records of one segment, and the places where the walk met others. */
+/** The valid records of one segment, and the offsets of the invalid ones. */
 class WalkedSegment {
   readonly starts = new U32List();
   readonly lengths = new U32List();
@@ -94,7 +93,7 @@ export class ValueLogCheck {
     this.#nameOf = nameOf;
   }
 
-  /** Walks a segment; its findings come with `finish`, when it is known which keys they concern. */
+  /** Scans a segment. Its findings are reported by `finish`, when the affected keys are known. */
   walk(segment: SegmentInspection): void {
     const walked = new WalkedSegment(segment);
     this.#walked.set(segment.fileNumber, walked);
@@ -108,7 +107,7 @@ export class ValueLogCheck {
     }
   }
 
-  /** Does it lead to the value of its entry? What is wrong becomes a finding. Requires that all segments were walked. */
+  /** Adds a finding unless the pointer leads to the value of its entry. All segments must have been scanned. */
   checkPointer(pointer: EntryPointer): void {
     this.pointers++;
     const start = pointerStart(pointer.bytes, pointer.at);
@@ -122,7 +121,7 @@ export class ValueLogCheck {
     this.#findings.attempt(() => this.#follow(pointer), { lower: key, upper: key });
   }
 
-  /** The walk met the very record. */
+  /** Returns true if the scan found exactly the record that the pointer describes. */
   #isWalked({ ekey, seq, bytes, at }: EntryPointer): boolean {
     const walked = this.#walked.get(pointerFileNumber(bytes, at));
     const found = walked?.starts.find(pointerStart(bytes, at)) ?? -1;
@@ -135,8 +134,8 @@ export class ValueLogCheck {
   }
 
   /**
-   * Lists what no pointer has led to. With nothing behind it in use, a bad place may be what a crash tore: the
-   * log was cut before it then, and the next open sealed the segment as it was. Else it is damage in garbage.
+   * Reports the invalid records that no pointer led to. If nothing after such a record is in use, it may be a torn write:
+   * recovery truncated the WAL before it and sealed the segment as it was. Otherwise it is corruption in a dead record.
    */
   finish(): void {
     for (const { bad, segment, pointedEnd } of this.#walked.values()) {
@@ -148,7 +147,7 @@ export class ValueLogCheck {
     }
   }
 
-  /** The length of the record at `start`; 0 when the walk can not go on behind it. */
+  /** Returns the length of the record at `start`, or 0 if the next record cannot be located. */
   #walkRecord(walked: WalkedSegment, file: ValueLogFile, start: number): number {
     const end = walked.segment.bytes;
     const header = this.#read(file, start, Math.min(VALUE_RECORD_HEADER_BYTES, end - start));
@@ -172,7 +171,7 @@ export class ValueLogCheck {
       return length;
     }
     walked.bad.push({ offset: start, what: fault });
-    // A damaged value leaves the way to the next record intact.
+    // If only the value is corrupt, the length still leads to the next record.
     const next = start + length;
     const isWayLost = next < end && !this.#isRecordAt(file, next, end);
     return isWayLost ? 0 : length;
@@ -212,7 +211,7 @@ export class ValueLogCheck {
       });
     }
     if (file === undefined) {
-      // One finding for all: at the header.
+      // Report all of these pointers as one finding, at the segment's header.
       const name = this.#nameOf(fileNumber);
       throw new CorruptionError('value-log segment is unreadable', { file: name, offset: 0 });
     }

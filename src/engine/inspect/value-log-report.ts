@@ -108,7 +108,7 @@ function minWatchedOf({ fs, workdir }: Inspection): number {
     const index = decodeIndex(fs.readFile(fs.join(workdir, CHANGES_DIRECTORY, INDEX_NAME)));
     return (index?.logs ?? []).reduce((min, log) => Math.min(min, log.minValueLog), Infinity);
   } catch (error) {
-    // Without an index that can be read, an open keeps nothing either.
+    // If the index is unreadable, opening the database would not keep those logs either.
     if (error instanceof IoError) return Infinity;
     throw error;
   }

@@ -24,7 +24,7 @@ import type { FindingList } from './findings.js';
 export interface WalInspection {
   readonly fileNumber: number;
   readonly path: string;
-  /** undefined: a crash came while it was created, or the header is damaged. */
+  /** undefined: a crash came while it was created, or the header is corrupt. */
   readonly header: LogHeader | undefined;
   readonly bytes: Uint8Array;
   /** Length of the file. */
@@ -61,7 +61,7 @@ export interface WalFacts {
   readonly successor: AddWal | undefined;
 }
 
-/** Reads a segment. Damage goes to `findings`. @throws IoError when the file can not be read */
+/** Reads a segment. Corruption goes to `findings`. @throws IoError when the file can not be read */
 export function inspectWal(
   fs: Fs,
   path: string,
@@ -107,7 +107,7 @@ export function inspectWal(
   };
 }
 
-/** What lies behind the end that the next segment was told was taken back before that. */
+/** Returns the length to scan. Bytes after the end that was recorded when the next segment began belong to a rolled-back write. */
 function lengthOf({ length }: LoadedWal, isSealed: boolean, facts: WalFacts): number {
   if (isSealed || facts.wal === undefined) return length;
   return Math.min(length, writtenEnd(facts.wal, facts.successor)?.bytes ?? length);
@@ -169,7 +169,7 @@ export function* readRecords(
   }
 }
 
-/** Torn by a crash, or damaged? */
+/** Adds a finding for an invalid end of the segment: a torn tail or corruption. */
 function listEnd(
   scanner: RecordScanner,
   path: string,

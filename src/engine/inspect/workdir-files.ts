@@ -31,7 +31,7 @@ export interface WorkdirFile {
   readonly bytes: number;
 }
 
-/** What file systems, desktops and git put into directories that are empty otherwise. */
+/** Names that file systems, desktops and git create in otherwise empty directories. */
 export const EVERYWHERE: ReadonlySet<string> = new Set([
   'lost+found',
   '.DS_Store',
@@ -41,7 +41,10 @@ export const EVERYWHERE: ReadonlySet<string> = new Set([
   '.gitignore',
 ]);
 
-/** All files, by name. One that vanishes meanwhile is left out; a closed foreign directory counts as one. @throws IoError */
+/**
+ * Lists all files by name, skipping any that vanish meanwhile. An inaccessible foreign directory counts as one file. @throws
+ * IoError
+ */
 export function listWorkdir(fs: Fs, workdir: string): WorkdirFile[] {
   const files: WorkdirFile[] = [];
   collect(fs, workdir, [], files);
@@ -55,7 +58,10 @@ export function workdirIsFile(workdir: string): NokvError {
   });
 }
 
-/** Where there is no CURRENT: the error of a database that lost it, or undefined when there was none. @throws IoError */
+/**
+ * For a workdir without CURRENT: returns an error if other files show that it held a database, and otherwise undefined. @throws
+ * IoError
+ */
 export function lostCurrent(fs: Fs, workdir: string): CorruptionError | undefined {
   const cutOff = cutOffRestore(fs, workdir);
   if (cutOff !== undefined) return cutOff;
@@ -71,7 +77,7 @@ export function lostCurrent(fs: Fs, workdir: string): CorruptionError | undefine
 }
 
 /**
- * A file or directory right in the workdir that is somebody else's, if there is one. Does not look into directories.
+ * Returns the name of a top-level file or directory that does not belong to the database, if there is one.
  * @throws IoError
  */
 export function foreignNameIn(fs: Fs, workdir: string): string | undefined {
@@ -107,7 +113,7 @@ function collect(fs: Fs, directory: string, parts: readonly string[], files: Wor
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       if (error.errno === 'ENOENT' || error.errno === 'ENOTDIR') continue;
-      // What others put there may be theirs alone.
+      // A foreign directory may be inaccessible, which is not an error.
       const isClosed = error.errno === 'EACCES' || error.errno === 'EPERM';
       if (!isClosed || isOurDirectory(parts, name)) throw error;
       files.push(entry);
@@ -116,8 +122,8 @@ function collect(fs: Fs, directory: string, parts: readonly string[], files: Wor
 }
 
 /**
- * Of a link with a name of ours what it leads to, for parts of a workdir may lie elsewhere; of any other link the link
- * itself, which may lead anywhere, also back. undefined when it is gone.
+ * Stats a directory entry, or returns undefined if it is gone. A symlink with a database file's name is followed, because parts
+ * of a workdir may live elsewhere. Any other symlink is not, because it could lead anywhere or form a cycle.
  */
 function statOf(
   fs: Fs,
@@ -134,7 +140,7 @@ function statOf(
 
 const OUR_DIRECTORIES: readonly string[] = [VALUE_LOG_DIRECTORY, RAFT_DIRECTORY, CHANGES_DIRECTORY];
 
-/** The value log, or a bucket of it; the raft log; the logs for watchers. */
+/** Returns true for the directories of the value log and its buckets, of the Raft log, and of the logs kept for watchers. */
 function isOurDirectory(parts: readonly string[], name: string): boolean {
   if (parts.length === 0) return OUR_DIRECTORIES.includes(name);
   if (parts.length > 1 || parts[0] !== VALUE_LOG_DIRECTORY) return false;
@@ -146,7 +152,7 @@ function classify(
   name: string,
   { isFile }: Pick<FileStat, 'isFile'>,
 ): { kind: WorkdirFileKind; fileNumber: number } {
-  // Anything but a regular file is none of ours, whatever its name; the lock may be a socket.
+  // Only regular files belong to the database, except for the lock, which may be a socket.
   const parsed = isFile ? parseFileName(name) : undefined;
   const [first, second] = parts;
   if (parts.length === 0) {

@@ -227,14 +227,14 @@ const NO_WRITE: WorkdirStats['write'] = {
   sync_latency: NO_LATENCY,
 };
 
-/** A directory has no hot keys: the names of the figures, none of them known. */
+/** Returns the hot-key metrics with null values, because only a running database tracks hot keys. */
 function noRing(): WorkdirStats['hot']['write_ring'] {
   const clock = { monotonicMs: () => 0 };
   const ring = new HotRing(clock, { nodes: 8, sampling: 1, windowMs: 1000 });
   return unknown({ ...ring.metrics(), clamps: 0, last_decay_unix: 0 });
 }
 
-/** The names of the figures, none of them known. */
+/** Returns the cache metrics with null values. */
 function cacheFigures(): WorkdirStats['cache'] {
   return {
     block_l0_hit_rate: null,
@@ -254,7 +254,7 @@ function unknown<T extends object>(figures: T): { [Name in keyof T]: null } {
   return Object.fromEntries(names) as { [Name in keyof T]: null };
 }
 
-/** What the next open will meet. */
+/** Returns what the next open will have to recover. */
 function recoveryFigures({ version, manifest, wals }: Inspection): WorkdirStats['recovery'] {
   const sum = (pick: (wal: Inspection['wals'][number]) => number): number =>
     wals.reduce((total, wal) => total + pick(wal), 0);

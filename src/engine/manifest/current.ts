@@ -41,7 +41,7 @@ export function decodeCurrent(bytes: Uint8Array, file: string): number {
 
 /**
  * The number of the live manifest; undefined when there is no CURRENT: a workdir whose creation
- * never finished, or (when it holds tables, segments or value-log files) a damaged one.
+ * never finished, or (when it holds tables, segments or value-log files) a corrupt one.
  * @throws CorruptionError, IoError
  */
 export function readCurrent(fs: Fs, workdir: string): number | undefined {

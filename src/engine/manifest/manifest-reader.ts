@@ -1,5 +1,5 @@
 /**
- * Reads manifests, writes nothing. loadManifest is for recovery and throws at the first damage;
+ * Reads manifests, writes nothing. loadManifest is for recovery and throws at the first corruption;
  * readManifest is for inspectors and lists what is readable and what is not. Page: docs/internals/formats/manifest.md.
  */
 import type { Fs } from '../../base/env.js';
@@ -336,8 +336,8 @@ export interface ManifestInspection {
 
 /**
  * Everything readable of the live manifest, for inspectors; the newest one when CURRENT is of no use.
- * Damage is listed, not thrown. With `bootId` (Host.bootId of now) the end is judged as recovery would,
- * without it every bad record is damage. @throws IoError when the workdir itself can not be read
+ * Corruption is listed, not thrown. With `bootId` (Host.bootId of now) the end is judged as recovery would,
+ * without it every bad record is corruption. @throws IoError when the workdir itself can not be read
  */
 export function readManifest(fs: Fs, workdir: string, bootId?: string): ManifestInspection {
   for (let tries = 1; ; tries++) {
@@ -452,7 +452,7 @@ function listEnd(
   findings.push({ kind: 'damage', file, offset: LOG_HEADER_BYTES, what });
 }
 
-/** Runs `step`; damage becomes a finding. True when there was none. */
+/** Runs `step`; corruption becomes a finding. True when there was none. */
 function listed(findings: ManifestFinding[], step: () => void): boolean {
   try {
     step();

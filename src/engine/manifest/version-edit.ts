@@ -3,7 +3,7 @@
  * UTF-8 JSON, bytes as base64. Page: docs/internals/formats/manifest.md.
  *
  * Encoding keeps the order of the fields below; decoding is strict: an unknown field, a missing one
- * or a value out of range is damage (or the work of a build with a newer format), never skipped.
+ * or a value out of range is corruption (or the work of a build with a newer format), never skipped.
  */
 import { TextDecoder, TextEncoder } from 'node:util';
 import { compareArrays } from '../../base/bytes.js';

@@ -47,7 +47,7 @@ export const EMPTY_VERSION: Version = {
   isCleanClose: false,
 };
 
-/** An edit that does not fit the version: a bug when it is new, damage when it was read. */
+/** An edit that does not fit the version: a bug when it is new, corruption when it was read. */
 export class ImpossibleEditError extends Error {
   override readonly name = 'ImpossibleEditError';
 }

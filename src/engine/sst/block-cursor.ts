@@ -3,7 +3,7 @@
  * object, so that a move touches one set of fields). The current key is rebuilt in a private buffer.
  *
  * Invariants: while positioned, entriesStart <= entryAt <= nextAt <= limit, values end at entriesStart, and
- * keyBytes[0, keyLength) is the key of the entry at entryAt. Anything else in the block is damage:
+ * keyBytes[0, keyLength) is the key of the entry at entryAt. Anything else in the block is corruption:
  * `damaged` throws.
  */
 import { compareBytes, equalBytes } from '../../base/bytes.js';

@@ -7,7 +7,7 @@
  *   shared < matched   it leaves the target at `shared`, upwards: above (unless 0: maybe a restart)
  *   shared = matched   compare from there
  *
- * Damaged content that a checksum let through gives BLOCK_DAMAGED or a wrong position, never a hang: `at` grows
+ * Corrupt content that a checksum let through gives SEARCH_DAMAGED or a wrong position, never a hang: `at` grows
  * with every step and reads outside the array yield undefined, which ends every loop.
  */
 import { compareBytes } from '../../base/bytes.js';

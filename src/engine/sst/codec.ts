@@ -21,7 +21,7 @@ export interface Codec {
     targetStart: number,
     targetLength: number,
   ): number;
-  /** Restores exactly `targetLength` bytes; false when the source is damaged. Never throws on bad bytes. */
+  /** Restores exactly `targetLength` bytes; false when the source is corrupt. Never throws on bad bytes. */
   decompress(
     source: Uint8Array,
     sourceStart: number,

@@ -109,7 +109,7 @@ export function encodeFooter(footer: Footer): Uint8Array {
 
 /**
  * Decodes and checks a footer. `file` and `offset` (of the footer) are for the error only.
- * @throws CorruptionError when it is damaged or does not describe a file of its length, FormatError for an
+ * @throws CorruptionError when it is corrupt or does not describe a file of its length, FormatError for an
  * unknown version.
  */
 export function decodeFooter(bytes: Uint8Array, file: string, offset: number): Footer {

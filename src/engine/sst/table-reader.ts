@@ -398,7 +398,7 @@ export class TableReader {
     return decodeProperties(this.#readPart(part), this.#footer.bytes, this.path, part.offset);
   }
 
-  /** The data blocks in order, each checked. @throws CorruptionError at a damaged one. */
+  /** The data blocks in order, each checked. @throws CorruptionError at a corrupt one. */
   *blocks(): Generator<BlockInfo, void, void> {
     const loaded = this.#loaded ?? this.#load();
     const index = loaded.blocks;
@@ -458,7 +458,7 @@ export class TableReader {
     };
   }
 
-  /** Checks the whole file; returns the damage found, nothing for a sound table. @throws IoError, FormatError */
+  /** Checks the whole file; returns the corruption found, nothing for a sound table. @throws IoError, FormatError */
   verify(onProgress: VerifyProgress = ignoreProgress): readonly CorruptionError[] {
     return verifyTable(this.#file, this.#footer, this.meta, this.#cache.buffers, onProgress);
   }

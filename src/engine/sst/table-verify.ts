@@ -1,6 +1,6 @@
 /**
  * Checks a whole table: every checksum, the order of entries and separators, the filter, and that the counts in
- * the properties and in the manifest are true. Collects damage and goes on where it can, so that one report shows the
+ * the properties and in the manifest are true. Collects corruption and goes on where it can, so that one report shows the
  * full extent. Reads past the cache.
  */
 import { compareArrays, compareBytes } from '../../base/bytes.js';
@@ -128,7 +128,7 @@ class TableCheck {
     }
   }
 
-  /** Runs one check; false when it found damage. */
+  /** Runs one check; false when it found corruption. */
   #attempt(check: () => void): boolean {
     try {
       check();
@@ -257,7 +257,7 @@ class TableCheck {
   }
 }
 
-/** All damage found in a table, in the order met; empty for a sound one. @throws IoError, FormatError */
+/** All corruption found in a table, in the order met; empty for a sound one. @throws IoError, FormatError */
 export function verifyTable(
   file: TableFile,
   footer: Footer,

@@ -89,7 +89,7 @@ export class ValueLogReader {
 
   /**
    * The value that the pointer at `pointer[at, at + 12)` leads to; owned by the caller.
-   * @throws CorruptionError when the record is damaged or lies behind the end of its file.
+   * @throws CorruptionError when the record is corrupt or lies behind the end of its file.
    */
   read(pointer: Uint8Array, at: number): Uint8Array {
     const fileNumber = pointerFileNumber(pointer, at);
@@ -161,7 +161,7 @@ export class ValueLogReader {
 
   /**
    * Reads a value straight into the memory that the caller gets, and verifies the record. Returns undefined when the key is
-   * long or the record is damaged. The caller then reads the whole record, and reports what is wrong with it.
+   * long or the record is corrupt. The caller then reads the whole record, and reports what is wrong with it.
    */
   #readDirect(segment: ValueLogFile, start: number, length: number): Uint8Array | undefined {
     const { file, header, seed } = segment;

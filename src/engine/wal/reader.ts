@@ -95,7 +95,7 @@ export function readWalStart(
     const head = new Uint8Array(RECORD_HEADER_BYTES);
     const count = file.read(head, 0, head.length, LOG_HEADER_BYTES);
     const end = LOG_HEADER_BYTES + RECORD_HEADER_BYTES + readU32(head, 4);
-    // The length may be damaged: no more is read than there is.
+    // The length may be corrupt: no more is read than there is.
     if (count < head.length || end > file.size()) return { header, hasRecord: false };
     const bytes = new Uint8Array(end);
     const length = file.read(bytes, 0, end, 0);

@@ -99,7 +99,7 @@ export class WalWriter {
 
   /**
    * What the manifest's sealWal edit says of this segment. Requires that all of it was synced: a sealed
-   * segment that is shorter or longer after a power loss would be refused as damage.
+   * segment that is shorter or longer after a power loss would be refused as corruption.
    */
   seal(): LogPosition {
     assert(this.#log.isSynced, 'wal: sealed segments are synced');
