@@ -269,8 +269,8 @@ export class VisibleCursor implements EntryCursor {
   }
 
   /**
-   * Walks the versions of the saved key, oldest first, and returns true if the newest visible one is a live value. The answer is
-   * known only at the end, because any later version may override it.
+   * Walks the versions of the saved key, oldest first, and returns true if the newest visible one is a live value.
+   * The cursor must stay invalid until the walk ends, because the move to a newer version may fail.
    */
   #decideBackward(length: number): boolean {
     const merge = this.#merge;

@@ -1,6 +1,6 @@
 /**
  * Writes one table, front to back. Entries come in internal order; blocks are built in one output buffer
- * and written in pieces of 64 KiB (larger writes to a fresh file are slower). Nothing is synced: the
+ * and written in pieces of WRITE_BYTES. Nothing is synced: the
  * caller syncs the file before anything refers to it. Layout: docs/internals/formats/sst.md.
  *
  * One owner, used once: add*, then finish. After an error the file is garbage and the builder unusable.
