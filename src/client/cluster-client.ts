@@ -1,7 +1,13 @@
 /**
- * The client of a cluster, with the names, options and errors of the embedded database (engine/db.ts): code with `await` and
- * `for await` runs on both. Reads are linearizable. Writes are as durable as `disk`, and are done once, however often they
- * are sent.
+ * The public client of a cluster. It has the method names, options and errors of the embedded database (engine/db.ts), so code
+ * that uses `await` and `for await` runs on both.
+ *
+ * This file validates arguments, copies the caller's buffers and turns each method into RPC calls. The layers below it are:
+ *
+ *   routing/cluster-calls.ts  routes a call to its regions, resolves locks, and retries after splits and merges
+ *   routing/call-queue.ts     sends a call to one region's leader, and retries after failovers
+ *   txn/                      transactions and the two-phase commit
+ *   watch/                    change feeds
  */
 import { detach } from '../base/bytes.js';
 import type { Env } from '../base/env.js';
@@ -61,13 +67,13 @@ import {
 import { WatchCalls } from './watch/watch-calls.js';
 
 export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 'readOnly'> {
-  /** Repetitions after a ConflictError of the commit, 0 to 1000. Default 10. */
+  /** How often the function is run again after a ConflictError, from 0 to 1000. Default: 10. */
   readonly retries?: number;
 }
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 const READ_NAMES = names('columnFamily asOf staleMs');
-const SCAN_NAMES = names('columnFamily gte gt lte lt prefix reverse limit keysOnly asOf staleMs');
+const SCAN_NAMES = names('columnFamily gte gt lte lt prefix reverse limit keysOnly reuse asOf staleMs');
 const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix asOf staleMs');
 const COUNT_NAMES = names('signal');
 const PUT_NAMES = names('durability ttlMs expiresAt columnFamily ifAbsent ifValue');
@@ -77,21 +83,28 @@ const BEGIN_NAMES = names('readOnly isolation timeoutMs detectConflicts');
 
 const STALE_MS_MIN = 100;
 const STALE_MS_MAX = 600_000;
-/** Of values in one answer. */
+/** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** Keys of one request: more are asked for in several, as of one moment. */
+/** The limit on the keys in one request, in bytes. A larger read is split into several requests at one snapshot. */
 const KEYS_BYTES_MAX = 4 * 1024 * 1024;
 
+/**
+ * A client of a cluster, created by `connect`. Reads are linearizable unless they set `asOf` or `staleMs`. A write is
+ * acknowledged when a majority of the replicas has synced it, and is applied only once however often the client has to send it.
+ *
+ * The client retries each call through failovers and region changes until `timeoutMs` has passed. Every call can reject with
+ * TimeoutError, with BusyError if too many calls are pending, and with ClosedError after `close`.
+ */
 export class ClusterClient {
   readonly #env: Env;
   readonly #calls: ClusterCalls;
   readonly #nodes: Nodes;
   readonly #key: KeyBuffer;
-  /** For transactions. */
+  /** The operations that this client provides to its transactions. */
   readonly #host: TransactionHost;
   #watchCalls: WatchCalls | undefined;
 
-  /** Use `connect`. */
+  /** Applications call `connect` instead of this constructor. */
   constructor(env: Env, calls: ClusterCalls, nodes: Nodes) {
     this.#env = env;
     this.#calls = calls;
@@ -113,15 +126,18 @@ export class ClusterClient {
   }
 
   /**
-   * The newest value of a key, in private memory, or undefined.
-   * @throws (rejects, as all calls) TimeoutError, BusyError, ClosedError; TypeError or RangeError for a bad key
+   * Returns the value of a key, or undefined if the key is absent. The caller owns the returned array.
+   * @throws (rejects) TimeoutError, BusyError, ClosedError; TypeError or RangeError for an invalid key or option
    */
   async get(key: Key, options: ClusterReadOptions = {}): Promise<Uint8Array | undefined> {
     const [found] = await this.#read('get', [key], options);
     return found === undefined ? undefined : ownValue(found.value);
   }
 
-  /** The values of several keys as of one moment, in their order. */
+  /**
+   * Returns the values of several keys from one snapshot, in the order of the keys. An absent key gives undefined.
+   * @throws (rejects) the errors of `get`
+   */
   async getMany(
     keys: readonly Key[],
     options: ClusterReadOptions = {},
@@ -138,7 +154,7 @@ export class ClusterClient {
     const family = familyOf(options, READ_NAMES);
     const keys = given.map((key) => this.#keyBytes(family, key));
     if (keys.length === 0) return [];
-    const at = this.#momentOf(options);
+    const at = this.#snapshotOf(options);
     try {
       if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
     } catch (error) {
@@ -151,8 +167,12 @@ export class ClusterClient {
     return (await reading).values;
   }
 
-  /** The version is for the nodes to find. @throws RangeError, TypeError */
-  #momentOf({ asOf, staleMs }: AsOf): ReadMoment | undefined {
+  /**
+   * Returns the past snapshot that the options request, or undefined for the latest state. Its version is 0, which asks the
+   * region to resolve the wall time.
+   * @throws RangeError, TypeError
+   */
+  #snapshotOf({ asOf, staleMs }: AsOf): ReadMoment | undefined {
     if (staleMs !== undefined) {
       if (asOf !== undefined) throw new TypeError('Cannot read: give asOf or staleMs, not both');
       if (!Number.isInteger(staleMs) || staleMs < STALE_MS_MIN || staleMs > STALE_MS_MAX) {
@@ -160,7 +180,7 @@ export class ClusterClient {
         throw new RangeError(`Cannot read: staleMs must be an integer from ${range}`);
       }
       const nowMs = this.#calls.clusterMs;
-      // The first read tells the time.
+      // The client learns the cluster time from read responses. Until it has one, it reads the latest state.
       return nowMs === 0 ? undefined : { version: 0, timeMs: nowMs - staleMs, regionId: 0 };
     }
     if (asOf === undefined) return undefined;
@@ -169,8 +189,8 @@ export class ClusterClient {
   }
 
   /**
-   * Reads at a snapshot of the present that is valid for all keys. With one region that region names it, which saves a request to PD.
-   * The read starts again if it finds that the region has been split.
+   * Takes a snapshot of the present that is valid for all keys, and reads `keys` at it. If the cluster has a single region, that
+   * region names the snapshot, which saves a request to PD. The read starts again if the region turns out to have been split.
    */
   async #readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
     for (;;) {
@@ -183,7 +203,10 @@ export class ClusterClient {
     }
   }
 
-  /** All as of one moment: the given one, or that of the first answer. */
+  /**
+   * Reads all keys at one snapshot, in as many requests as needed. If `given` is undefined, the first response names the
+   * snapshot.
+   */
   async #readAt(
     name: string,
     family: number,
@@ -203,7 +226,10 @@ export class ClusterClient {
     return { values, at };
   }
 
-  /** Is there a value? */
+  /**
+   * Returns true if the key exists. The value is not transferred.
+   * @throws (rejects) the errors of `get`
+   */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
     checkNames(options, READ_NAMES);
     this.#keyBytes(familyOf(options), key);
@@ -211,7 +237,11 @@ export class ClusterClient {
     return (await scan.next()) !== undefined;
   }
 
-  /** Rows of a range as of one moment. Leave it, or close it, when it is not read to its end. @throws TypeError, RangeError */
+  /**
+   * Opens a scan over a range of keys. All its rows come from one snapshot. Iterate with `for await`, or call `next` or `take`
+   * and then `close`. The option `reuse` is accepted and has no effect, because the rows always stay valid.
+   * @throws TypeError or RangeError for invalid options; ClosedError
+   */
   scan(options: ClusterScanOptions = {}): ClusterScan {
     const family = familyOf(options, SCAN_NAMES);
     const limit = options.limit ?? Number.POSITIVE_INFINITY;
@@ -227,33 +257,41 @@ export class ClusterClient {
         return this.#calls.run('scan', { ...call, at: undefined }, 0);
       });
     };
-    return new ClusterScan(run, plan, this.#momentOf(options), this.#env.simulation);
+    return new ClusterScan(run, plan, this.#snapshotOf(options), this.#env.simulation);
   }
 
-  /** How many rows a range has, exactly, as of one moment. It reads all their keys. */
+  /**
+   * Returns the exact number of rows in a range at one snapshot. It reads all their keys; `estimate` is cheaper.
+   * @throws (rejects) the errors of `get`; the reason of `options.signal`
+   */
   async count(range: ClusterCountRange = {}, options: ClusterCountOptions = {}): Promise<number> {
     checkNames(range, COUNT_RANGE_NAMES);
     checkNames(options, COUNT_NAMES);
     return countRows(this.scan({ ...range, keysOnly: true }), options.signal);
   }
 
-  /** About how many rows and bytes a range has. No row is read. @throws (rejects) NokvError NOKV_REFUSED when a node is too old */
+  /**
+   * Estimates the number of rows and bytes in a range from table metadata, without reading any row.
+   * @throws (rejects) NokvError NOKV_REFUSED if a node runs a version that cannot estimate
+   */
   estimate(range: ClusterRange = {}): Promise<RangeEstimate> {
     return estimateRows(this.#calls, range);
   }
 
   /**
-   * Deletes the rows of a range; without one, all rows. Atomic up to 10,000 rows and 1 MiB of keys, in such steps
-   * beyond. docs/reference/client.md
-   * @throws (rejects) TypeError, RangeError for a bad range; as put, with `outcome` unknown when a part is deleted
+   * Deletes the rows of a range, or all rows if no range is given. The deletion is atomic up to 10,000 rows and 1 MiB of keys. A
+   * larger range is deleted in key order, in atomic steps of that size.
+   * @throws (rejects) TypeError or RangeError for an invalid range; the errors of `put`, with `outcome` set to `unknown` if a
+   * part of the range has been deleted
    */
   clear(range: ClusterRange = {}, options: WriteOptions = {}): Promise<void> {
     return clearRange(this.#calls, range, options);
   }
 
   /**
-   * The changes of a range of keys, from now on or behind a token: each of them once, also when nodes fail, and regions are split or move.
-   * @throws TypeError, RangeError, NokvError NOKV_INVALID for options that are none; ClosedError
+   * Watches a range of keys for changes, from now on or after the token `options.after`. Each change is delivered exactly once,
+   * also when nodes fail and when regions split, merge or move.
+   * @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError
    */
   watch(options: ClusterWatchOptions = {}): ClusterWatch {
     this.#watchCalls ??= new WatchCalls(this.#env, this.#calls, this.#nodes);
@@ -261,8 +299,10 @@ export class ClusterClient {
   }
 
   /**
-   * Sets a key. Key and value are copied before it returns. Resolves when the write is on the disks of most nodes.
-   * @throws (rejects) ConflictError when ifAbsent or ifValue does not hold; with `outcome` unknown it may be written, or may be yet
+   * Sets the value of a key. Resolves when a majority of the replicas has synced the write. The key and the value are copied
+   * before the method returns, so the caller may reuse their buffers.
+   * @throws (rejects) ConflictError if `ifAbsent` or `ifValue` does not hold; TimeoutError, BusyError, ClosedError. If the
+   * error's `outcome` is `unknown`, the write may have been applied or may still be applied later.
    */
   async put(key: Key, value: Value, options: ClusterPutOptions = {}): Promise<void> {
     checkNames(options, PUT_NAMES);
@@ -271,7 +311,10 @@ export class ClusterClient {
     await this.#write('put', [{ ...rest, type: 'put', key, value }]);
   }
 
-  /** Deletes a key; fine when it is not there. @throws (rejects) as put */
+  /**
+   * Deletes a key. Deleting an absent key is not an error.
+   * @throws (rejects) the errors of `put`
+   */
   async del(key: Key, options: ClusterDeleteOptions = {}): Promise<void> {
     checkNames(options, DELETE_NAMES);
     durabilityOf(options, 'disk');
@@ -279,7 +322,10 @@ export class ClusterClient {
     await this.#write('del', [{ ...rest, type: 'del', key }]);
   }
 
-  /** Writes all operations or none; later ones win on the same key. @throws (rejects) as put */
+  /**
+   * Applies all operations atomically, also across regions. If several operations write the same key, the last one wins.
+   * @throws (rejects) the errors of `put`; NokvError NOKV_INVALID if the batch exceeds 16 MiB or 100,000 operations
+   */
   async batch(operations: readonly ClusterBatchInput[], options: WriteOptions = {}): Promise<void> {
     checkNames(options, WRITE_NAMES);
     durabilityOf(options, 'disk');
@@ -306,7 +352,7 @@ export class ClusterClient {
     if (condition !== undefined) throw unmetCondition(condition.key);
   }
 
-  /** Adds its condition, if it has one. */
+  /** Converts an operation to its wire form. If it has a condition, the condition is appended to `conditions`. */
   #operation(given: ClusterBatchInput, conditions: Condition[]): RowOperation {
     if (given.version !== undefined) {
       throw new TypeError('Cannot use version: a cluster orders writes by itself');
@@ -328,13 +374,16 @@ export class ClusterClient {
     return { type: 'put', family, key, value: detach(value, 0, value.length), ttlMs, expiresAt };
   }
 
-  /** A copy. @throws as the embedded database */
+  /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
   #keyBytes(family: number, key: Key): Uint8Array {
     this.#key.encode(family, key);
     return typeof key === 'string' ? Buffer.from(key, 'utf8') : detach(key, 0, key.length);
   }
 
-  /** Begins a transaction; end it by commit or rollback. Costs nothing before its first read. @throws TypeError, RangeError */
+  /**
+   * Begins a transaction, which the caller must end with `commit` or `rollback`. No request is sent before its first read.
+   * @throws TypeError or RangeError for invalid options; ClosedError
+   */
   begin(options: ClusterBeginOptions = {}): ClusterTransaction {
     if (this.#calls.isClosed) throw new ClosedError('begin', 'client');
     return new ClusterTransaction(
@@ -344,8 +393,10 @@ export class ClusterClient {
   }
 
   /**
-   * Calls `fn` in a transaction and commits it. After a conflict `fn` is called again, in another one, up to `retries` times: it must have
-   * no effects outside of it. @throws (rejects) what `fn` throws; as ClusterTransaction.commit
+   * Runs `fn` in a transaction, commits it, and resolves to the result of `fn`. If `fn` throws, the transaction is rolled back.
+   * After a conflict, `fn` runs again in a new transaction, up to `retries` times, so it must have no side effects outside the
+   * transaction.
+   * @throws (rejects) whatever `fn` throws; the errors of `ClusterTransaction.commit`
    */
   async transaction<T>(
     fn: (transaction: ClusterTransaction) => T | Promise<T>,
@@ -358,7 +409,7 @@ export class ClusterClient {
     return runAttempts(this.#env, source, fn, plan);
   }
 
-  /** As `transaction`, with one attempt. */
+  /** Like `transaction`, but makes only one attempt: a conflict rejects with ConflictError. */
   update<T>(
     fn: (transaction: ClusterTransaction) => T | Promise<T>,
     options: Omit<ClusterTransactionOptions, 'retries'> = {},
@@ -366,7 +417,7 @@ export class ClusterClient {
     return this.transaction(fn, { ...options, retries: 0 });
   }
 
-  /** Calls `fn` in a read-only transaction, which ends with the promise that it returns. */
+  /** Runs `fn` in a read-only transaction and resolves to its result. The transaction ends when `fn` has finished. */
   async view<T>(fn: (transaction: ClusterTransaction) => T | Promise<T>): Promise<T> {
     checkBody(fn);
     const transaction = this.begin({ readOnly: true });
@@ -377,16 +428,17 @@ export class ClusterClient {
     }
   }
 
-  /** What one node knows of itself, its regions and the other nodes. */
+  /** Returns one node's view of itself, its regions and the other nodes. */
   async status(): Promise<NodeStatus> {
     return resultOf('status', await this.#calls.run('status', { kind: 'status' }, 0)).status;
   }
 
+  /** True once `close` has been called. */
   get isClosed(): boolean {
     return this.#calls.isClosed;
   }
 
-  /** Takes no more calls, waits for those that there are, and ends the connections. Idempotent. */
+  /** Rejects new calls, ends all watches, waits for the pending calls, and closes the connections. It may be called repeatedly. */
   async close(): Promise<void> {
     const closing = this.#calls.close();
     this.#watchCalls?.close();
@@ -399,13 +451,13 @@ export class ClusterClient {
   }
 }
 
-/** @throws TypeError, RangeError */
+/** Validates the options of a transaction and fills in the defaults. @throws TypeError, RangeError */
 function beginOptionsOf(
   given: ClusterBeginOptions,
-  ofCluster: Required<ClusterBeginOptions>['isolation'],
+  clusterDefault: Required<ClusterBeginOptions>['isolation'],
 ): Required<ClusterBeginOptions> {
   checkNames(given, BEGIN_NAMES);
-  const { readOnly = false, isolation = ofCluster, timeoutMs = 0, detectConflicts = true } = given;
+  const { readOnly = false, isolation = clusterDefault, timeoutMs = 0, detectConflicts = true } = given;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {
     throw new TypeError('Cannot begin: readOnly and detectConflicts must be true or false');
   }
@@ -419,8 +471,9 @@ function beginOptionsOf(
 }
 
 /**
- * The client computes the time of a `staleMs` read from the latest cluster time that it has heard. A region whose time is behind refuses
- * that as a future time, although the caller has named none. The read then returns the newest rows, like a client's first such read.
+ * True if a failed stale read may fall back to the latest state. The client computes the time of a `staleMs` read from the latest
+ * cluster time that it has received. A region whose time lags behind rejects that as a time in the future, although the caller
+ * has named no time. The read then returns the latest rows, as the client's first stale read does.
  */
 function mayReadNewest({ staleMs }: AsOf, error: unknown): boolean {
   return staleMs !== undefined && error instanceof NokvError && error.code === 'NOKV_INVALID';
@@ -428,11 +481,11 @@ function mayReadNewest({ staleMs }: AsOf, error: unknown): boolean {
 
 function tooLarge(reason: string): NokvError {
   return new NokvError('NOKV_INVALID', `Cannot write: ${reason}`, {
-    hint: 'A cluster takes less at once than an embedded database: write it in several steps',
+    hint: 'A cluster has a lower limit per write than an embedded database. Split the write into smaller ones',
   });
 }
 
-/** From `first` on, as many as fit one request. */
+/** Returns as many keys from index `first` on as fit into one request. */
 function keysWithin(keys: readonly Uint8Array[], first: number): readonly Uint8Array[] {
   let [end, bytes] = [first, 0];
   while (end < keys.length && bytes < KEYS_BYTES_MAX)

@@ -1,6 +1,12 @@
 /**
- * Rows of a range of a cluster, all as of the moment of the first page; the next page is fetched while one is read. It holds
- * nothing on the stores, so one that is read for longer than they keep old versions fails, and never skips.
+ * A range scan over a cluster, fetched page by page.
+ *
+ * The first response names an MVCC snapshot, and all later pages read that snapshot. Each request names the remaining key range,
+ * so the stores keep no state for a scan, and it survives failovers and splits. routing/cluster-calls.ts assembles a page that
+ * spans regions. The first page is small. Once the caller has read past it, pages are large and the next one is prefetched.
+ *
+ * A scan does not hold back the safe point. If it runs for longer than the stores keep old versions, it fails; it never skips
+ * rows.
  */
 import { detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
@@ -8,12 +14,12 @@ import type { SimulationHooks } from '../base/simulation.js';
 import type { FoundRow, ReadMoment, Result, ScanCall } from '../rpc/messages/calls.js';
 import { keyAfter } from '../engine/key-range.js';
 
-/** One row; both arrays are owned by the receiver. */
+/** A row of a scan. The caller owns both arrays. */
 export interface Row {
   readonly key: Uint8Array;
-  /** Empty in a keys-only scan. */
+  /** The value, which is empty in a keys-only scan. */
   readonly value: Uint8Array;
-  /** Wall milliseconds at which it is gone; 0: never. */
+  /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;
 }
 
@@ -23,18 +29,22 @@ export interface ScanPlan {
   readonly end: Uint8Array | undefined;
   readonly isReverse: boolean;
   readonly isKeysOnly: boolean;
-  /** Rows at most. */
+  /** The maximum number of rows. */
   readonly limit: number;
 }
 
 const PAGE_ROWS_FIRST = 100;
 const PAGE_ROWS_MAX = 10_000;
 const PAGE_BYTES = MIB;
-/** Longer values are not copied out of what came with them. */
+/** Values up to this size are copied, so that they do not keep the buffer of a whole response alive. */
 const COPIED_BYTES_MAX = 64 * 1024;
 
 type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
+/**
+ * An open scan. Iterate over it with `for await`, or call `next` or `take` and then `close`. It reads one snapshot, and can
+ * reject with NOKV_CHANGED when that snapshot is more than about ten minutes old.
+ */
 export class ClusterScan implements AsyncIterable<Row> {
   readonly #run: (call: ScanCall) => Promise<Result>;
   readonly #plan: ScanPlan;
@@ -42,8 +52,8 @@ export class ClusterScan implements AsyncIterable<Row> {
   #end: Uint8Array | undefined;
   #rows: readonly FoundRow[];
   #at: number;
-  #moment: ReadMoment | undefined;
-  /** Rows that may still be asked for. */
+  #snapshot: ReadMoment | undefined;
+  /** The number of rows that the limit still allows to request. */
   #left: number;
   #pageRows: number;
   readonly #pageRowsMax: number;
@@ -52,7 +62,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   #next: Promise<ScanResult> | undefined;
   #isClosed: boolean;
 
-  /** Made by `ClusterClient.scan()`. `at`: the moment that it shows; default: that of the first page. */
+  /** Called by `ClusterClient.scan`. `at` is the snapshot to read; by default, the first response names it. */
   constructor(
     run: (call: ScanCall) => Promise<Result>,
     plan: ScanPlan,
@@ -65,7 +75,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#end = plan.end;
     this.#rows = [];
     this.#at = 0;
-    this.#moment = at;
+    this.#snapshot = at;
     this.#left = plan.limit;
     this.#pageRowsMax = simulation?.knob('scanPageRows', PAGE_ROWS_MAX) ?? PAGE_ROWS_MAX;
     this.#pageRows = Math.min(PAGE_ROWS_FIRST, this.#pageRowsMax);
@@ -74,13 +84,13 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#isClosed = plan.limit === 0;
   }
 
-  /** The next row, or undefined at the end. @throws (rejects) as `get` */
+  /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterClient.get` */
   async next(): Promise<Row | undefined> {
     const [row] = await this.page(1);
     return row;
   }
 
-  /** Up to `count` rows at once, fewer at the end only. @throws (rejects) as `get` */
+  /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterClient.get` */
   async take(count: number): Promise<Row[]> {
     const rows: Row[] = [];
     while (rows.length < count) {
@@ -91,7 +101,10 @@ export class ClusterScan implements AsyncIterable<Row> {
     return rows;
   }
 
-  /** Rows that came together, `countMax` at most; none at the end only. @throws (rejects) as `get` */
+  /**
+   * Returns up to `countMax` rows of the current page, and fetches a page if none is left. The result is empty only at the end.
+   * @throws (rejects) the errors of `ClusterClient.get`
+   */
   async page(countMax = PAGE_ROWS_MAX): Promise<Row[]> {
     if (!(countMax >= 0))
       throw new RangeError('Cannot scan: the size of a page must not be negative');
@@ -113,12 +126,12 @@ export class ClusterScan implements AsyncIterable<Row> {
     }
   }
 
-  /** Asks for nothing more. Idempotent. */
+  /** Ends the scan and drops its buffered rows. It may be called repeatedly. */
   close(): void {
     this.#isClosed = true;
     this.#rows = [];
     this.#at = 0;
-    // Its answer is for nobody.
+    // Nothing awaits the prefetched page any more, so its failure must not become an unhandled rejection.
     this.#next?.catch(() => undefined);
   }
 
@@ -134,12 +147,12 @@ export class ClusterScan implements AsyncIterable<Row> {
   }
 
   async #receivePage(): Promise<void> {
-    const isFirst = this.#moment === undefined;
-    const page = await (this.#next ?? this.#ask());
+    const isFirst = this.#snapshot === undefined;
+    const page = await (this.#next ?? this.#fetchPage());
     this.#next = undefined;
     if (this.#isClosed) return;
-    // A wall time has no version yet, so the first page may name another snapshot.
-    if (this.#moment === undefined || this.#moment.version === 0) this.#moment = page.at;
+    // A snapshot given as a wall time has no version yet. The first response resolves it, and later pages use that version.
+    if (this.#snapshot === undefined || this.#snapshot.version === 0) this.#snapshot = page.at;
     this.#rows = page.rows;
     this.#at = 0;
     this.#left -= page.rows.length;
@@ -153,13 +166,13 @@ export class ClusterScan implements AsyncIterable<Row> {
     if (this.#plan.isReverse) this.#end = bound;
     else this.#start = bound;
     this.#pageRows = this.#pageRowsMax;
-    // Whoever reads on after the first page will mostly want more.
+    // A caller that reads beyond the first page will probably continue, so prefetching starts with the second page.
     if (isFirst) return;
-    this.#next = this.#ask();
+    this.#next = this.#fetchPage();
     this.#next.catch(() => undefined);
   }
 
-  async #ask(): Promise<ScanResult> {
+  async #fetchPage(): Promise<ScanResult> {
     const { family, isReverse, isKeysOnly } = this.#plan;
     const result = await this.#run({
       kind: 'scan',
@@ -170,7 +183,7 @@ export class ClusterScan implements AsyncIterable<Row> {
       rowsMax: Math.min(this.#left, this.#pageRows),
       bytesMax: PAGE_BYTES,
       isKeysOnly,
-      at: this.#moment,
+      at: this.#snapshot,
     });
     return result as ScanResult;
   }
@@ -180,7 +193,7 @@ function ownRow({ key, value, expiresAt }: FoundRow): Row {
   return { key: detach(key, 0, key.length), value: ownValue(value), expiresAt };
 }
 
-/** Memory that holds little else. */
+/** Returns a value that does not keep much other memory alive: a small value is copied out of its response buffer. */
 export function ownValue(value: Uint8Array): Uint8Array {
   return value.length > COPIED_BYTES_MAX ? value : detach(value, 0, value.length);
 }

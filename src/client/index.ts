@@ -1,5 +1,5 @@
 /**
- * The public API of `nokv/client`: a cluster as if it were a database.
+ * The public API of `nokv/client`: a cluster client with the interface of the embedded database.
  *
  * @example
  * import { connect } from 'nokv/client';
@@ -18,15 +18,18 @@ import { type ConnectOptions, reachCluster } from './routing/reach-cluster.js';
 import { TypedClient } from './typed/typed-client.js';
 
 type Addresses = string | readonly string[];
-/** At least one of the two. */
+/** Options that set `keyEncoding`, `valueEncoding` or both. */
 type SomeEncodings<KE, VE> = CallEncodings<KE, VE> &
   ({ readonly keyEncoding: unknown } | { readonly valueEncoding: unknown });
 
 /**
- * Connects to a cluster by the address of any of its nodes, or of several: "10.0.0.7:20170". The others are found.
- * With `keyEncoding` or `valueEncoding` the client has typed rows and collections: docs/guides/encodings.md
- * @throws IoError when none of them answers, TimeoutError when that takes too long,
- * NokvError NOKV_REFUSED when they do not let this client in; NOKV_INVALID, TypeError
+ * Connects to a cluster and resolves to a client. With `keyEncoding` or `valueEncoding`, the client has typed rows and
+ * collections (see docs/guides/encodings.md).
+ *
+ * @param addresses The address of any node, such as "10.0.0.7:20170", or several addresses as an array or a comma-separated list.
+ * The client discovers the other nodes.
+ * @throws (rejects) IoError if no node can be reached; TimeoutError if none responds within `timeoutMs`; NokvError NOKV_REFUSED
+ * if the nodes reject this client; NokvError NOKV_INVALID or TypeError for invalid arguments
  */
 export function connect<KE extends Asked = undefined, VE extends Asked = undefined>(
   addresses: Addresses,
@@ -41,7 +44,7 @@ export function connect(addresses: Addresses, options: ConnectOptions = {}): Pro
   return connectWithEnv(createNodeEnv(), addresses, options);
 }
 
-/** `connect` with an environment of the caller's making: another clock or network. */
+/** Like `connect`, but uses the clock, network and randomness of the given environment, such as a simulated one. */
 export function connectWithEnv<KE extends Asked = undefined, VE extends Asked = undefined>(
   env: Env,
   addresses: Addresses,

@@ -1,4 +1,4 @@
-/** What calls on a cluster take: as in the embedded database, less what a cluster does not have. */
+/** The options of the cluster client. They are those of the embedded database, without the features that a cluster lacks. */
 import type { RangeOptions } from '../engine/key-range.js';
 import type {
   BatchInput,
@@ -8,12 +8,13 @@ import type {
   ScanOptions,
 } from '../engine/requests.js';
 
-/** A state of the past. */
+/** Options for reading a past state. At most one of them may be set. */
 export interface AsOf {
-  /** What there was at this wall time, milliseconds; up to ten minutes ago. Default: now. */
+  /** Reads the state at this wall time, in milliseconds since 1970. It may be up to ten minutes ago. Default: the present. */
   readonly asOf?: number;
   /**
-   * Any node may answer, with rows as they were so many milliseconds ago: 100 to 600,000. Default: the newest rows, from who leads.
+   * Allows a stale read: any replica may respond, with the state of this many milliseconds ago (100 to 600,000). By default, the
+   * region leader responds with the latest state.
    */
   readonly staleMs?: number;
 }
@@ -23,10 +24,10 @@ export type ClusterScanOptions = Omit<ScanOptions, 'snapshot' | 'version'> & AsO
 export type ClusterRange = RangeOptions;
 export type ClusterCountRange = RangeOptions & AsOf;
 export interface ClusterCountOptions {
-  /** Rejects with its reason when it is aborted. */
+  /** Aborting this signal makes `count` reject with the signal's reason. */
   readonly signal?: AbortSignal;
 }
 export type ClusterPutOptions = Omit<PutOptions, 'version'>;
 export type ClusterDeleteOptions = Omit<DeleteOptions, 'version'>;
-/** Puts and deletes: a cluster has no range deletes. */
+/** A put or a delete in a batch. A cluster does not support range deletes. */
 export type ClusterBatchInput = Exclude<BatchInput, { readonly type: 'deleteRange' }>;

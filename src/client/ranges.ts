@@ -1,4 +1,7 @@
-/** Clears, counts and estimates a range of a cluster. Each holds a page or two of keys, however large the range is. */
+/**
+ * The range operations `clear`, `count` and `estimate`. Each holds at most two pages of keys in memory, however large the range
+ * is.
+ */
 import { unlessAborted } from '../base/aborted.js';
 import { NokvError, TimeoutError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
@@ -24,7 +27,7 @@ import type { ClusterScan } from './cluster-scan.js';
 type Calls = Pick<ClusterCalls, 'run'>;
 
 const CLEAR_NAMES: ReadonlySet<string> = new Set(['durability']);
-/** The keys that one batch deletes. docs/reference/client.md promises both numbers. */
+/** The scan that collects the keys for one atomic step of `clear`. docs/reference/client.md promises both limits. */
 const STEP = {
   kind: 'scan',
   rowsMax: 10_000,
@@ -34,7 +37,7 @@ const STEP = {
   at: undefined,
 } as const;
 
-/** Reads a page of keys and deletes them as one batch, until the range ends. @throws (rejects) as ClusterClient.clear */
+/** Repeatedly reads a page of keys and deletes them in one batch, until the range ends. Implements `ClusterClient.clear`. */
 export async function clearRange(
   calls: Calls,
   range: RangeOptions,
@@ -42,13 +45,13 @@ export async function clearRange(
 ): Promise<void> {
   checkNames(options, CLEAR_NAMES);
   durabilityOf(options, 'disk');
-  // Refuses what the embedded database refuses.
+  // This call only validates the range, so that the client rejects the same ranges as the embedded database.
   rangeToClear(range);
   const whole = { family: familyOf(range), ...keyRangeOf(range) };
   let start = await clearStep(calls, whole);
   if (start === undefined) return;
   try {
-    // It stops at the key that is last now. Otherwise a writer that appends could keep it going for ever.
+    // The loop stops at the key that is last now. Otherwise a writer that keeps appending could keep it running forever.
     const call = { ...STEP, ...whole, start, isReverse: true, rowsMax: 1 };
     const [last] = resultOf('scan', await calls.run('clear', call, 0)).rows;
     if (last === undefined) return;
@@ -59,7 +62,7 @@ export async function clearRange(
   }
 }
 
-/** Returns where to go on; undefined at the end. */
+/** Deletes one page of keys. Returns the key at which to continue, or undefined at the end of the range. */
 async function clearStep(calls: Calls, range: RowRange): Promise<Uint8Array | undefined> {
   const { rows, isEnd } = resultOf('scan', await calls.run('clear', { ...STEP, ...range }, 0));
   const last = rows.at(-1);
@@ -70,17 +73,17 @@ async function clearStep(calls: Calls, range: RowRange): Promise<Uint8Array | un
   return isEnd ? undefined : keyAfter(last.key);
 }
 
-/** The outcome of a later step must not say that nothing was deleted. */
+/** Gives the error of a later step the outcome `unknown`, because `none` would claim that nothing was deleted. */
 function partlyCleared(cause: NokvError): NokvError {
   const { code, message, retryable, details } = cause;
-  const hint = 'A part of the range is deleted; call clear again for the rest';
+  const hint = 'Part of the range has been deleted; call clear again for the rest';
   const init = { outcome: 'unknown', hint, retryable, details, cause } as const;
   return cause instanceof TimeoutError
     ? new TimeoutError(message, init)
     : new NokvError(code, message, init);
 }
 
-/** Closes the scan. @throws (rejects) as the scan; the reason of the signal */
+/** Counts the rows of a scan and closes it. @throws (rejects) the errors of the scan; the reason of the signal */
 export async function countRows(scan: ClusterScan, signal?: AbortSignal): Promise<number> {
   try {
     for (let rows = 0; ;) {
@@ -95,7 +98,7 @@ export async function countRows(scan: ClusterScan, signal?: AbortSignal): Promis
   }
 }
 
-/** Asks the regions of the range, one after the other. @throws (rejects) as ClusterClient.estimate */
+/** Adds up the estimates of the regions that overlap the range, in key order. Implements `ClusterClient.estimate`. */
 export async function estimateRows(calls: Calls, range: RangeOptions): Promise<RangeEstimate> {
   const call = {
     kind: 'estimate',

@@ -1,9 +1,10 @@
 /**
- * The key ranges for which snapshots are valid.
+ * Tracks the key range for which each snapshot is valid.
  *
- * A timestamp from PD is valid for all keys. A snapshot that a region names is valid only for the range that the region had then: the
- * other half of an earlier split, or a neighbour that is merged in later, may hold acknowledged writes with later versions. The read that
- * takes such a snapshot therefore names the epoch of its route, and every later read at the snapshot must lie within that route.
+ * A timestamp from PD is valid for all keys. A snapshot that a region names is valid only for the range that the region had at
+ * that time: the other half of an earlier split, or a neighbour that is merged in later, may hold acknowledged writes with later
+ * versions. The read that takes such a snapshot therefore sends the epoch of its route, and every later read at the snapshot must
+ * lie within that route.
  */
 import { NokvError } from '../base/errors.js';
 import { holdsRead } from '../raftstore/region/contains.js';
@@ -32,7 +33,7 @@ export class SnapshotScopes {
   mustCover(call: GetCall | ScanCall): void {
     const route = call.at && this.#routes.get(call.at);
     if (route === undefined || holdsRead(route, call)) return;
-    throw new NokvError('NOKV_CHANGED', 'Cannot read: the snapshot is one of another region', {
+    throw new NokvError('NOKV_CHANGED', 'Cannot read: the snapshot belongs to another region', {
       hint: 'Begin again',
     });
   }

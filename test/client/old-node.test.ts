@@ -5,7 +5,7 @@ import type { Nodes } from '../../src/client/routing/nodes.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 
 it.each([
-  ['changes', 1, 'tell changes'],
+  ['changes', 1, 'report changes'],
   ['estimate', 2, 'estimate ranges'],
 ] as const)(
   'does not send %s to a node of version %i, and says why',

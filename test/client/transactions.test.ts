@@ -100,3 +100,16 @@ describe('a transaction', () => {
     await cluster.rpc.settled(db.close());
   });
 });
+
+describe('the scan option reuse', () => {
+  it.each(['client', 'transaction'])('is accepted by a %s, whose rows stay valid', async (kind) => {
+    const cluster = await new FakeCluster(5).start();
+    const db = await cluster.connect();
+    await cluster.rpc.settled(Promise.all([db.put('a', '1'), db.put('b', '2')]));
+    const reader = kind === 'client' ? db : db.begin({ readOnly: true });
+    const rows = await cluster.rpc.settled(reader.scan({ reuse: true }).take(3));
+    const texts = rows.map(({ key, value }) => Buffer.concat([key, value]).toString());
+    expect(texts).toEqual(['a1', 'b2']);
+    await cluster.rpc.settled(db.close());
+  });
+});

@@ -64,7 +64,7 @@ it('refuses a collection of another client, and encodings of one call', async ()
   await expect(db.batch([{ type: 'del', in: other.collection('a'), key: 'k' }])).rejects.toThrow(
     'another client',
   );
-  await expect(db.put('k', 1, TEXTS)).rejects.toThrow('give them to connect');
-  expect(() => db.scan(TEXTS)).toThrow('give them to connect');
+  await expect(db.put('k', 1, TEXTS)).rejects.toThrow('pass them to connect');
+  expect(() => db.scan(TEXTS)).toThrow('pass them to connect');
   await world.settled(Promise.all([db.close(), other.close()]));
 });

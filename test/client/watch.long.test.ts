@@ -179,7 +179,7 @@ describe('a watcher', () => {
     const world = await new SplitWorld(6, []).start();
     const db = await world.connect();
     for (const after of ['', 'c', 'x12', 'c12.', 'c12.1%', 'C12']) {
-      expect(() => db.watch({ after }), after).toThrow('no token of a cluster');
+      expect(() => db.watch({ after }), after).toThrow('not a cluster token');
     }
     expect(() => db.watch({ from: 'a' } as object)).toThrow('unknown name "from"');
     expect(() => db.watch({ columnFamily: 'none' as 'lock' })).toThrow('no such family');

@@ -1,9 +1,18 @@
 /**
- * Carries the calls of a client out: each goes to the leader, again when that is sure to do no harm, until it is answered or
- * its time is over.
+ * The lower layer of routing and retries: sends each call to the leader of one region, and repeats it until it gets a final
+ * response or its deadline passes. cluster-calls.ts, the layer above, chooses the region.
  *
- * A write has one name in all attempts, by which the stores do it once. What its end says follows from all attempts:
- * "nothing was done" only when none of them stayed without an answer.
+ * A call goes through these states:
+ *
+ *   waiting  The limit on running calls is reached, and the call waits in FIFO order.
+ *   sent     A request is in flight on a connection.
+ *   idle     The call waits for a connection, or for its backoff after a retryable failure.
+ *
+ * A response that names another leader is followed at once. Other retryable failures and lost connections lead to an exponential
+ * backoff with jitter. One polling loop handles the deadlines and backoffs of all calls, so a call needs no timer of its own.
+ *
+ * All attempts of a write carry the same request id, by which the stores deduplicate it. The outcome of a failed write depends on
+ * all its attempts: it is `none` only if every attempt that was sent is known to have had no effect, and `unknown` otherwise.
  */
 import type { Env } from '../../base/env.js';
 import {
@@ -23,15 +32,15 @@ import { type CallOwner, type CallPlan, PendingCall, WriteName } from './pending
 
 export const RUNNING_MAX = 1024;
 const RUNNING_BYTES_MAX = 64 * MIB;
-/** Calls that are not settled, running and waiting; more are refused. */
+/** The limit on unsettled calls, running or waiting. Further calls are rejected with BusyError. */
 const CALLS_MAX = 100_000;
 const CALLS_BYTES_MAX = 256 * MIB;
 
-/** Between two looks at deadlines and at what is to be tried again. */
-const LOOK_MS = 20;
+/** The interval at which deadlines and backoffs are checked. */
+const POLL_MS = 20;
 const BACKOFF_MS_MIN = 20;
 const BACKOFF_MS_MAX = 200;
-/** Two nodes that each take the other for the leader are not asked in a circle. */
+/** The limit on redirects without a backoff. It ends the loop between two nodes that each name the other as the leader. */
 const HOPS_MAX = 3;
 
 export class CallQueue implements CallOwner {
@@ -40,32 +49,35 @@ export class CallQueue implements CallOwner {
   readonly timeoutMs: number;
   readonly #runningMax: number;
   #nodes: Nodes | undefined;
-  /** All that are not settled, in the order of their deadlines, but for those that have less time than usual: */
+  /**
+   * All unsettled calls in the order of their start. That is also the order of their deadlines, except for the calls in
+   * `#shortDeadlines`, which have less time than the usual timeout.
+   */
   readonly #calls: Set<PendingCall>;
-  readonly #hurried: Set<PendingCall>;
+  readonly #shortDeadlines: Set<PendingCall>;
   #bytes: number;
-  /** Those that wait for their turn, from #firstWaiting on. */
+  /** The calls that wait for a running slot. Entries before `#firstWaiting` have already left the queue. */
   #waiting: PendingCall[];
   #firstWaiting: number;
   #running: number;
   #runningBytes: number;
-  /** Running, and to be asked when there is a connection, or later. */
+  /** Running calls that wait for a connection or for the end of their backoff. */
   #idle: PendingCall[];
   #lastNumber: number;
-  #isLooking: boolean;
+  #isPolling: boolean;
   #closing: Promise<void> | undefined;
   #onDrained: () => void;
 
-  /** `runningMax`: calls that may be under way at once; more wait for their turn. */
+  /** `runningMax` limits the calls that run concurrently. Further calls wait in a queue. */
   constructor(env: Env, timeoutMs: number, runningMax = RUNNING_MAX) {
-    // Below 2^53, and never 0.
+    // The client id is a random safe integer and is never 0.
     this.clientId = (env.random.u32() % 2 ** 21) * 2 ** 32 + env.random.u32() + 1;
     this.#env = env;
     this.timeoutMs = timeoutMs;
     this.#runningMax = runningMax;
     this.#nodes = undefined;
     this.#calls = new Set();
-    this.#hurried = new Set();
+    this.#shortDeadlines = new Set();
     this.#bytes = 0;
     this.#waiting = [];
     this.#firstWaiting = 0;
@@ -73,12 +85,12 @@ export class CallQueue implements CallOwner {
     this.#runningBytes = 0;
     this.#idle = [];
     this.#lastNumber = 0;
-    this.#isLooking = false;
+    this.#isPolling = false;
     this.#closing = undefined;
     this.#onDrained = () => undefined;
   }
 
-  /** Before the first call. */
+  /** Must be called before the first call is started. */
   attach(nodes: Nodes): void {
     this.#nodes = nodes;
   }
@@ -92,10 +104,15 @@ export class CallQueue implements CallOwner {
   }
 
   /**
-   * `bytes`: of what is sent. `regionId`: whose leader is asked; 0: whoever has the first row. `endMs`: monotonic; default: as long as a
-   * call may take. `write`: of one that was asked before, and was refused for now. `rangeVersion`: the epoch version that the
-   * region must have; 0: any.
-   * @throws (rejects) as the calls of ClusterClient
+   * Runs a call and resolves to its result.
+   *
+   * @param name The operation's name in error messages.
+   * @param bytes The size of the payload, for the limits of the queue.
+   * @param regionId The region whose leader gets the call. With 0, the store finds the region of the call's first key.
+   * @param endMs The deadline on the monotonic clock. The queue's timeout applies if it ends earlier.
+   * @param write The request id and state of a write that the caller has already attempted.
+   * @param rangeVersion The epoch version that the region must have, or 0 for any.
+   * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
    */
   run(
     name: string,
@@ -112,7 +129,7 @@ export class CallQueue implements CallOwner {
     });
   }
 
-  /** As `run`. Returns what `drop` takes; undefined: it is refused. */
+  /** Like `run`, with callbacks. Returns a handle for `drop`, or undefined if the call was rejected at once. */
   start(
     what: CallPlan,
     resolve: (result: Result) => void,
@@ -135,20 +152,20 @@ export class CallQueue implements CallOwner {
     const deadlineMs = Math.min(what.deadlineMs, latestMs);
     const pending = new PendingCall(this, { ...what, deadlineMs }, resolve, reject);
     this.#calls.add(pending);
-    if (deadlineMs < latestMs) this.#hurried.add(pending);
+    if (deadlineMs < latestMs) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
     // A commit holds locks while it waits for its timestamp, so that request never queues behind other calls.
-    if (call.kind === 'timestamp') this.#ask(pending);
+    if (call.kind === 'timestamp') this.#send(pending);
     else if (this.#hasRoom(bytes) && this.#waiting.length === 0) this.#start(pending);
     else this.#waiting.push(pending);
-    if (!this.#isLooking) void this.#look();
+    if (!this.#isPolling) void this.#poll();
     return pending;
   }
 
-  /** Nobody waits for it any more: neither of its functions is called. Of calls that write nothing. */
+  /** Abandons a call without invoking either of its callbacks. Only for calls that write nothing. */
   drop(pending: PendingCall): void {
     if (pending.isSettled) return;
-    if (pending.connection !== undefined) this.#takeBack(pending, pending.connection);
+    if (pending.connection !== undefined) this.#cancelAttempt(pending, pending.connection);
     this.#settle(pending);
   }
 
@@ -161,7 +178,7 @@ export class CallQueue implements CallOwner {
     pending.hasRun = true;
     this.#running++;
     this.#runningBytes += pending.bytes;
-    this.#ask(pending);
+    this.#send(pending);
   }
 
   #startWaiting(): void {
@@ -171,13 +188,13 @@ export class CallQueue implements CallOwner {
       this.#firstWaiting++;
       if (!next.isSettled) this.#start(next);
     }
-    // Each call is moved at most once for every one that has left.
+    // The array is compacted only when half of it is consumed, which keeps the amortized cost per call constant.
     if (2 * this.#firstWaiting < this.#waiting.length) return;
     this.#waiting = this.#waiting.slice(this.#firstWaiting);
     this.#firstWaiting = 0;
   }
 
-  #ask(pending: PendingCall): void {
+  #send(pending: PendingCall): void {
     const connection = this.#nodes?.connection(pending.regionId, pending.isForAnybody);
     if (connection === undefined) {
       this.#idle.push(pending);
@@ -191,10 +208,10 @@ export class CallQueue implements CallOwner {
     }
     pending.isSent = false;
     pending.connection = connection;
-    pending.askId = connection.ask(pending);
+    pending.attemptId = connection.ask(pending);
   }
 
-  /** There is a connection: those that have waited for one go on. */
+  /** Sends the idle calls whose backoff has ended. It is also called when a connection opens. */
   goOn(): void {
     const idle = this.#idle;
     this.#idle = [];
@@ -202,7 +219,7 @@ export class CallQueue implements CallOwner {
     for (const pending of idle) {
       if (pending.isSettled) continue;
       if (pending.retryMs > nowMs) this.#idle.push(pending);
-      else this.#ask(pending);
+      else this.#send(pending);
     }
   }
 
@@ -227,26 +244,26 @@ export class CallQueue implements CallOwner {
     pending.lastFailure = error;
     if (isElsewhere && pending.hops < HOPS_MAX) {
       pending.hops++;
-      this.#ask(pending);
+      this.#send(pending);
       return;
     }
     if (failure.code !== 'NOKV_BUSY') this.#nodes?.passOver(connection, pending.regionId);
-    this.#askLater(pending);
+    this.#retryLater(pending);
   }
 
   unanswered(pending: PendingCall, reason: Error): void {
     pending.connection = undefined;
     if (pending.isSent) pending.write.isInDoubt = true;
     pending.lastFailure = reason;
-    this.#askLater(pending);
+    this.#retryLater(pending);
   }
 
-  /** Half of the wait is drawn: clients that failed together do not come back together. */
-  #askLater(pending: PendingCall): void {
+  /** Schedules a retry with exponential backoff. Half of the delay is random, so that clients that failed together spread out. */
+  #retryLater(pending: PendingCall): void {
     if (this.#env.simulation?.buggify('deadline at retry') === true) {
-      // The next look expires it. Doing so here could start a waiting call on a connection that is being closed.
+      // The next poll expires the call. Doing so here could start a waiting call on a connection that is being closed.
       pending.deadlineMs = this.nowMs();
-      this.#hurried.add(pending);
+      this.#shortDeadlines.add(pending);
       return;
     }
     pending.hops = 0;
@@ -256,43 +273,43 @@ export class CallQueue implements CallOwner {
     this.#idle.push(pending);
   }
 
-  /** Looks after deadlines and repetitions for as long as there are calls. It keeps the process alive: somebody waits. */
-  async #look(): Promise<void> {
-    this.#isLooking = true;
+  /** Expires and retries calls for as long as there are any. Its sleep keeps the process alive, because a caller is waiting. */
+  async #poll(): Promise<void> {
+    this.#isPolling = true;
     while (this.#calls.size > 0) {
-      await this.#env.clock.sleep(LOOK_MS);
+      await this.#env.clock.sleep(POLL_MS);
       const nowMs = this.nowMs();
       for (const pending of this.#calls) {
         if (pending.deadlineMs <= nowMs) this.#expire(pending);
-        else if (!this.#hurried.has(pending)) break;
+        else if (!this.#shortDeadlines.has(pending)) break;
       }
-      for (const pending of this.#hurried) if (pending.deadlineMs <= nowMs) this.#expire(pending);
+      for (const pending of this.#shortDeadlines) if (pending.deadlineMs <= nowMs) this.#expire(pending);
       const isStuck = this.#nodes?.lookAround(nowMs);
-      if (isStuck !== undefined) this.#askElsewhere(isStuck);
+      if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.goOn();
     }
-    this.#isLooking = false;
+    this.#isPolling = false;
   }
 
-  #askElsewhere(isStuck: IsStuck): void {
+  #resendStuck(isStuck: IsStuck): void {
     for (const pending of [...this.#calls]) {
       const { connection, regionId } = pending;
       if (connection === undefined || !isStuck(connection, regionId)) continue;
-      this.#takeBack(pending, connection);
-      this.#ask(pending);
+      this.#cancelAttempt(pending, connection);
+      this.#send(pending);
     }
   }
 
-  /** Nobody waits for this attempt any more; it may have an effect all the same. */
-  #takeBack(pending: PendingCall, connection: ClientConnection): void {
-    connection.cancel(pending.askId);
+  /** Cancels the current attempt. If its request has been sent, the attempt may still take effect. */
+  #cancelAttempt(pending: PendingCall, connection: ClientConnection): void {
+    connection.cancel(pending.attemptId);
     pending.connection = undefined;
     if (pending.isSent) pending.write.isInDoubt = true;
   }
 
   #expire(pending: PendingCall): void {
     const { connection, name, lastFailure } = pending;
-    if (connection !== undefined) this.#takeBack(pending, connection);
+    if (connection !== undefined) this.#cancelAttempt(pending, connection);
     this.#settle(pending);
     const cause = this.#nodes?.refusal ?? lastFailure ?? this.#nodes?.lastFailure;
     const why = cause === undefined ? 'no answer' : cause.message;
@@ -304,9 +321,9 @@ export class CallQueue implements CallOwner {
   #settle(pending: PendingCall): void {
     pending.isSettled = true;
     this.#calls.delete(pending);
-    this.#hurried.delete(pending);
+    this.#shortDeadlines.delete(pending);
     this.#bytes -= pending.bytes;
-    // One that has never run has taken no place.
+    // A call that never left the waiting queue holds no running slot.
     if (pending.hasRun) {
       this.#running--;
       this.#runningBytes -= pending.bytes;
@@ -315,7 +332,7 @@ export class CallQueue implements CallOwner {
     if (this.#calls.size === 0) this.#onDrained();
   }
 
-  /** Takes no more calls; resolves when those that there are have ended. Idempotent. */
+  /** Rejects new calls, and resolves when the pending ones have settled. It may be called repeatedly. */
   close(): Promise<void> {
     this.#closing ??= new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -329,13 +346,13 @@ function outcomeOf({ write }: PendingCall): Outcome {
   return write.number > 0 && write.isInDoubt ? 'unknown' : 'none';
 }
 
-/** Calls that older nodes do not know. */
+/** The calls that were added in later protocol versions, which older nodes do not support. */
 const LATER_CALLS = {
-  changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'tell changes' },
+  changes: { since: VERSION_OF_CHANGES, name: 'watch', ability: 'report changes' },
   estimate: { since: VERSION_OF_ESTIMATES, name: 'estimate', ability: 'estimate ranges' },
 };
 
-/** undefined: the node knows the call. */
+/** Returns an error if the node's protocol version lacks this call, and undefined otherwise. */
 function tooOld({ caller }: ClientConnection, { kind }: Call): NokvError | undefined {
   if (kind !== 'changes' && kind !== 'estimate') return undefined;
   const { since, name, ability } = LATER_CALLS[kind];
@@ -346,11 +363,11 @@ function tooOld({ caller }: ClientConnection, { kind }: Call): NokvError | undef
 }
 
 function tooMany(limit: number): BusyError {
-  const details = { queue: 'calls', limit, backoffMs: LOOK_MS };
-  return new BusyError('Cannot take more calls: too many are not answered yet', details);
+  const details = { queue: 'calls', limit, backoffMs: POLL_MS };
+  return new BusyError('Cannot accept more calls: too many calls are pending', details);
 }
 
-/** Classes of errors that a store may answer with, by their codes. */
+/** The error classes for the codes that a store may respond with. */
 const CLASSES: Readonly<Record<string, string>> = {
   NOKV_IO: 'IoError',
   NOKV_NO_SPACE: 'IoError',
@@ -361,7 +378,7 @@ const CLASSES: Readonly<Record<string, string>> = {
   NOKV_TIMEOUT: 'TimeoutError',
 };
 
-/** What a node answered, as the error that it was there. */
+/** Rebuilds the error that a node has sent, with its original class. */
 function errorOf(failure: Failure, outcome: Outcome): Error {
   const { code, message, hint, details, isRetryable: retryable } = failure;
   const nokv = { code, hint, outcome, retryable, details };

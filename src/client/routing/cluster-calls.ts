@@ -1,6 +1,20 @@
 /**
- * The calls of a client, whichever regions their rows are in: each goes to the leader of its region; one that touches several is cut, and
- * is of one moment all the same. Locks that are in the way are resolved, and a region that has another range by now is looked for again.
+ * The upper layer of routing and retries: maps each key-value call to the regions that hold its keys. call-queue.ts, the layer
+ * below, finds a region's leader and handles failovers.
+ *
+ * A call within one region goes to that region as it is. A call that spans regions is split:
+ *
+ *   get    reads the regions in parallel, at one timestamp from PD
+ *   scan   reads the regions in key order at one timestamp from PD, until the page is full
+ *   write  runs a two-phase commit (txn/two-phase-commit.ts)
+ *
+ * Three kinds of refusal are handled here, each until the deadline of the call:
+ *
+ * - A stale epoch means that a region was split or merged. The client refreshes its routes and divides the call again.
+ * - A lock belongs to another transaction. The client resolves it (txn/lock-resolver.ts) or waits, and sends the call again.
+ * - A region can no longer serve a snapshot. If this layer chose the snapshot, it starts again with a new one.
+ *
+ * A write keeps its request id through all of these retries, so the client never forgets that an earlier attempt is in doubt.
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -33,7 +47,7 @@ import { commitAcross, type TwoPhaseHost } from '../txn/two-phase-commit.js';
 
 type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
 
-/** Between two questions to all nodes. */
+/** The longest wait for the nodes' responses when the routes are refreshed. */
 const REFRESH_MS = 50;
 
 export class ClusterCalls {
@@ -44,25 +58,25 @@ export class ClusterCalls {
   readonly #nodes: Nodes;
   readonly #locks: LockResolver;
   readonly #twoPhase: TwoPhaseHost;
-  /** Those that take several steps. */
+  /** The running calls, which `close` waits for. Each may consist of several requests. */
   readonly #running: Set<Promise<unknown>>;
   #isClosed: boolean;
-  /** Wall milliseconds of a leader, and when they came, monotonic. */
-  #heardMs: number;
-  #heardAtMs: number;
+  /** The latest wall time that a leader has reported, and the monotonic time at which it arrived. */
+  #reportedMs: number;
+  #reportedAtMs: number;
 
   constructor(env: Env, queue: CallQueue, nodes: Nodes) {
     this.#env = env;
     this.#queue = queue;
     this.#nodes = nodes;
-    this.timestamps = new Timestamps(env.clock, (call, endMs) => this.#askTimestamps(call, endMs));
-    const settle: TwoPhaseHost['settle'] = (key, step, endMs) => this.#settle(key, step, endMs);
+    this.timestamps = new Timestamps(env.clock, (call, endMs) => this.#requestTimestamps(call, endMs));
+    const settle: TwoPhaseHost['settle'] = (key, step, endMs) => this.#sendTxnStep(key, step, endMs);
     this.#locks = new LockResolver(settle);
     this.scopes = new SnapshotScopes();
     this.#running = new Set();
     this.#isClosed = false;
-    this.#heardMs = 0;
-    this.#heardAtMs = 0;
+    this.#reportedMs = 0;
+    this.#reportedAtMs = 0;
     this.#twoPhase = {
       env,
       locks: this.#locks,
@@ -94,43 +108,50 @@ export class ClusterCalls {
     return this.#env.clock.monotonicMs();
   }
 
-  /** The time of the cluster, as it was heard last and what has passed since, wall milliseconds; 0: it was not heard yet. */
+  /**
+   * An estimate of the cluster's wall time in milliseconds: the latest report plus the time since. It is 0 before the first
+   * report.
+   */
   get clusterMs(): number {
-    return this.#heardMs === 0 ? 0 : Math.floor(this.#heardMs + this.nowMs() - this.#heardAtMs);
+    return this.#reportedMs === 0 ? 0 : Math.floor(this.#reportedMs + this.nowMs() - this.#reportedAtMs);
   }
 
-  #hearTime(result: Result): void {
+  #recordTime(result: Result): void {
     if (!('nowMs' in result) || result.nowMs <= this.clusterMs) return;
-    this.#heardMs = result.nowMs;
-    this.#heardAtMs = this.nowMs();
+    this.#reportedMs = result.nowMs;
+    this.#reportedAtMs = this.nowMs();
   }
 
   get isClosed(): boolean {
     return this.#isClosed;
   }
 
-  /** Are there several regions? Then a moment that all of them know has to come from the control plane. */
+  /** True if the cluster has several regions. A snapshot that is valid in all of them must then come from PD. */
   get isSplit(): boolean {
     return this.#nodes.routes.isSplit;
   }
 
   /**
-   * The present, for reads of whatever rows; undefined: the first read will name it, because one region has them all.
-   * @throws (rejects) TimeoutError when the control plane does not answer within `patienceMs`
+   * Returns a snapshot of the present that is valid for all keys. Returns undefined if the cluster has a single region, whose
+   * response to the first read then names the snapshot.
+   * @throws (rejects) TimeoutError if PD does not respond within `timeoutMs`
    */
-  async moment(patienceMs = this.#queue.timeoutMs): Promise<ReadMoment | undefined> {
-    // The client has connected before a region had started.
-    if (this.#nodes.routes.list.length === 0) await this.#askNodes();
+  async moment(timeoutMs = this.#queue.timeoutMs): Promise<ReadMoment | undefined> {
+    // There are no routes if the client connected before any region had started.
+    if (this.#nodes.routes.list.length === 0) await this.#reloadRoutes();
     if (!this.isSplit) return undefined;
-    return momentAt(await this.timestamps.next(0, this.nowMs() + patienceMs));
+    return snapshotAt(await this.timestamps.next(0, this.nowMs() + timeoutMs));
   }
 
-  /** The region of a key, as far as it is known; else 0. */
+  /** Returns the id of the region that contains the key according to the cached routes, or 0 if there is none. */
   regionOf(key: Uint8Array): number {
     return this.#nodes.routes.find(key)?.regionId ?? 0;
   }
 
-  /** `bytes`: of what is sent. @throws (rejects) as the calls of ClusterClient */
+  /**
+   * Routes and runs a call. `name` is the operation's name in error messages, and `bytes` is the size of its payload.
+   * @throws (rejects) the store's error, TimeoutError, BusyError or ClosedError
+   */
   run(name: string, call: Call, bytes: number): Promise<Result> {
     if (this.#isClosed) return Promise.reject(new ClosedError(name, 'client'));
     const endMs = this.nowMs() + this.#queue.timeoutMs;
@@ -138,8 +159,9 @@ export class ClusterCalls {
     this.#running.add(running);
     const end = (): boolean => this.#running.delete(running);
     running.then(end, (error: unknown) => {
-      // The refusal may be for a time in the future: a realignment has set the cluster's wall time back. The next read learns it again.
-      if (hasCode(error, 'NOKV_INVALID')) this.#heardMs = 0;
+      // The store may have rejected a time in the future, because a realignment has set the cluster's wall time back. The client
+      // forgets its estimate and learns the time again from the next read.
+      if (hasCode(error, 'NOKV_INVALID')) this.#reportedMs = 0;
       end();
     });
     return running;
@@ -163,7 +185,7 @@ export class ClusterCalls {
     }
   }
 
-  /** Starts again when a region has another range, or refuses a snapshot that this call has chosen itself. */
+  /** Runs a call, and starts again if a region's range has changed or if a region rejects a snapshot that this call chose itself. */
   async #retry(
     name: string,
     call: GetCall | ScanCall | WriteCall | EstimateCall,
@@ -177,36 +199,41 @@ export class ClusterCalls {
         if (call.kind === 'get') return await this.#get(name, call, bytes, endMs);
         if (call.kind === 'scan') return await this.#scan(name, call, endMs);
         if (call.kind === 'write') return await this.#write(name, call, bytes, endMs, sent);
-        return await this.#ask(name, call, 0, await this.#routeOf(name, call.start, endMs), endMs);
+        return await this.#send(name, call, 0, await this.#routeOf(name, call.start, endMs), endMs);
       } catch (error) {
-        const isFree = 'at' in call && call.at === undefined;
+        const isOwnSnapshot = 'at' in call && call.at === undefined;
         pause ??= new RetryPause(this.#env, name, endMs);
-        if (isFree && isGivenUp(error)) await pause.wait(error as Error);
+        if (isOwnSnapshot && isGivenUp(error)) await pause.wait(error as Error);
         else if (isStaleEpoch(error)) await this.#refresh(name, endMs, error);
         else throw error;
       }
     }
   }
 
-  /** Asks the nodes for their regions again. @throws TimeoutError with outcome `none`; a caller that has sent a write adds its doubt */
+  /**
+   * Reloads the routes from the nodes.
+   * @throws (rejects) TimeoutError with outcome `none` at the deadline. For a write in doubt, `WriteAttempts.failure` corrects
+   * the outcome.
+   */
   async #refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
     const isOver = this.nowMs() + REFRESH_MS >= endMs;
     if (isOver || this.#env.simulation?.buggify('deadline at retry') === true) {
-      const message = `Cannot ${name}: no node has the region of a key`;
-      throw new TimeoutError(message, { outcome: 'none', cause, hint: 'Look with nokv regions' });
+      const message = `Cannot ${name}: no node reports a region that contains the key`;
+      throw new TimeoutError(message, { outcome: 'none', cause, hint: 'Check the regions with nokv regions' });
     }
-    await this.#askNodes();
+    await this.#reloadRoutes();
   }
 
-  #askNodes(): Promise<void> {
+  #reloadRoutes(): Promise<void> {
     return Promise.race([this.#nodes.refresh(), this.#env.clock.sleep(REFRESH_MS)]);
   }
 
   /**
-   * Sends a call to the leader of a region, and again after it has met a lock. Without a route the store finds the region. A read that
-   * takes a snapshot names the epoch of the route, so that the range of the snapshot is known.
+   * Sends a call to the leader of one region, and sends it again after resolving any lock that it meets. Without a route, the
+   * store finds the region. A read that takes a new snapshot sends the epoch of its route, so that the range of the snapshot is
+   * known.
    */
-  async #ask(
+  async #send(
     name: string,
     call: Call,
     bytes: number,
@@ -220,7 +247,7 @@ export class ClusterCalls {
     for (;;) {
       try {
         const result = await this.#queue.run(name, call, bytes, regionId, endMs, write, epoch);
-        this.#hearTime(result);
+        this.#recordTime(result);
         if (takesSnapshot && 'at' in result) this.scopes.add(result.at, route);
         return result;
       } catch (error) {
@@ -230,7 +257,10 @@ export class ClusterCalls {
     }
   }
 
-  /** Of a key; undefined: nothing is known of any region yet, and whoever is asked finds it. */
+  /**
+   * Returns the route of a key, and refreshes the routes until one is found. Returns undefined if the client knows no region yet;
+   * the store that receives the call then finds the region.
+   */
   async #routeOf(name: string, key: Uint8Array | undefined, endMs: number) {
     const { routes } = this.#nodes;
     if (routes.list.length === 0) return undefined;
@@ -243,9 +273,9 @@ export class ClusterCalls {
 
   async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
     const { routes } = this.#nodes;
-    const askOne = (route: Route | undefined): Promise<Result> =>
-      this.#ask(name, { ...call, at: pastOf(call.at, route) }, bytes, route, endMs);
-    if (!routes.isSplit) return askOne(routes.list[0]);
+    const sendToOne = (route: Route | undefined): Promise<Result> =>
+      this.#send(name, { ...call, at: bindToRegion(call.at, route) }, bytes, route, endMs);
+    if (!routes.isSplit) return sendToOne(routes.list[0]);
     const groups = new Map<Route | undefined, Uint8Array[]>();
     const regions: (Route | undefined)[] = [];
     for (const key of call.keys) {
@@ -256,20 +286,20 @@ export class ClusterCalls {
       else keys.push(key);
     }
     if (groups.size <= 1) {
-      return askOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
+      return sendToOne(regions[0] ?? routes.byId(call.at?.regionId ?? 0) ?? routes.list[0]);
     }
-    const at = call.at ?? momentAt(await this.timestamps.next(0, endMs));
+    const at = call.at ?? snapshotAt(await this.timestamps.next(0, endMs));
     // Each list is reversed, so that its next value is the last one.
     const found = new Map<Route | undefined, (FoundValue | undefined)[]>();
     let nowMs = 0;
-    const asking = [...groups].map(async ([route, keys]) => {
-      const asked = await this.#ask(name, { ...call, keys, at }, bytes, route, endMs);
-      const result = resultOf('get', asked);
+    const reading = [...groups].map(async ([route, keys]) => {
+      const response = await this.#send(name, { ...call, keys, at }, bytes, route, endMs);
+      const result = resultOf('get', response);
       found.set(route, [...result.values].reverse());
       nowMs = Math.max(nowMs, result.nowMs);
     });
-    await Promise.all(asking);
-    // A region whose values were many has told of the first ones only.
+    await Promise.all(reading);
+    // A region returns only the leading values if they exceed the size limit. The result ends at the first missing value.
     const values: (FoundValue | undefined)[] = [];
     for (const route of regions) {
       const next = found.get(route) ?? [];
@@ -287,14 +317,14 @@ export class ClusterCalls {
       const route = await this.#routeOfScan(name, { ...call, start, end }, endMs);
       const part = partIn(route, start, end);
       const isWhole = part.start === start && part.end === end;
-      if (at === undefined && !isWhole) at = momentAt(await this.timestamps.next(0, endMs));
+      if (at === undefined && !isWhole) at = snapshotAt(await this.timestamps.next(0, endMs));
       const limits = {
         rowsMax: call.rowsMax - rows.length,
         bytesMax: call.bytesMax - bytes,
-        at: isWhole && rows.length === 0 && at === call.at ? pastOf(at, route) : at,
+        at: isWhole && rows.length === 0 && at === call.at ? bindToRegion(at, route) : at,
       };
-      const asked = await this.#ask(name, { ...call, ...part, ...limits }, 0, route, endMs);
-      const page = resultOf('scan', asked);
+      const response = await this.#send(name, { ...call, ...part, ...limits }, 0, route, endMs);
+      const page = resultOf('scan', response);
       for (const row of page.rows) {
         rows.push(row);
         bytes += row.key.length + row.value.length;
@@ -318,7 +348,11 @@ export class ClusterCalls {
     }
   }
 
-  /** `sent`: of attempts so far. Whichever region has the rows now knows them, too. */
+  /**
+   * Writes in one phase if all keys are in one region, and with a two-phase commit otherwise. `sent` describes the earlier
+   * attempts. A region that has taken over the keys in a split or merge also knows their request id, so it can deduplicate the
+   * write.
+   */
   async #write(
     name: string,
     call: WriteCall,
@@ -327,9 +361,9 @@ export class ClusterCalls {
     sent: WriteName,
   ): Promise<Result> {
     const { routes } = this.#nodes;
-    const askOne = (route: Route | undefined): Promise<Result> =>
-      this.#ask(name, call, bytes, route, endMs, sent);
-    if (!routes.isSplit) return askOne(routes.list[0]);
+    const sendToOne = (route: Route | undefined): Promise<Result> =>
+      this.#send(name, call, bytes, route, endMs, sent);
+    if (!routes.isSplit) return sendToOne(routes.list[0]);
     let parts = splitWrite(routes, call);
     while (parts === undefined) {
       await this.#refresh(name, endMs);
@@ -337,9 +371,9 @@ export class ClusterCalls {
     }
     const [first] = parts;
     if (first === undefined) return { kind: 'write', unmet: -1 };
-    if (parts.length === 1) return askOne(first.route);
+    if (parts.length === 1) return sendToOne(first.route);
     if (sent.isInDoubt) {
-      const message = `Cannot ${name}: its region was split before anybody could say what became of it`;
+      const message = `Cannot ${name}: its region was split while the outcome of the write was unknown`;
       throw new TimeoutError(message, { outcome: 'unknown' });
     }
     if (call.operations.length === 0) {
@@ -350,7 +384,7 @@ export class ClusterCalls {
       const operations = [{ type: 'del', family: cleared.family, key } as const];
       return this.#write(name, { ...call, operations }, bytes, endMs, sent);
     }
-    // Nobody else reads at the timestamp of a transaction.
+    // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. 0 requests a new timestamp.
     const start = sent.isNamed ? 0 : (call.start ?? 0);
     sent.isNamed = true;
     const unmet = await commitAcross(this.#twoPhase, call, parts, endMs, start);
@@ -358,19 +392,22 @@ export class ClusterCalls {
   }
 
   /**
-   * Checks the conditions and reads of a write that changes nothing. Rows that are unchanged up to now were the same at any time since
-   * they were read, so the order in which the regions answer does not matter.
+   * Checks the conditions and the read set of a write that has no operations. A row that is unchanged now has been unchanged at
+   * every time since it was read, so the order in which the regions respond does not matter.
    */
   async #checkParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
     const checks = parts.map(async ({ conditions, unchanged, route, places }) => {
       const call = { kind: 'write', conditions, unchanged, operations: [] } as const;
-      const { unmet } = resultOf('write', await this.#ask(name, call, 0, route, endMs));
+      const { unmet } = resultOf('write', await this.#send(name, call, 0, route, endMs));
       return unmet < 0 ? -1 : (places[unmet] as number);
     });
     return { kind: 'write', unmet: (await Promise.all(checks)).find((place) => place >= 0) ?? -1 };
   }
 
-  /** One `WriteName` covers all attempts, in whichever region the primary key is by then, so that doubt is never forgotten. */
+  /**
+   * Commits the primary key. One `WriteAttempts` covers all attempts, whichever region holds the primary key by then, so the
+   * client never forgets that the commit is in doubt.
+   */
   async #commitPrimary(
     transaction: TransactionId,
     version: number,
@@ -380,7 +417,7 @@ export class ClusterCalls {
     const sent = new WriteName();
     this.#env.simulation?.beforeCommit(transaction.primary.key);
     try {
-      return await this.#settle(transaction.primary.key, step, endMs, sent);
+      return await this.#sendTxnStep(transaction.primary.key, step, endMs, sent);
     } catch (error) {
       throw sent.failure(error);
     } finally {
@@ -388,7 +425,8 @@ export class ClusterCalls {
     }
   }
 
-  async #settle(
+  /** Sends a commit, rollback, status check or heartbeat to the region that contains `key`, and follows splits and merges. */
+  async #sendTxnStep(
     key: Uint8Array,
     step: Omit<SettleCall, 'kind' | 'key'>,
     endMs: number,
@@ -409,16 +447,16 @@ export class ClusterCalls {
     }
   }
 
-  async #askTimestamps(call: TimestampCall, endMs: number): Promise<number> {
+  async #requestTimestamps(call: TimestampCall, endMs: number): Promise<number> {
     return resultOf('numbers', await this.#queue.run('begin', call, 0, 0, endMs)).first;
   }
 
-  /** Of a client that may have died. False: that is not known yet. @throws (rejects) as a call of a client */
+  /** Resolves a lock whose client may have died. Resolves to false if its transaction is still undecided. */
   settleLock(lock: MetLock): Promise<boolean> {
     return this.#locks.resolve(lock, this.nowMs() + this.#queue.timeoutMs);
   }
 
-  /** Takes no more calls; resolves when those that there are have ended. Idempotent. */
+  /** Rejects new calls, and resolves when the running ones have settled. It may be called repeatedly. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled([...this.#running]);
@@ -426,26 +464,26 @@ export class ClusterCalls {
   }
 }
 
-/** No region shows that moment any more, or one cannot. */
+/** True if a region has refused a read because it cannot serve the snapshot, for example because the snapshot is too old. */
 export function isGivenUp(error: unknown): boolean {
   return error instanceof ConflictError && error.details['reason'] === 'history';
 }
 
-/** True for the refusal itself. `hasCode` also matches a timeout that it has caused, whose write may be in doubt. */
+/** True only for the refusal itself. `hasCode` would also match a timeout with that cause, whose write may be in doubt. */
 const isStaleEpoch = (error: unknown): boolean =>
   error instanceof NokvError && error.code === 'NOKV_EPOCH';
 
-/** Good for all regions. */
-const momentAt = (timestamp: number): ReadMoment => {
+/** Returns the snapshot at a timestamp from PD, which is valid in all regions. */
+const snapshotAt = (timestamp: number): ReadMoment => {
   return { version: timestamp, timeMs: wallMsOf(timestamp), regionId: 0 };
 };
 
-/** A wall time, for what lies in one region: that alone knows what there was. */
-function pastOf(at: ReadMoment | undefined, route: Route | undefined): ReadMoment | undefined {
+/** Binds a snapshot given as a wall time to the one region that the read touches, which then resolves the time to its own version. */
+function bindToRegion(at: ReadMoment | undefined, route: Route | undefined): ReadMoment | undefined {
   return at?.version === 0 ? { ...at, regionId: route?.regionId ?? 0 } : at;
 }
 
-/** What a region has of a range. */
+/** Returns the part of a key range that lies within a region. */
 function partIn(
   route: Route | undefined,
   start: Uint8Array | undefined,
@@ -459,8 +497,8 @@ function partIn(
   return { start: isBefore ? route.start : start, end: isBehind ? route.end : end };
 }
 
-/** @throws NokvError NOKV_REFUSED for a result of another kind */
+/** Narrows a result to the expected kind. @throws NokvError NOKV_REFUSED for a result of another kind */
 export function resultOf<K extends Result['kind']>(kind: K, result: Result): ResultOf<K> {
   if (result.kind === kind) return result as ResultOf<K>;
-  throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: it has answered something else');
+  throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: the response does not match the request');
 }

@@ -1,10 +1,10 @@
-/** A call of a client that is not settled: what is asked, by which name, and what became of earlier attempts. */
+/** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { Answer, Call, Request, Result } from '../../rpc/messages/calls.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import type { Asker, ClientConnection } from '../../rpc/net/client-connection.js';
 
-/** Who decides what follows an attempt. */
+/** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
   readonly clientId: number;
   nowMs(): number;
@@ -12,20 +12,21 @@ export interface CallOwner {
   unanswered(pending: PendingCall, reason: Error): void;
 }
 
-/** A write among those of its client, however often and wherever it is sent. */
+/** The state that all attempts of one write share, whichever nodes and regions they are sent to. */
 export class WriteName {
-  /** 0: it was not sent yet. */
+  /** The sequence number that forms the request id together with the client id. It is 0 until the write is first started. */
   number = 0;
-  /** When it was first sent, of the attempts that may still have an effect. */
+  /** The monotonic time of the earliest attempt that may still take effect. */
   firstSentMs = 0;
-  /** An earlier attempt may have been done, or may be done yet. */
+  /** True if an earlier attempt may have been applied, or may still be applied. */
   isInDoubt = false;
-  /** A two-phase commit has used the timestamp of the write's reads as its startTs. */
+  /** True once a two-phase commit has used the timestamp of the write's reads as its startTs. */
   isNamed = false;
 
   /**
-   * The error that the caller gets. Once an attempt is in doubt, no later failure proves that nothing was written. The error is then
-   * always a timeout, and the refusal is not its cause: `hasCode` would find a conflict there, which callers answer with a retry.
+   * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was written. The
+   * error is then always a timeout with outcome `unknown`. The refusal is not attached as its cause, because `hasCode` could find
+   * a conflict there, and callers respond to a conflict by running the write again.
    */
   failure(error: unknown): unknown {
     if (!this.isInDoubt || !(error instanceof NokvError)) return error;
@@ -36,7 +37,7 @@ export class WriteName {
   }
 }
 
-/** What a call is made of. */
+/** The fields that the caller provides to start a call. */
 export type CallPlan = Pick<
   PendingCall,
   'call' | 'name' | 'write' | 'bytes' | 'regionId' | 'deadlineMs'
@@ -45,35 +46,35 @@ export type CallPlan = Pick<
 
 export class PendingCall implements Asker {
   readonly call: Call;
-  /** As errors name it: "put". */
+  /** The operation's name in error messages, such as "put". */
   readonly name: string;
-  /** Of a write; one that is no write has the number 0. */
+  /** The request id and state of a write. For other calls its number is 0. */
   readonly write: WriteName;
   readonly bytes: number;
-  /** 0: of none, or whichever has its first row. */
+  /** The target region. It is 0 if the call concerns no region, or if the store finds the region of the first key. */
   readonly regionId: number;
-  /** The epoch version that the region must have; 0: any. */
+  /** The epoch version that the region must have, or 0 for any. */
   readonly rangeVersion: number;
-  /** Monotonic, as all times here. */
+  /** The deadline. Like all times in this class, it is on the monotonic clock. */
   deadlineMs: number;
-  /** Of the nodes, at the moment that the call speaks of. */
+  /** For the start of a watch: the time of each node's clock when the watch began. */
   readonly clocks: ReadonlyMap<Caller, number> | undefined;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: Error) => void;
   readonly #owner: CallOwner;
-  /** Where it is asked now, and how to take it back. */
+  /** The connection of the attempt in flight. `attemptId` identifies the attempt on that connection, so that it can be cancelled. */
   connection: ClientConnection | undefined;
-  askId: number;
-  /** The present attempt has gone out. */
+  attemptId: number;
+  /** True once the request of the current attempt has been sent. */
   isSent: boolean;
-  /** Attempts that failed. */
+  /** The number of failed attempts, which determines the backoff. */
   failures: number;
-  /** Times that it was sent on to another leader at once. */
+  /** The number of redirects to another leader since the last backoff. */
   hops: number;
-  /** Not before; 0: now. */
+  /** The earliest time of the next attempt, or 0 if there has been no backoff. */
   retryMs: number;
   lastFailure: Error | undefined;
-  /** It has had its turn. */
+  /** True once the call has left the waiting queue and holds a running slot. */
   hasRun: boolean;
   isSettled: boolean;
 
@@ -95,7 +96,7 @@ export class PendingCall implements Asker {
     this.reject = reject;
     this.#owner = owner;
     this.connection = undefined;
-    this.askId = 0;
+    this.attemptId = 0;
     this.isSent = false;
     this.failures = 0;
     this.hops = 0;
@@ -105,7 +106,7 @@ export class PendingCall implements Asker {
     this.isSettled = false;
   }
 
-  /** Who has been asked once and could not tell sends it to the leader. */
+  /** True if any replica may serve this attempt. That holds for the first attempt of a read of the past; retries go to the leader. */
   get isForAnybody(): boolean {
     const { call } = this;
     const isPast = (call.kind === 'get' || call.kind === 'scan') && call.at?.version === 0;
@@ -115,7 +116,7 @@ export class PendingCall implements Asker {
   request(caller: Caller): Request {
     const nowMs = this.#owner.nowMs();
     this.isSent = true;
-    // Attempts that surely did nothing leave nothing behind that could be met.
+    // Attempts that certainly had no effect need no deduplication, so the write counts as new unless one is in doubt.
     const { write } = this;
     if (!write.isInDoubt) write.firstSentMs = nowMs;
     const command = {
@@ -134,7 +135,7 @@ export class PendingCall implements Asker {
     };
   }
 
-  /** What it says of time is in the clock of the node. */
+  /** Returns the call with the start time of a watch converted to the clock of the receiving node. */
   #callFor(caller: Caller): Call {
     const { call } = this;
     if (call.kind !== 'changes' || call.after !== undefined) return call;

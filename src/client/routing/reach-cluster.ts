@@ -1,7 +1,4 @@
-/**
- * The way into a cluster: connections to its nodes, and the calls that go over them. `ClusterClient` stands on
- * it, and the Redis gateway.
- */
+/** Connects to a cluster and sets up the routing layers. Both `ClusterClient` and the Redis gateway are built on the result. */
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import { checkNames } from '../../engine/requests.js';
@@ -13,18 +10,22 @@ import { CallQueue, RUNNING_MAX } from './call-queue.js';
 import { ClusterCalls } from './cluster-calls.js';
 import { Nodes } from './nodes.js';
 
+/** The options of `connect`. */
 export interface ConnectOptions {
-  /** How long each call may take, attempts and waiting included, milliseconds. Default 10,000. */
+  /** The deadline for connecting and for each call, including retries and queueing, in milliseconds. Default: 10,000. */
   readonly timeoutMs?: number;
   /** The shared secret of the cluster. */
   readonly secret?: string | Uint8Array;
-  /** PEM texts: the authority of the nodes' certificates, and, where they ask for one, key and certificate of this client. */
+  /**
+   * Enables TLS. `ca` verifies the nodes' certificates; `cert` and `key` are for nodes that require a client certificate. All are
+   * PEM text.
+   */
   readonly tls?: ClientTls;
-  /** Refuses the nodes of another cluster. Default: the first that answers decides. */
+  /** Refuses nodes whose cluster has another name. By default, the client adopts the name from the first node that responds. */
   readonly clusterId?: string;
 }
 
-/** Both are the caller's to close, the calls first. */
+/** The caller must close both parts, `calls` first. */
 export interface ReachedCluster {
   readonly calls: ClusterCalls;
   readonly nodes: Nodes;
@@ -33,7 +34,10 @@ export interface ReachedCluster {
 const NAMES = new Set(['timeoutMs', 'secret', 'tls', 'clusterId']);
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-/** `records` binds the client to the cluster of the node in which it runs. @throws as `connect` */
+/**
+ * Validates the options and connects. A client that runs inside a node passes `records`, which binds it to that node's cluster.
+ * @throws (rejects) the errors of `connect`
+ */
 export async function reachCluster(
   env: Env,
   addresses: string | readonly string[],
@@ -54,7 +58,7 @@ export async function reachCluster(
   return reachAs(env, list, identity, timeoutMs);
 }
 
-/** Requires addresses that `addressOf` reads. @throws as `connect` */
+/** Connects with the given identity. The addresses must be valid for `addressOf`. @throws (rejects) the errors of `connect` */
 export async function reachAs(
   env: Env,
   list: readonly string[],
@@ -68,7 +72,7 @@ export async function reachAs(
   return { calls: new ClusterCalls(env, queue, nodes), nodes };
 }
 
-/** A node that is frozen, or behind a firewall, says nothing for a while. */
+/** Waits for the first connection. It needs a timeout, because a frozen or firewalled node neither accepts nor refuses. */
 async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const timer = env.clock.setTimer(timeoutMs, () => {

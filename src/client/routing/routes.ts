@@ -1,47 +1,47 @@
 /**
- * The regions of a cluster as a client knows them: which range each has, on which stores it is, and who leads it. All of it comes from what
- * nodes say of themselves, and may be old: a node that is asked wrongly says so.
+ * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
+ * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
  */
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
 
 export interface Route extends RegionRange {
   readonly memberVersion: number;
-  /** Ids of the stores that have it. */
+  /** The ids of the stores that hold a replica. */
   readonly stores: readonly number[];
 }
 
-/** Who leads a region. */
+/** The leader of a region: its store, which is 0 if unknown, and its term. */
 export interface Lead {
   readonly store: number;
   readonly term: number;
 }
 
-const NOBODY: Lead = { store: 0, term: 0 };
+const NO_LEADER: Lead = { store: 0, term: 0 };
 
 export class Routes {
   readonly #regions: RegionMap<Route>;
-  /** By region. */
-  readonly #leads: Map<number, Lead>;
+  /** The leaders, by region id. */
+  readonly #leaders: Map<number, Lead>;
 
   constructor() {
     this.#regions = new RegionMap((route) => route);
-    this.#leads = new Map();
+    this.#leaders = new Map();
   }
 
-  /** In the order of their keys. */
+  /** The known routes in key order. */
   get list(): readonly Route[] {
     return this.#regions.all;
   }
 
-  /** Are there several regions? One that covers all keys needs no clock beside its own. */
+  /** True if the cluster has several regions. A single region that covers all keys needs no timestamps from PD. */
   get isSplit(): boolean {
     return this.list.some(({ start, end }) => start !== undefined || end !== undefined);
   }
 
   learn({ regions }: NodeStatus): void {
     for (const region of regions) {
-      // One that has not started here says nothing of its range.
+      // A replica that is not initialized yet does not know its range.
       if (region.rangeVersion === 0) continue;
       this.#learnRange(region);
       this.hear(region.regionId, region.leaderStore, region.term);
@@ -57,35 +57,36 @@ export class Routes {
     if (isOlder) return;
     const [start, end] = [range.start?.slice(), range.end?.slice()];
     const stores = members.map(({ storeId }) => storeId);
-    // A node that is behind still has what was split or merged since: that is not taken.
+    // A lagging node may report a range from before a split or merge. `place` ignores it if a newer region overlaps it.
     this.#regions.place({ regionId, start, end, rangeVersion, memberVersion, stores });
   }
 
+  /** Records a region's leader, unless a leader of a later term is known. */
   hear(regionId: number, store: number, term: number): void {
     if (store === 0 || term < this.leadOf(regionId).term) return;
-    this.#leads.set(regionId, { store, term });
+    this.#leaders.set(regionId, { store, term });
   }
 
   leadOf(regionId: number): Lead {
-    return this.#leads.get(regionId) ?? NOBODY;
+    return this.#leaders.get(regionId) ?? NO_LEADER;
   }
 
-  /** Who was said to lead does not, or does not answer. */
+  /** Forgets that `store` leads the region, because it has denied that or does not respond. */
   forgetLead(regionId: number, store: number): void {
     const lead = this.leadOf(regionId);
-    if (lead.store === store) this.#leads.set(regionId, { store: 0, term: lead.term });
+    if (lead.store === store) this.#leaders.set(regionId, { store: 0, term: lead.term });
   }
 
   byId(regionId: number): Route | undefined {
     return this.#regions.byId(regionId);
   }
 
-  /** The region that has a key; undefined: the first key of all. */
+  /** Returns the route that contains the key. An undefined key stands for the start of the key space. */
   find(key: Uint8Array | undefined): Route | undefined {
     return this.#regions.find(key);
   }
 
-  /** The region that has the last keys below `end`; undefined: the last keys of all. */
+  /** Returns the route that contains the last keys before `end`. An undefined `end` stands for the end of the key space. */
   findBelow(end: Uint8Array | undefined): Route | undefined {
     return this.#regions.findBelow(end);
   }

@@ -1,95 +1,101 @@
 /**
- * Timestamps of the control plane, by way of any node. Those that are wanted in one turn are asked for together; nobody gets one that was
- * on its way before he asked.
+ * The client of PD's timestamp oracle (TSO), which it reaches through any node.
+ *
+ * Timestamps that are requested in one turn of the event loop share one RPC. A caller never joins an RPC that is already in
+ * flight, because that timestamp could be older than a write that was acknowledged before the call. Each RPC also reports the
+ * oldest snapshot in use, which holds back the safe point.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
 import type { TimestampCall } from '../../rpc/messages/calls.js';
 
-interface Wanted {
+interface Waiter {
   readonly above: number;
   readonly endMs: number;
   readonly resolve: (timestamp: number) => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Who is less patient than others by so much does not wait as long as they do. */
-const HURRY_MS = 100;
-/** A reader that is older than this is told to the stores, so often. */
+/** A caller whose deadline is at least this much earlier than that of the shared RPC gets its own timer. */
+const EARLY_DEADLINE_MS = 100;
+/** The interval at which the oldest snapshot is reported, once a reader has been open for this long. */
 const HOLD_MS = 10_000;
 
 export class Timestamps {
   readonly #clock: Clock;
-  readonly #ask: (call: TimestampCall, endMs: number) => Promise<number>;
-  #wanted: Wanted[];
-  /** Of readers that go on, with the time since when by the monotonic clock. */
+  readonly #request: (call: TimestampCall, endMs: number) => Promise<number>;
+  #waiters: Waiter[];
+  /** The open readers, each with its snapshot and the monotonic time at which it was registered. */
   readonly #readers: Map<object, { readonly timestamp: number; readonly sinceMs: number }>;
   #isHolding: boolean;
 
-  constructor(clock: Clock, ask: (call: TimestampCall, endMs: number) => Promise<number>) {
+  constructor(clock: Clock, request: (call: TimestampCall, endMs: number) => Promise<number>) {
     this.#clock = clock;
-    this.#ask = ask;
-    this.#wanted = [];
+    this.#request = request;
+    this.#waiters = [];
     this.#readers = new Map();
     this.#isHolding = false;
   }
 
-  /** Later than all that were given out before this call, and than `above`. @throws (rejects) TimeoutError */
+  /**
+   * Returns a timestamp that is greater than `above` and than every timestamp issued before this call. @throws (rejects)
+   * TimeoutError
+   */
   next(above: number, endMs: number): Promise<number> {
     return new Promise((resolve, reject) => {
-      this.#wanted.push({ above, endMs, resolve, reject });
-      if (this.#wanted.length === 1) void this.#clock.nextTurn().then(() => this.#askForAll());
+      this.#waiters.push({ above, endMs, resolve, reject });
+      if (this.#waiters.length === 1) void this.#clock.nextTurn().then(() => this.#requestBatch());
     });
   }
 
-  #askForAll(): void {
-    const wanted = this.#wanted;
-    this.#wanted = [];
-    const above = wanted.reduce((most, one) => Math.max(most, one.above), 0);
-    const endMs = wanted.reduce((last, one) => Math.max(last, one.endMs), -Infinity);
-    const call = { kind: 'timestamp', count: wanted.length, above, oldest: this.#oldest } as const;
-    const timers = wanted.filter((one) => one.endMs + HURRY_MS < endMs).map(this.#hurry);
-    const asking = this.#ask(call, endMs).finally(() => {
+  #requestBatch(): void {
+    const waiters = this.#waiters;
+    this.#waiters = [];
+    const above = waiters.reduce((most, one) => Math.max(most, one.above), 0);
+    const endMs = waiters.reduce((last, one) => Math.max(last, one.endMs), -Infinity);
+    const call = { kind: 'timestamp', count: waiters.length, above, oldest: this.#oldest } as const;
+    const timers = waiters.filter((one) => one.endMs + EARLY_DEADLINE_MS < endMs).map(this.#rejectAtDeadline);
+    const requesting = this.#request(call, endMs).finally(() => {
       for (const timer of timers) timer.cancel();
     });
-    asking.then(
+    requesting.then(
       (first) => {
-        wanted.forEach(({ resolve }, i) => {
+        waiters.forEach(({ resolve }, i) => {
           resolve(first + i);
         });
       },
       (error: unknown) => {
-        for (const { reject } of wanted) reject(error);
+        for (const { reject } of waiters) reject(error);
       },
     );
   }
 
-  readonly #hurry = ({ endMs, reject }: Wanted): Timer =>
+  readonly #rejectAtDeadline = ({ endMs, reject }: Waiter): Timer =>
     this.#clock.setTimer(Math.max(0, endMs - this.#clock.monotonicMs()), () => {
       reject(
         new TimeoutError('Cannot begin: the control plane does not answer', { outcome: 'none' }),
       );
     });
 
-  /** 0: nobody reads for long. */
+  /** The timestamp of the oldest open reader, or 0 if there is none. */
   get #oldest(): number {
     let oldest = Infinity;
     for (const { timestamp } of this.#readers.values()) oldest = Math.min(oldest, timestamp);
     return Number.isFinite(oldest) ? oldest : 0;
   }
 
-  /** What can be read at a timestamp stays until `release`. */
+  /** Keeps the versions that are visible at `timestamp` from being garbage collected, until `release` is called for the reader. */
   hold(reader: object, timestamp: number): void {
     this.#readers.set(reader, { timestamp, sinceMs: this.#clock.monotonicMs() });
-    if (!this.#isHolding) void this.#holdOn();
+    if (!this.#isHolding) void this.#reportReaders();
   }
 
   release(reader: object): void {
     this.#readers.delete(reader);
   }
 
-  /** Tells the stores now and then, as long as somebody reads. It does not keep the process alive. */
-  async #holdOn(): Promise<void> {
+  /** Reports the oldest snapshot periodically while there are readers. Its timer does not keep the process alive. */
+  async #reportReaders(): Promise<void> {
     this.#isHolding = true;
     while (this.#readers.size > 0) {
       await new Promise<void>((resolve) => {

@@ -1,19 +1,27 @@
 /**
- * What becomes of locks that a call meets: the region of the primary row says whether their transaction is committed, and the locked row is
- * settled accordingly. So nobody depends on the client that has begun it.
+ * Percolator's lock resolution. A call that meets another transaction's lock does not depend on that transaction's client, which
+ * may have died. It resolves the lock itself:
+ *
+ * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its locks
+ * have expired.
+ * 2. If the transaction has committed or rolled back, it applies the same decision in the region where it met the lock.
+ * 3. If the transaction is still open, the caller backs off and tries again.
+ *
+ * Calls that meet the same lock at the same time share one resolution.
  */
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { SettleCall, TransactionId, TransactionState } from '../../rpc/messages/calls.js';
 import type { RetryPause } from '../routing/retry-pause.js';
 
+/** A lock that a call has met, as described by a NOKV_KEY_LOCKED error. `isExpired` is true if the lock has expired. */
 export interface MetLock {
   readonly transaction: TransactionId;
-  /** The locked row. */
+  /** The locked key. */
   readonly key: Uint8Array;
   readonly isOverdue: boolean;
 }
 
-/** undefined: the error speaks of no lock. */
+/** Returns the lock that an error describes, or undefined if it is not a NOKV_KEY_LOCKED error. */
 export function lockOf(error: unknown): MetLock | undefined {
   if (!(error instanceof NokvError) || error.code !== 'NOKV_KEY_LOCKED') return undefined;
   const { start, primaryFamily, primaryKey, key, isOverdue } = error.details;
@@ -26,13 +34,13 @@ export function lockOf(error: unknown): MetLock | undefined {
   };
 }
 
-/** The status of a transaction; `version` is its commitTs, or 0. */
+/** The status of a transaction. `version` is its commitTs if it has committed, and 0 otherwise. */
 export interface Decision {
   readonly state: TransactionState;
   readonly version: number;
 }
 
-/** Sends a step to the region of a key. @throws (rejects) as the calls of a client */
+/** Sends a commit, rollback, status check or heartbeat to the region that contains `key`. */
 export type Settle = (
   key: Uint8Array,
   step: Omit<SettleCall, 'kind' | 'key'>,
@@ -41,7 +49,7 @@ export type Settle = (
 
 export class LockResolver {
   readonly #settle: Settle;
-  /** Under way, by transaction and row. */
+  /** The resolutions in progress, by startTs and key. */
   readonly #resolving: Map<string, { readonly done: Promise<boolean>; readonly endMs: number }>;
 
   constructor(settle: Settle) {
@@ -49,7 +57,7 @@ export class LockResolver {
     this.#resolving = new Map();
   }
 
-  /** False: nobody knows yet whether it is committed. @throws (rejects) as the calls of a client */
+  /** Resolves to true if the lock has been resolved, and to false if its transaction is still undecided. */
   resolve(lock: MetLock, endMs: number): Promise<boolean> {
     const name = `${lock.transaction.start} ${Buffer.from(lock.key).toString('hex')}`;
     const running = this.#resolving.get(name);
@@ -58,7 +66,8 @@ export class LockResolver {
       this.#resolving.set(name, { done, endMs });
       return done;
     }
-    // Sharing must not make this caller outlive its deadline, or fail before it.
+    // Sharing a resolution must neither keep this caller beyond its deadline nor fail it before then. So the caller does not join
+    // a resolution with a later deadline, and treats the timeout of an earlier one as undecided.
     if (running.endMs > endMs) return this.#run(lock, endMs);
     return running.done.catch((error: unknown) => {
       if (error instanceof TimeoutError) return false;
@@ -66,7 +75,10 @@ export class LockResolver {
     });
   }
 
-  /** Resolves the lock that made an attempt fail, or waits for its transaction. @throws (rejects) `error` if it names no lock */
+  /**
+   * Prepares the retry of an attempt that met a lock: resolves the lock, or backs off if its transaction is still open.
+   * @throws (rejects) `error` if it describes no lock; TimeoutError at the deadline
+   */
   async beforeRetry(error: unknown, pause: RetryPause, endMs: number): Promise<void> {
     const lock = lockOf(error);
     if (lock === undefined) throw error;

@@ -1,8 +1,9 @@
 /**
- * The rows that a transaction depends on: its commit is refused if one of them has changed since its snapshot.
+ * The read set of a transaction. The commit is refused if any of these rows has changed since the transaction's snapshot.
  *
- * A commit request has limits, but a transaction may read any amount. A read set that outgrows them is merged into ranges that cover it.
- * A merged range can cause a conflict with a write of a key that was not read; it never misses one.
+ * A commit request has size limits, but a transaction may read any amount. A read set that outgrows the limits is merged into
+ * ranges that cover it. A merged range can cause a false conflict with a write to a key that was not read, but it never misses a
+ * conflict.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { keyAfter, type KeyRange } from '../../engine/key-range.js';
@@ -22,7 +23,7 @@ const NO_KEY = new Uint8Array(0);
 interface Read {
   readonly family: number;
   readonly rows: KeyOrRange;
-  /** The earliest expiry of the rows that were read; 0: none. */
+  /** The earliest expiry time of the rows that were read, or 0 if none of them expires. */
   readonly expiresAt: number;
 }
 
@@ -31,7 +32,7 @@ interface ReadRange extends Read {
 }
 
 export class ReadSet {
-  /** By family and key. */
+  /** The point reads, by family and key. */
   readonly #keys: Map<string, Read>;
   #ranges: Read[];
   #bytes: number;
@@ -63,7 +64,7 @@ export class ReadSet {
     this.#bytes = totalBytes(this.#ranges);
   }
 
-  /** The checks of a commit: the reads, and the keys that it writes. `since`: the version of the snapshot. */
+  /** Returns the rows that the commit must validate: the reads and the written keys. `since` is the version of the snapshot. */
   dependencies(written: readonly RowKey[], since: number): Unchanged[] {
     const keys = new Map(this.#keys);
     for (const { family, key } of written) {
@@ -85,11 +86,11 @@ const bytesOf = (rows: KeyOrRange): number =>
 const totalBytes = (reads: readonly Read[]): number =>
   reads.reduce((sum, { rows }) => sum + bytesOf(rows), 0);
 
-/** Few ranges that cover all reads, and fill at most half of a request. The widest gaps between the reads stay uncovered. */
+/** Returns a few ranges that cover all reads and fill at most half of a request. The widest gaps between the reads stay uncovered. */
 function merged(reads: readonly Read[]): ReadRange[] {
   const sorted = reads.map(asRange).sort(byStart);
   const ranges = joined(sorted, (last, next) => !isApart(last, next));
-  // Neighbours with a short common prefix are far apart.
+  // The width of a gap is estimated from the keys on both sides: a shorter common prefix means a wider gap.
   const gaps = ranges
     .slice(1)
     .map((next, i) => ({ next, shared: sharedPrefix(ranges[i] as ReadRange, next) }))
@@ -112,7 +113,7 @@ const byStart = (a: ReadRange, b: ReadRange): number =>
 const isApart = ({ rows: { end } }: ReadRange, { rows: { start } }: ReadRange): boolean =>
   end !== undefined && compareArrays(end, start ?? NO_KEY) < 0;
 
-/** Joins each of the sorted ranges to the one before it, if both are of one family and `shallJoin` agrees. */
+/** Joins each of the sorted ranges to its predecessor if both are in the same family and `shallJoin` returns true. */
 function joined(
   sorted: readonly ReadRange[],
   shallJoin: (last: ReadRange, next: ReadRange) => boolean,

@@ -1,4 +1,4 @@
-/** A write cut into what each region has of it. Pure. */
+/** Divides a write into one part per region, according to the cached routes. It sends no requests. */
 import { compareArrays } from '../../base/bytes.js';
 import type {
   Condition,
@@ -18,11 +18,11 @@ export interface WritePart {
   readonly unchanged: Unchanged[];
   readonly clears: RowRange[];
   readonly operations: RowOperation[];
-  /** Where its conditions and reads, in this order, stand among those of the whole write. */
+  /** For each of this part's conditions and then each of its reads, the corresponding index in the whole write. */
   readonly places: number[];
 }
 
-/** undefined: the region of some row is not known. */
+/** Returns the parts of a write, or undefined if the route of one of its keys is not known. */
 export function splitWrite(routes: Routes, write: Write): readonly WritePart[] | undefined {
   const parts = new Map<number, WritePart>();
   let isWhole = true;
@@ -61,7 +61,7 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
   return isWhole ? [...parts.values()] : undefined;
 }
 
-/** Of a range what each region has of it. */
+/** Cuts a key range at the region boundaries, and returns each piece with its route. */
 function piecesOf(routes: Routes, rows: KeyOrRange): readonly [Route | undefined, KeyOrRange][] {
   if ('key' in rows) return [[routes.find(rows.key), rows]];
   const { end } = rows;

@@ -1,4 +1,7 @@
-/** Rows of a range as a transaction sees them: its own writes, as they were when the scan was opened, over the rows of its moment. */
+/**
+ * A scan within a transaction. It merges the transaction's buffered writes, as they were when the scan was opened, with the
+ * stored rows at the transaction's snapshot. When it ends, it reports the range that it has covered for the read set.
+ */
 import { compareArrays, detach } from '../../base/bytes.js';
 import type { RowOperation } from '../../rpc/messages/calls.js';
 import type { ClusterScan, Row, ScanPlan } from '../cluster-scan.js';
@@ -8,31 +11,35 @@ const NOTHING = new Uint8Array(0);
 
 export interface TransactionScanParts {
   readonly plan: ScanPlan;
-  /** Ascending, those of the range. */
+  /** The buffered writes within the range, in ascending key order. */
   readonly own: readonly RowOperation[];
-  /** Of the rows that are stored. Called once, at the first row. */
+  /** Opens the scan of the stored rows. It is called when the first row is requested. */
   open(limit: number): Promise<ClusterScan>;
-  /** It is over, and has looked at so much; called once. */
+  /** Called once when the scan ends, with the key range that the scan has covered. */
   onEnd(scan: TransactionScan, range: KeyRange): void;
 }
 
+/**
+ * An open scan that includes its transaction's own writes. Iterate over it with `for await`, or call `next` or `take` and then
+ * `close`.
+ */
 export class TransactionScan implements AsyncIterable<Row> {
   readonly #parts: TransactionScanParts;
-  /** In the direction of the scan; the next one last. */
+  /** The remaining buffered writes, ordered so that the next one in the scan's direction is last. */
   readonly #own: RowOperation[];
   #stored: ClusterScan | undefined;
-  /** Read, and not shown yet. */
+  /** The stored row that has been read but not returned yet. */
   #next: Row | undefined;
   #isStoredOver: boolean;
   #left: number;
   #last: Uint8Array | undefined;
   #isClosed: boolean;
-  /** Throws the error of a scan that its transaction has ended. */
+  /** Throws if the scan was ended by the end of its transaction. */
   #mustNotBeAborted: () => void;
   /** The read of the next stored row, which concurrent calls of `next` share. */
   #reading: Promise<void> | undefined;
 
-  /** Made by `ClusterTransaction.scan()`. */
+  /** Called by `ClusterTransaction.scan`. */
   constructor(parts: TransactionScanParts) {
     this.#parts = parts;
     this.#own = parts.plan.isReverse ? [...parts.own] : [...parts.own].reverse();
@@ -46,7 +53,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#reading = undefined;
   }
 
-  /** The next row, or undefined at the end. @throws (rejects) as `get` */
+  /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterTransaction.get` */
   async next(): Promise<Row | undefined> {
     while (!this.#isClosed && this.#left > 0) {
       if (this.#next === undefined && !this.#isStoredOver) {
@@ -73,7 +80,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   async #read(): Promise<void> {
     const { plan, own, open } = this.#parts;
     try {
-      // Each own write may stand for a stored row.
+      // Each buffered write may hide one stored row, so the limit is raised by their number.
       this.#stored ??= await open(plan.limit + own.length);
       this.#next = await this.#stored.next();
       this.#isStoredOver = this.#next === undefined;
@@ -88,7 +95,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     return { key: detach(own.key, 0, own.key.length), value, expiresAt: own.expiresAt };
   }
 
-  /** Up to `count` rows at once, fewer at the end only. @throws (rejects) as `get` */
+  /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterTransaction.get` */
   async take(count: number): Promise<Row[]> {
     const rows: Row[] = [];
     while (rows.length < count) {
@@ -107,7 +114,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     }
   }
 
-  /** Asks for nothing more. Idempotent. */
+  /** Ends the scan. It may be called repeatedly. */
   close(): void {
     if (!this.#isClosed) this.#end(false);
   }
@@ -135,7 +142,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   }
 }
 
-/** Negative: the own write comes first; positive: the stored row; 0: both are of one key, and the own write counts. */
+/** Negative if the buffered write comes first, and positive if the stored row does. 0 means the same key, where the write wins. */
 function orderOf(
   own: RowOperation | undefined,
   stored: Row | undefined,

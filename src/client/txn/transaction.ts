@@ -1,6 +1,13 @@
 /**
- * A transaction on a cluster: reads of one moment, writes that are kept until the commit, and one write at the end that the leader takes
- * only if nobody was in its way. Nothing is locked, and nothing is on the stores until then. docs/reference/client.md
+ * Optimistic transactions on a cluster. The stores hold no locks and no writes of a transaction until it commits.
+ *
+ * 1. The first read takes an MVCC snapshot, and all later reads use it. With several regions, that is a timestamp from PD.
+ * 2. Writes are buffered in the client (write-buffer.ts), where the transaction's own reads see them. A serializable transaction
+ * also records the keys and ranges that it reads (read-set.ts).
+ * 3. The commit sends one write call with the buffered writes and the rows that must be unchanged since the snapshot.
+ * routing/cluster-calls.ts commits it in one phase if it touches one region, and through two-phase-commit.ts otherwise.
+ *
+ * A transaction that has read no stored row has no snapshot, so its commit is a blind write that cannot conflict.
  */
 import { detach } from '../../base/bytes.js';
 import type { Env, Timer } from '../../base/env.js';
@@ -32,29 +39,38 @@ import type {
 } from '../../rpc/messages/calls.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, type KeyRange, keyRangeOf } from '../../engine/key-range.js';
-import { type ClusterSavepoint, OwnWrites } from './write-buffer.js';
+import { type ClusterSavepoint, WriteBuffer } from './write-buffer.js';
 import { ReadSet } from './read-set.js';
 import { TransactionScan } from './transaction-scan.js';
 import type { ClusterReadOptions, ClusterScanOptions } from '../options.js';
 
-/** snapshot: what it writes, nobody else has written since. serializable: nor what it has read. */
+/**
+ * The isolation level of a transaction.
+ *
+ * - `snapshot`: the commit conflicts if another writer has changed a key that the transaction writes.
+ * - `serializable`: the commit also conflicts if another writer has changed a key or a range that the transaction has read.
+ */
 export type ClusterIsolation = 'snapshot' | 'serializable';
 
+/** The options of a transaction. */
 export interface ClusterBeginOptions {
-  /** Refuses writes, and never conflicts. Default false. */
+  /** If true, the transaction rejects writes and has no commit conflicts. Default: false. */
   readonly readOnly?: boolean;
-  /** Default: the setting of the cluster, which is `serializable` in new clusters (docs/operations/upgrading.md). */
+  /**
+   * The isolation level. Default: the cluster's setting, which is `serializable` in new clusters (see
+   * docs/operations/upgrading.md).
+   */
   readonly isolation?: ClusterIsolation;
-  /** Ends it when it is open for longer, milliseconds; 0, the default: never. */
+  /** The transaction expires if it stays open for longer than this many milliseconds. Default: 0, which means no limit. */
   readonly timeoutMs?: number;
-  /** false: commits whatever others have written; the last writer wins. Default true. */
+  /** If false, the commit ignores concurrent writes, so the last writer wins. Default: true. */
   readonly detectConflicts?: boolean;
 }
 
 export interface TransactionPutOptions extends ClusterReadOptions {
-  /** Milliseconds from the commit on after which the key is gone. */
+  /** The time to live in milliseconds, counted from the commit. It overrides `expiresAt`. */
   readonly ttlMs?: number;
-  /** Wall time in milliseconds at which the key is gone. */
+  /** The expiry time in milliseconds since 1970. */
   readonly expiresAt?: number;
 }
 
@@ -63,11 +79,11 @@ export interface ReadValues {
   readonly at: ReadMoment;
 }
 
-/** What a client lends. */
+/** The operations that a transaction needs from its client. */
 export interface TransactionHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'simulation'>;
   run(name: string, call: Call, bytes: number): Promise<Result>;
-  /** A copy. @throws as the embedded database */
+  /** Validates a key and returns a copy of its bytes. @throws the embedded database's errors for an invalid key */
   keyBytes(family: number, key: Key): Uint8Array;
   /** Reads keys at a snapshot. */
   read(
@@ -78,7 +94,7 @@ export interface TransactionHost {
   ): Promise<ReadValues>;
   /** Takes a snapshot of the present that is valid for all keys, and reads these keys at it. */
   readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues>;
-  /** What can be read at a moment stays for this reader, until `release`. */
+  /** Protects the snapshot from garbage collection until `release` is called for this reader. */
   hold(reader: object, at: ReadMoment): void;
   release(reader: object): void;
 }
@@ -94,37 +110,43 @@ const SCAN_NAMES = new Set([
   'reverse',
   'limit',
   'keysOnly',
+  'reuse',
 ]);
 const PUT_NAMES = new Set(['columnFamily', 'ttlMs', 'expiresAt']);
 
+/**
+ * A transaction on a cluster. It reads one snapshot, taken at its first read, and sees its own writes. The writes are buffered
+ * until `commit`, which applies all of them or none. After the transaction has ended, reads and writes throw
+ * TransactionDoneError.
+ */
 export class ClusterTransaction implements Attempted<object> {
   readonly #host: TransactionHost;
   readonly #options: Required<ClusterBeginOptions>;
-  readonly #writes: OwnWrites;
+  readonly #writes: WriteBuffer;
   /** Empty unless the commit validates reads. */
   readonly #reads: ReadSet;
   readonly #scans: Set<TransactionScan>;
   readonly #onCommit: (() => void)[];
   readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
   readonly #timer: Timer | undefined;
-  /** That of all reads: as the first one finds it. */
-  #moment: Promise<ReadMoment> | undefined;
+  /** The snapshot of all reads, which the first read takes. `#at` holds it once the promise has resolved. */
+  #snapshot: Promise<ReadMoment> | undefined;
   #at: ReadMoment | undefined;
   #state: 'open' | 'committing' | TransactionEnd;
   #outcome: Promise<void> | undefined;
   #failure: unknown;
   #isRun: boolean;
 
-  /** Made by `ClusterClient.begin()`. */
+  /** Called by `ClusterClient.begin`. */
   constructor(host: TransactionHost, options: Required<ClusterBeginOptions>) {
     this.#host = host;
     this.#options = options;
-    this.#writes = new OwnWrites();
+    this.#writes = new WriteBuffer();
     this.#reads = new ReadSet();
     this.#scans = new Set();
     this.#onCommit = [];
     this.#onRollback = [];
-    this.#moment = undefined;
+    this.#snapshot = undefined;
     this.#at = undefined;
     this.#state = 'open';
     this.#outcome = undefined;
@@ -139,17 +161,23 @@ export class ClusterTransaction implements Attempted<object> {
           });
   }
 
+  /** True until the transaction starts to commit, is rolled back, expires or fails. */
   get isOpen(): boolean {
     return this.#state === 'open';
   }
 
-  /** Own writes first, else what was there at the moment of the first read. @throws (rejects) TransactionDoneError; as `db.get` */
+  /**
+   * Returns the value of a key, or undefined if the key is absent. The transaction's own writes take precedence over its
+   * snapshot.
+   * @throws (rejects) TransactionDoneError; ConflictError if the snapshot can no longer be read; the errors of
+   * `ClusterClient.get`
+   */
   async get(key: Key, options: ClusterReadOptions = {}): Promise<Uint8Array | undefined> {
     const [value] = await this.getMany([key], options);
     return value;
   }
 
-  /** The values of several keys, in their order. */
+  /** Returns the values of several keys, in the order of the keys. @throws (rejects) the errors of `get` */
   async getMany(
     keys: readonly Key[],
     options: ClusterReadOptions = {},
@@ -158,7 +186,7 @@ export class ClusterTransaction implements Attempted<object> {
     return found.map((one) => (one === undefined ? undefined : ownValue(one.value)));
   }
 
-  /** Is there a value? */
+  /** Returns true if the key exists. @throws (rejects) the errors of `get` */
   async has(key: Key, options: ClusterReadOptions = {}): Promise<boolean> {
     const [found] = await this.#read('has', [key], options);
     return found !== undefined;
@@ -199,17 +227,20 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   #readStored(call: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
-    const moment = this.#moment;
-    if (moment !== undefined) {
-      return this.#answerOf(moment.then((at) => this.#host.read(call, family, keys, at)));
+    const snapshot = this.#snapshot;
+    if (snapshot !== undefined) {
+      return this.#awaitRead(snapshot.then((at) => this.#host.read(call, family, keys, at)));
     }
     const reading = this.#host.readFirst(call, family, keys);
-    this.#setMoment(reading.then(({ at }) => at));
-    return this.#answerOf(reading);
+    this.#setSnapshot(reading.then(({ at }) => at));
+    return this.#awaitRead(reading);
   }
 
-  /** A region that cannot show the moment of the transaction is a conflict: it can be repeated, at another moment. */
-  async #answerOf<T>(reading: Promise<T>): Promise<T> {
+  /**
+   * Awaits a read. If a region cannot serve the snapshot, the transaction fails with a conflict, so that it is retried at a new
+   * one.
+   */
+  async #awaitRead<T>(reading: Promise<T>): Promise<T> {
     try {
       return await reading;
     } catch (cause) {
@@ -227,16 +258,16 @@ export class ClusterTransaction implements Attempted<object> {
     this.#finish('failed', error);
   }
 
-  #setMoment(moment: Promise<ReadMoment>): void {
-    this.#moment = moment;
-    moment.then(
+  #setSnapshot(snapshot: Promise<ReadMoment>): void {
+    this.#snapshot = snapshot;
+    snapshot.then(
       (at) => {
         this.#at = at;
         if (this.isOpen) this.#host.hold(this, at);
       },
       () => {
-        // The next read begins it.
-        if (this.#moment === moment) this.#moment = undefined;
+        // The read failed before it took a snapshot, so the next read takes one.
+        if (this.#snapshot === snapshot) this.#snapshot = undefined;
       },
     );
   }
@@ -247,8 +278,8 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   /**
-   * Sets a key at the commit; copies key and value.
-   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError, TypeError, RangeError
+   * Buffers a write that sets the value of a key at the commit. The key and the value are copied.
+   * @throws TransactionDoneError, ReadOnlyError, TransactionTooLargeError; TypeError or RangeError for invalid arguments
    */
   put(key: Key, value: Value, options: TransactionPutOptions = {}): void {
     this.#mustWrite('put');
@@ -256,7 +287,7 @@ export class ClusterTransaction implements Attempted<object> {
     const family = familyOf(options);
     const bytes = valueBytes(value);
     const { ttlMs = 0, expiresAt = 0 } = options;
-    // The checks of `db.put`, except that 0 means no expiry here, and that ttlMs overrides expiresAt.
+    // These are the checks of `db.put`, except that 0 means no expiry here, and that ttlMs overrides expiresAt.
     if (ttlMs !== 0) expiryOf({ ttlMs }, this.#host.env.clock.nowMs());
     if (expiresAt !== 0) expiryOf({ expiresAt }, 0);
     const own = detach(bytes, 0, bytes.length);
@@ -264,7 +295,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#writes.add({ type: 'put', ...row, ttlMs, expiresAt });
   }
 
-  /** Deletes a key at the commit; fine when it is not there. @throws as put */
+  /** Buffers a write that deletes a key at the commit. Deleting an absent key is not an error. @throws the errors of `put` */
   del(key: Key, options: ClusterReadOptions = {}): void {
     this.#mustWrite('del');
     checkNames(options, READ_NAMES);
@@ -272,7 +303,11 @@ export class ClusterTransaction implements Attempted<object> {
     this.#writes.add({ type: 'del', family, key: this.#host.keyBytes(family, key) });
   }
 
-  /** As `db.scan`, with the own writes that there are now. Ends with the transaction. */
+  /**
+   * Opens a scan over the transaction's snapshot and the writes that it has buffered so far. Reading from the scan fails once the
+   * transaction has ended.
+   * @throws TransactionDoneError; TypeError or RangeError for invalid options
+   */
   scan(options: ClusterScanOptions = {}): TransactionScan {
     this.#mustBeOpen('scan');
     const family = familyOf(options, SCAN_NAMES);
@@ -284,9 +319,9 @@ export class ClusterTransaction implements Attempted<object> {
       plan,
       own: this.#writes.within(family, range),
       open: (rows) => this.#openScan({ ...plan, limit: rows }),
-      onEnd: (ended, looked) => {
+      onEnd: (ended, covered) => {
         this.#scans.delete(ended);
-        this.#noteRange(family, looked);
+        this.#recordRange(family, covered);
       },
     });
     this.#scans.add(scan);
@@ -294,47 +329,52 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   async #openScan(plan: ScanPlan): Promise<ClusterScan> {
-    if (this.#moment === undefined) {
-      this.#setMoment(this.#host.readFirst('scan', plan.family, []).then(({ at }) => at));
+    if (this.#snapshot === undefined) {
+      this.#setSnapshot(this.#host.readFirst('scan', plan.family, []).then(({ at }) => at));
     }
-    const at = await this.#moment;
+    const at = await this.#snapshot;
     this.#mustBeOpen('scan');
-    const run = (call: Call): Promise<Result> => this.#answerOf(this.#host.run('scan', call, 0));
+    const run = (call: Call): Promise<Result> => this.#awaitRead(this.#host.run('scan', call, 0));
     return new ClusterScan(run, plan, at, this.#host.env.simulation);
   }
 
-  #noteRange(family: number, rows: KeyRange): void {
+  #recordRange(family: number, rows: KeyRange): void {
     if (!this.#isValidated || isEmptyRange(rows) || this.#at === undefined) return;
     this.#reads.addRange(family, rows);
   }
 
-  /** Remembers the writes so far. @throws TransactionDoneError */
+  /** Returns a savepoint, to which `rollbackTo` can later reset the buffered writes. @throws TransactionDoneError */
   savepoint(): ClusterSavepoint {
     this.#mustBeOpen('savepoint');
     return this.#writes.savepoint();
   }
 
-  /** Takes back every write since; the savepoint stays. What was read stays read. @throws NokvError NOKV_INVALID */
+  /**
+   * Undoes every write since the savepoint. The savepoint stays valid, and later ones do not. Reads remain in the read set.
+   * @throws TransactionDoneError; NokvError NOKV_INVALID for an unknown savepoint
+   */
   rollbackTo(savepoint: ClusterSavepoint): void {
     this.#mustBeOpen('rollbackTo');
     this.#writes.rollbackTo(savepoint);
   }
 
-  /** Called once when it is committed. */
+  /** Registers a callback that is called once if the transaction commits. */
   onCommit(callback: () => void): void {
     this.#mustBeOpen('onCommit');
     this.#onCommit.push(callback);
   }
 
-  /** Called once when it ends in any other way. */
+  /** Registers a callback that is called once if the transaction ends in any other way than a successful commit. */
   onRollback(callback: (reason: { end: TransactionEnd; error: unknown }) => void): void {
     this.#mustBeOpen('onRollback');
     this.#onRollback.push(callback);
   }
 
   /**
-   * Writes everything or nothing; the transaction is over either way. Resolves when it is on the disks of most nodes.
-   * @throws ConflictError (rejects): nothing was written, run it again; others as `db.batch`, with `outcome`
+   * Applies all buffered writes atomically, and resolves when a majority of the replicas has synced them. The transaction ends
+   * whether or not the commit succeeds.
+   * @throws (rejects) ConflictError if nothing was written and the transaction can be run again; the errors of
+   * `ClusterClient.batch`, whose `outcome` says whether the writes may have been applied
    */
   async commit(options: object = {}): Promise<void> {
     this.#mustBeOpen('commit');
@@ -342,7 +382,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#state = 'committing';
     this.#abortScans();
     this.#outcome = this.#commit();
-    // Who runs it awaits `conclude`.
+    // `ClusterClient.transaction` gets the outcome from `conclude`, even if its function does not await this commit.
     if (this.#isRun) this.#outcome.catch(() => undefined);
     await this.#outcome;
   }
@@ -361,7 +401,7 @@ export class ClusterTransaction implements Attempted<object> {
   async #write(operations: readonly RowOperation[]): Promise<void> {
     const bytes = this.#writes.bytes;
     const at = this.#at;
-    // Without a read there is nothing that another write could make wrong.
+    // A transaction that has read nothing depends on no row, so no concurrent write can conflict with it.
     const isChecked = this.#options.detectConflicts && at !== undefined;
     const unchanged = isChecked ? this.#reads.dependencies(operations, at.version) : [];
     const start = at?.regionId === 0 ? { start: at.version } : {};
@@ -379,7 +419,10 @@ export class ClusterTransaction implements Attempted<object> {
     });
   }
 
-  /** Drops the writes. Does nothing when it is over. @throws TransactionDoneError while it is being committed */
+  /**
+   * Ends the transaction and discards its writes. It does nothing if the transaction has already ended.
+   * @throws TransactionDoneError while a commit is in progress
+   */
   rollback(): void {
     if (this.#state === 'committing') this.#mustBeOpen('rollback');
     if (this.isOpen) this.#finish('rolled back', undefined);
@@ -419,14 +462,14 @@ export class ClusterTransaction implements Attempted<object> {
       try {
         call();
       } catch (failure) {
-        // What it was told is true all the same.
+        // A failing callback does not change the outcome of the transaction, so it is only logged.
         const { log } = this.#host.env;
         log.write('error', 'transaction callback failed', { message: String(failure) });
       }
     }
   }
 
-  /** A scan that its transaction ends must fail: a normal end would look like the end of its range. */
+  /** Makes the open scans fail. If they ended normally, the caller would take that for the end of the range. */
   #abortScans(): void {
     for (const scan of [...this.#scans]) {
       scan.abort(() => {
@@ -443,7 +486,7 @@ export class ClusterTransaction implements Attempted<object> {
   }
 
   #mustBeOpen(call: string): void {
-    // A read that nobody awaits, such as a prefetched page, may have met a conflict. The caller needs that error to run again.
+    // A read that the caller did not await, such as a prefetch, may have met a conflict. The caller needs that error to retry.
     if (this.#state === 'failed' && this.#outcome === undefined) throw this.#failure;
     if (this.#state !== 'open') throw new TransactionDoneError(call, this.#state);
   }

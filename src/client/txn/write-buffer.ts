@@ -1,4 +1,4 @@
-/** What a transaction will write: the last write of each key, and what savepoints need to take later ones back. */
+/** The write buffer of a transaction: the last write of each key, and an undo log for savepoints. */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
 import {
@@ -13,14 +13,14 @@ interface Undo {
   readonly before: RowOperation | undefined;
 }
 
-/** Made by `ClusterTransaction.savepoint()`. */
+/** A point in a transaction's writes. `ClusterTransaction.savepoint` creates it, and `rollbackTo` returns to it. */
 export interface ClusterSavepoint {
   readonly id: number;
 }
 
-export class OwnWrites {
+export class WriteBuffer {
   readonly #writes: Map<string, RowOperation>;
-  /** Since the first savepoint. */
+  /** The undo log, which is kept from the first savepoint on. */
   readonly #undo: Undo[];
   readonly #savepoints: { readonly savepoint: ClusterSavepoint; readonly undoLength: number }[];
   #lastSavepoint: number;
@@ -46,7 +46,7 @@ export class OwnWrites {
     return this.#writes.size === 0 ? undefined : this.#writes.get(rowName(family, key));
   }
 
-  /** @throws TransactionTooLargeError: it stays as it was */
+  /** Buffers a write. @throws TransactionTooLargeError, in which case the buffer is unchanged */
   add(operation: RowOperation): void {
     const name = rowName(operation.family, operation.key);
     const before = this.#writes.get(name);
@@ -60,7 +60,7 @@ export class OwnWrites {
     this.#bytes = bytes;
   }
 
-  /** Of a family, in the order of keys. */
+  /** Returns the writes within a range of one family, in key order. */
   within(family: number, { start, end }: KeyRange): RowOperation[] {
     const isIn = (one: RowOperation): boolean =>
       one.family === family &&
@@ -75,7 +75,7 @@ export class OwnWrites {
     return savepoint;
   }
 
-  /** The savepoint stays, later ones are gone. @throws NokvError NOKV_INVALID when there is no such savepoint */
+  /** Undoes the writes since a savepoint and drops later savepoints. @throws NokvError NOKV_INVALID for an unknown savepoint */
   rollbackTo(wanted: ClusterSavepoint): void {
     const at = this.#savepoints.findIndex(({ savepoint }) => savepoint === wanted);
     const found = this.#savepoints[at];
@@ -95,7 +95,7 @@ export class OwnWrites {
   }
 }
 
-/** Of a row, as the key of a map. */
+/** Returns a string that identifies a row, for use as a map key. */
 export function rowName(family: number, key: Uint8Array): string {
   return String.fromCharCode(family) + Buffer.from(key).toString('latin1');
 }

@@ -1,6 +1,6 @@
 /**
- * The client of a cluster with encodings, and its collections. Rows have the same bytes as in the embedded database, so a
- * program reads after a migration what it wrote before. Each call is that of ClusterClient.
+ * The cluster client with key and value encodings, and its collections. Each method encodes its arguments and delegates to
+ * ClusterClient. Rows are encoded exactly as in the embedded database, so a program can read its data after a migration.
  */
 import type { DeleteChange, PutChange, Watch } from '../../base/change.js';
 import {
@@ -42,7 +42,7 @@ type Operation<K, V> = { readonly key: Given<K> } & (
     >)
   | ({ readonly type: 'del' } & Omit<WithValue<ClusterDeleteOptions, V>, 'durability'>)
 );
-/** With `in` it belongs to that collection, and nobody checks the types of key and value. */
+/** An operation of a batch. With `in`, it applies to that collection, and the types of its key and value are not checked. */
 export type TypedBatchInput<K, V> =
   | (Operation<K, V> & { readonly in?: undefined })
   | (Operation<unknown, unknown> & { readonly in: object });
@@ -50,6 +50,7 @@ export type TypedBatchInput<K, V> =
 type Body<K, V, T> = (transaction: TypedTransaction<K, V>) => T | Promise<T>;
 type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
 
+/** A set of rows with typed keys and values. Its methods behave like those of `ClusterClient` with the same names. */
 export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
   async put(
     key: Given<K>,
@@ -120,7 +121,10 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     return (transaction) => fn(new TypedTransaction(this.client, transaction, this.format));
   }
 
-  /** A named part of the rows. docs/guides/encodings.md @throws TypeError, RangeError for a bad name or encoding */
+  /**
+   * Returns a named collection: a separate key space that may have its own encodings (see docs/guides/encodings.md).
+   * @throws TypeError or RangeError for an invalid name or encoding
+   */
   collection<KE extends Asked = undefined, VE extends Asked = undefined>(
     name: string,
     options?: CallEncodings<KE, VE>,
@@ -136,7 +140,7 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
   }
 }
 
-/** What `connect` gives when it is asked for encodings. */
+/** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
 export class TypedClient<K, V> extends ClusterCollection<K, V> {
   get isClosed(): boolean {
     return this.client.isClosed;

@@ -1,4 +1,4 @@
-/** Reads of a cluster, or of a transaction in it, with encodings. Each is the call of bytes, and throws as that does. */
+/** The read methods that typed clients and typed transactions share. Each encodes its keys and delegates to the byte-level method. */
 import { isEncoded, rangeOptions } from '../../encoding/call-options.js';
 import type { Given } from '../../encoding/encoding.js';
 import type { RowFormat } from '../../encoding/row-format.js';
@@ -47,19 +47,22 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     return found === undefined ? undefined : (this.format.valueFrom(found, key) as V);
   }
 
-  /** The format of a collection. @throws TypeError, RangeError when it is none of this client */
+  /**
+   * Returns the row format of a collection. @throws TypeError if `place` is not a collection; RangeError if it belongs to another
+   * client
+   */
   protected formatIn(place: unknown): RowFormat {
     if (!(place instanceof TypedReads))
       throw new TypeError('Cannot use collection: the value is not a collection');
     if (place.client === this.client) return place.format;
-    throw new RangeError('Cannot use collection: it is one of another client');
+    throw new RangeError('Cannot use collection: it belongs to another client');
   }
 }
 
-/** @throws TypeError when the options of a call name encodings */
+/** Returns the options unchanged. @throws TypeError if they set an encoding, which a cluster does not support per call */
 export function withoutEncodings(options: object): object {
   if (!isEncoded(options)) return options;
   throw new TypeError(
-    'Cannot use encodings in a call of a cluster: give them to connect or to collection',
+    'Cannot use encodings in a single call on a cluster: pass them to connect() or collection()',
   );
 }

@@ -1,4 +1,4 @@
-/** A scan of a cluster, or of a transaction in it, over rows that have encodings. */
+/** A scan that decodes the rows of a cluster scan or a transaction scan. */
 import type { RowFormat } from '../../encoding/row-format.js';
 import type { ClusterScan, Row } from '../cluster-scan.js';
 
@@ -6,7 +6,7 @@ export type ByteScan = Pick<ClusterScan, 'next' | 'take' | 'close'> & AsyncItera
 
 export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   readonly key: K;
-  /** Undefined in a keys-only scan. */
+  /** The decoded value, which is undefined in a keys-only scan. */
   readonly value: V;
 }
 
@@ -26,13 +26,13 @@ export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
     };
   }
 
-  /** The next row, or undefined at the end. */
+  /** Returns the next row, or undefined at the end. */
   async next(): Promise<TypedRow<K, V> | undefined> {
     const row = await this.#scan.next();
     return row && this.#decode(row);
   }
 
-  /** Up to `count` rows, fewer at the end only. */
+  /** Returns the next `count` rows, or fewer if the scan ends. */
   async take(count: number): Promise<TypedRow<K, V>[]> {
     return (await this.#scan.take(count)).map(this.#decode);
   }

@@ -1,4 +1,4 @@
-/** A transaction of a cluster, with encodings. Each call is that of ClusterTransaction. */
+/** A cluster transaction with key and value encodings. Each method delegates to ClusterTransaction. */
 import type { Given } from '../../encoding/encoding.js';
 import type { ClusterClient } from '../cluster-client.js';
 import type { ClusterReadOptions } from '../options.js';
@@ -11,7 +11,7 @@ export class TypedTransaction<K, V> extends TypedReads<K, V, ClusterTransaction>
     return this.rows.isOpen;
   }
 
-  /** The same transaction on the rows of a collection. */
+  /** Returns a view of this transaction that reads and writes the rows of a collection. */
   in<CK, CV>(place: TypedReads<CK, CV, ClusterClient>): TypedTransaction<CK, CV> {
     return new TypedTransaction(this.client, this.rows, this.formatIn(place));
   }

@@ -1,11 +1,11 @@
 /**
- * Tokens of a watcher: a place in the order of all changes of a cluster. That of a change behind which others of the same version follow
- * names its key, too.
+ * Watch tokens. A token encodes a position in the cluster's order of changes. If more changes of the same version follow, it also
+ * contains the key of the last delivered change.
  *
- *   c VERSION ~ IDENTITY                  the version in base 36, the identity of the cluster in hexadecimal
- *   c VERSION . FAMILY KEY ~ IDENTITY     a digit, and base64url
+ *   c VERSION ~ IDENTITY                  VERSION in base 36; IDENTITY, the cluster's identity, in hexadecimal
+ *   c VERSION . FAMILY KEY ~ IDENTITY     FAMILY as one hexadecimal digit; KEY in base64url
  *
- * Older clients, and clients of a cluster that has no identity yet, leave out the identity. Every cluster accepts such a token.
+ * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
  */
 import { NokvError } from '../../base/errors.js';
 import type { ChangePlace } from '../../rpc/messages/changes.js';
@@ -13,7 +13,7 @@ import { identityText } from '../../rpc/messages/cluster-record.js';
 
 const TOKEN = /^c([0-9a-z]{1,11})(?:\.([0-9a-f])([A-Za-z0-9_-]*))?(?:~([0-9a-f]{13,14}))?$/;
 
-/** `identity` is that of the cluster, or 0 if it is not known. */
+/** Encodes a position as a token. `identity` is the cluster's identity, or 0 if it is not known. */
 export function tokenOf({ version, key }: ChangePlace, family: number, identity: number): string {
   const cluster = identity === 0 ? '' : `~${identityText(identity)}`;
   const whole = `c${version.toString(36)}`;
@@ -22,14 +22,14 @@ export function tokenOf({ version, key }: ChangePlace, family: number, identity:
   return `${whole}.${(family >>> 4).toString(16)}${bytes.toString('base64url')}${cluster}`;
 }
 
-/** @throws NokvError NOKV_INVALID, also for a token of another cluster; TypeError */
+/** Decodes a token. @throws NokvError NOKV_INVALID for a malformed token or one from another cluster; TypeError */
 export function placeOf(token: string, family: number, identity: number): ChangePlace {
   if (typeof token !== 'string') throw new TypeError('Cannot watch: after must be a token');
   const [, digits, place, key, cluster] = TOKEN.exec(token) ?? [];
   const version = Number.parseInt(digits ?? '', 36);
   if (!Number.isSafeInteger(version)) {
-    throw new NokvError('NOKV_INVALID', 'Cannot watch: that is no token of a cluster', {
-      hint: 'Give the token of a change, or the one of a watcher, as it is',
+    throw new NokvError('NOKV_INVALID', 'Cannot watch: the value of after is not a cluster token', {
+      hint: 'Pass change.token or watch.token unchanged',
     });
   }
   if (cluster !== undefined && identity !== 0 && cluster !== identityText(identity)) {
@@ -39,7 +39,7 @@ export function placeOf(token: string, family: number, identity: number): Change
     });
   }
   if (key === undefined) return { version, key: undefined };
-  // Of another family: all of that version come again.
+  // The key belongs to another column family and says nothing about this one, so the whole version is delivered again.
   if (place !== (family >>> 4).toString(16)) return { version: version - 1, key: undefined };
   return { version, key: new Uint8Array(Buffer.from(key, 'base64url')) };
 }

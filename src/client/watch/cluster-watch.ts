@@ -1,6 +1,7 @@
 /**
- * The changes of a range of a cluster, for `for await`. It asks for more when somebody wants more, and holds one page of them: who is slow
- * slows nobody else.
+ * The async iterator that `ClusterClient.watch` returns. It hands out the batches of a RangeFeed (range-feed.ts describes the
+ * protocol) as single changes with tokens. It fetches a batch only when the consumer waits for one, and buffers only that batch,
+ * so a slow consumer delays neither writers nor other watchers.
  */
 import { detach } from '../../base/bytes.js';
 import type { Change, Watch, WatchOptions } from '../../base/change.js';
@@ -18,7 +19,7 @@ export type ClusterWatchOptions = WatchOptions<Key, FamilyName>;
 
 const NAMES = new Set(['prefix', 'gte', 'gt', 'lte', 'lt', 'columnFamily', 'after', 'signal']);
 
-/** Somebody who has called `next`. */
+/** A pending call of `next`. */
 interface Waiter {
   readonly resolve: (result: IteratorResult<Change, undefined>) => void;
   readonly reject: (reason: unknown) => void;
@@ -26,6 +27,7 @@ interface Waiter {
 
 const DONE = { done: true, value: undefined } as const;
 
+/** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
 export class ClusterWatch implements Watch, Questioner {
   readonly questions: Map<PendingCall, (reason: Error) => void>;
   readonly #calls: WatchCalls;
@@ -36,18 +38,18 @@ export class ClusterWatch implements Watch, Questioner {
   readonly #signal: AbortSignal | undefined;
   #rows: readonly ChangedRow[];
   #at: number;
-  /** Behind the rows. */
+  /** The position after the last of `#rows`. */
   #to: ChangePlace | undefined;
   #token: string | undefined;
-  /** The token of the caller, until the first answer has arrived. */
+  /** The token that the caller passed as `after`. It is checked again when the first response arrives. */
   #unchecked: string | undefined;
   #waiters: Waiter[];
-  #isAsking: boolean;
+  #isFetching: boolean;
   #isOver: boolean;
-  /** Told once. */
+  /** The error that ended the watch. Only the next call of `next` rejects with it. */
   #failure: { readonly reason: unknown } | undefined;
 
-  /** Begins at once. @throws TypeError, RangeError, NokvError NOKV_INVALID for options that are none; ClosedError */
+  /** Starts the watch at once. @throws TypeError, RangeError or NokvError NOKV_INVALID for invalid options; ClosedError */
   constructor(calls: WatchCalls, options: ClusterWatchOptions) {
     checkNames(options, NAMES);
     const { after, signal, ...range } = options;
@@ -66,7 +68,7 @@ export class ClusterWatch implements Watch, Questioner {
     this.#token = after;
     this.#unchecked = after;
     this.#waiters = [];
-    this.#isAsking = false;
+    this.#isFetching = false;
     this.#isOver = false;
     this.#failure = undefined;
     calls.enter(this);
@@ -85,6 +87,10 @@ export class ClusterWatch implements Watch, Questioner {
     }
   }
 
+  /**
+   * The token from which a new watch would continue, or undefined while the starting position is not known. It also advances
+   * while nothing changes.
+   */
   get token(): string | undefined {
     if (this.#at === this.#rows.length && this.#to !== undefined) {
       return this.#tokenOf(this.#to);
@@ -96,7 +102,11 @@ export class ClusterWatch implements Watch, Questioner {
     return tokenOf(place, this.#family, this.#calls.nodes.record.identity);
   }
 
-  /** The next change. @throws (rejects) NokvError NOKV_HISTORY_GONE; ClosedError; the reason of the signal */
+  /**
+   * Waits for the next change.
+   * @throws (rejects) NokvError NOKV_HISTORY_GONE if the position is older than the retained history; ClosedError; the reason of
+   * the signal
+   */
   next(): Promise<IteratorResult<Change, undefined>> {
     if (this.#waiters.length === 0) {
       const value = this.#take();
@@ -109,13 +119,13 @@ export class ClusterWatch implements Watch, Questioner {
     }
     return new Promise((resolve, reject) => {
       this.#waiters.push({ resolve, reject });
-      if (!this.#isAsking) void this.#ask();
+      if (!this.#isFetching) void this.#fetch();
     });
   }
 
-  /** As long as somebody waits. */
-  async #ask(): Promise<void> {
-    this.#isAsking = true;
+  /** Fetches batches for as long as calls of `next` are pending. */
+  async #fetch(): Promise<void> {
+    this.#isFetching = true;
     try {
       await this.#begun;
       while (this.#waiters.length > 0 && !this.#isOver) {
@@ -128,11 +138,11 @@ export class ClusterWatch implements Watch, Questioner {
     } catch (error) {
       this.#end({ reason: error });
     } finally {
-      this.#isAsking = false;
+      this.#isFetching = false;
     }
   }
 
-  /** The client may have learned the identity of its cluster only after the watch began. @throws as placeOf */
+  /** Checks the caller's token again, because the client may have learned the cluster's identity only after the watch began. */
   #checkToken(): void {
     if (this.#unchecked === undefined) return;
     placeOf(this.#unchecked, this.#family, this.#calls.nodes.record.identity);
@@ -161,7 +171,7 @@ export class ClusterWatch implements Watch, Questioner {
     return { type: 'put', key, value: ownValue(value), ...expiry, token, isWhole };
   }
 
-  /** Ends it; the loop then ends, too. Idempotent. */
+  /** Ends the watch, and with it any `for await` loop over it. It may be called repeatedly. */
   return(): Promise<IteratorResult<Change, undefined>> {
     this.#rows = [];
     this.#at = 0;

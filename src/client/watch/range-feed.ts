@@ -1,10 +1,16 @@
 /**
- * The changes of a range of keys, in one order, whichever regions it lies in: by their versions, and by keys within one. So a transaction
- * over several regions comes in one piece.
+ * The change feed of a key range. It merges the changes of all regions in the range into one order, by version and then by key,
+ * so the changes of a transaction that spans regions arrive together.
  *
- * Only the place up to which all changes were handed on is kept. Each question names it, and whoever leads a region can answer. Where there
- * are several regions, one that has something sets a goal: the others say what they have up to that version, and write at none of these
- * any more.
+ * The only state is the position up to which all changes have been delivered. Every request names that position, so any leader
+ * can serve it, and the feed continues through failovers, splits and merges.
+ *
+ * A range within one region is followed with a simple long poll. A range that spans regions advances in rounds:
+ *
+ * 1. The feed long-polls every region until one reports changes. That region's resolved timestamp becomes the goal of the round.
+ * 2. It requests the changes up to the goal from all regions. Each region then accepts no more writes at or below the goal.
+ * 3. It merges the pages, and delivers the changes up to the lowest position that all regions have reached, until that is the
+ * goal.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -18,14 +24,14 @@ export interface FeedRange {
   readonly end: Uint8Array | undefined;
 }
 
-/** Changes in order. */
+/** Consecutive changes in the order of the feed. */
 export interface ChangeBatch {
   readonly rows: readonly ChangedRow[];
-  /** All changes up to there were handed on with it. */
+  /** The position of the feed after this batch. */
   readonly to: ChangePlace;
 }
 
-/** A part of the range, and how far it is. */
+/** A part of the watched range, with the position up to which its changes have been delivered. */
 interface Part {
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
@@ -43,23 +49,23 @@ interface Beginning {
   readonly limit: number;
 }
 
-/** A question that waits until a region has something. */
-interface Waker {
+/** The state of a long poll that returns when its region has changes. */
+interface LongPoll {
   answer: ChangesResult | undefined;
   error: unknown;
   isOver: boolean;
 }
 
-/** What a region has up to the goal. */
+/** One page of a region's changes up to the goal of a round. */
 interface Page {
   readonly part: RegionPart;
   readonly rows: readonly ChangedRow[];
   readonly to: ChangePlace;
 }
 
-/** Where nothing changes the place moves on so often: it must not become too old. */
+/** An idle feed advances its position at this interval, so that the position does not fall behind the safe point. */
 const IDLE_MS = 60_000;
-/** Between two rounds, for each region: all of them are asked in one. */
+/** The pause after a round, per region, if there are more than FEW_REGIONS. Every round sends a request to each of them. */
 const PACE_MS = 1;
 const FEW_REGIONS = 10;
 /** A monotonic time before the start of every replica. */
@@ -67,32 +73,32 @@ const LONG_AGO_MS = -(2 ** 40);
 
 export class RangeFeed {
   readonly #calls: WatchCalls;
-  readonly #questioner: Questioner;
+  readonly #watcher: Questioner;
   readonly #range: FeedRange;
-  /** In the order of their keys; empty until it is known where to begin. */
+  /** The parts of the range in key order. The list is empty until the starting position is known. */
   #parts: readonly Part[];
-  readonly #wakers: Map<string, Waker>;
-  #onNews: () => void;
-  /** When the place has moved on last. */
+  readonly #polls: Map<string, LongPoll>;
+  #onPollEnd: () => void;
+  /** The monotonic time at which the position last advanced. */
   #movedMs: number;
 
-  constructor(calls: WatchCalls, questioner: Questioner, range: FeedRange) {
+  constructor(calls: WatchCalls, watcher: Questioner, range: FeedRange) {
     this.#calls = calls;
-    this.#questioner = questioner;
+    this.#watcher = watcher;
     this.#range = range;
     this.#parts = [];
-    this.#wakers = new Map();
-    this.#onNews = () => undefined;
+    this.#polls = new Map();
+    this.#onPollEnd = () => undefined;
     this.#movedMs = calls.nowMs;
   }
 
-  /** Behind a place that all regions of the range know. */
+  /** Starts the feed after a position, which applies to all regions of the range. */
   beginAt(after: ChangePlace): void {
     const { start, end } = this.#range;
     this.#parts = [{ start, end, after }];
   }
 
-  /** With what is written from a moment on, monotonic milliseconds. @throws (rejects) what nothing can be done about */
+  /** Starts the feed with the writes since the monotonic time `sinceMs`. @throws (rejects) errors that a retry cannot fix */
   async beginNow(sinceMs: number): Promise<void> {
     const { start, end } = this.#range;
     const clocks = this.#calls.nodes.clocksAt(sinceMs);
@@ -100,7 +106,7 @@ export class RangeFeed {
     while (this.#parts.length === 0) {
       try {
         const regions = this.#cut([{ start, end, after: nowhere }]);
-        const answers = await this.#askBeginnings(regions, sinceMs, clocks);
+        const answers = await this.#fetchBeginnings(regions, sinceMs, clocks);
         this.#parts = firstParts(regions, await this.#replaceGuesses(regions, answers));
       } catch (error) {
         await this.#calls.recover(error);
@@ -109,7 +115,7 @@ export class RangeFeed {
   }
 
   /** Asks each region which version it had at `sinceMs`. */
-  #askBeginnings(
+  #fetchBeginnings(
     regions: readonly RegionPart[],
     sinceMs: number,
     clocks?: ReadonlyMap<Caller, number>,
@@ -117,14 +123,14 @@ export class RangeFeed {
     const { family } = this.#range;
     const common = { family, after: undefined, sinceMs, upTo: 0, waitMs: 0, bytesMax: 0 };
     const ask = ({ regionId, start, end }: RegionPart): Promise<ChangesResult> =>
-      this.#calls.ask(this.#questioner, regionId, { ...common, start, end }, clocks);
+      this.#calls.ask(this.#watcher, regionId, { ...common, start, end }, clocks);
     return Promise.all(regions.map(ask));
   }
 
   /**
-   * A replica that started after the call of `watch` can only guess its beginning, and names the oldest version that it keeps. The other
-   * regions must go back as far, or the transactions in between would be reported in part. Safe points differ between regions, so the
-   * guess is replaced by the oldest version that all of them keep.
+   * A replica that started after the call of `watch` can only guess its starting version, and names the oldest version that it
+   * keeps. The other regions must go back as far, or the transactions in between would be reported in part. Safe points differ
+   * between regions, so the guess is replaced by the oldest version that all of them keep.
    */
   async #replaceGuesses(
     regions: readonly RegionPart[],
@@ -135,20 +141,23 @@ export class RangeFeed {
       return { version, limit: closed === version || answers.length === 1 ? Infinity : closed };
     });
     if (answers.length === 1 || !answers.some(isGuess)) return beginnings;
-    const oldest = await this.#askBeginnings(regions, LONG_AGO_MS);
+    const oldest = await this.#fetchBeginnings(regions, LONG_AGO_MS);
     const version = oldest.reduce((most, { to }) => Math.max(most, to.version), 0);
     return beginnings.map((one, i) =>
       isGuess(answers[i] as ChangesResult) ? { version, limit: version } : one,
     );
   }
 
-  /** Where it is; undefined: the regions are not at the same place yet. */
+  /** The position of the feed, or undefined while its parts are at different positions. */
   get place(): ChangePlace | undefined {
     const [first] = this.#parts;
     return this.#parts.length === 1 ? first?.after : undefined;
   }
 
-  /** The next changes; none, when there are none for a while. @throws (rejects) what nothing can be done about */
+  /**
+   * Yields the batches of the feed. A batch is empty if nothing has changed for a while. @throws (rejects) errors that a retry
+   * cannot fix
+   */
   async *batches(): AsyncGenerator<ChangeBatch, never, void> {
     for (;;) {
       try {
@@ -161,7 +170,7 @@ export class RangeFeed {
     }
   }
 
-  /** By the regions in which they lie. @throws NokvError NOKV_EPOCH when nobody knows all of them */
+  /** Cuts the parts at the region boundaries. @throws NokvError NOKV_EPOCH if the cached routes have a gap */
   #cut(parts: readonly Part[]): RegionPart[] {
     const { routes } = this.#calls.nodes;
     if (routes.list.length === 0) return parts.map((part) => ({ ...part, regionId: 0 }));
@@ -170,7 +179,7 @@ export class RangeFeed {
       for (let from = start; ;) {
         const route = routes.find(from);
         if (route === undefined) {
-          throw new NokvError('NOKV_EPOCH', 'Cannot watch: no node has the region of a key');
+          throw new NokvError('NOKV_EPOCH', 'Cannot watch: no node reports a region that contains the key');
         }
         const isLast =
           route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
@@ -182,12 +191,12 @@ export class RangeFeed {
     });
   }
 
-  /** All of the range lies in one region, which has an order of its own. */
+  /** Fetches the next batch when the whole range lies in one region, whose own order is then the order of the feed. */
   async #follow(part: RegionPart): Promise<ChangeBatch> {
     const { waitMs } = this.#calls;
     const present = this.#isIdle ? await this.#calls.present() : 0;
     const upTo = present > part.after.version ? present : 0;
-    const { rows, to } = await this.#ask(part, upTo, waitMs, this.#calls.pageBytes(1));
+    const { rows, to } = await this.#fetch(part, upTo, waitMs, this.#calls.pageBytes(1));
     if (rows.length > 0 || upTo > 0) this.#movedMs = this.#calls.nowMs;
     this.#advance(to);
     return { rows, to };
@@ -197,48 +206,48 @@ export class RangeFeed {
     return this.#calls.nowMs - this.#movedMs > IDLE_MS;
   }
 
-  #ask(part: RegionPart, upTo: number, waitMs: number, bytesMax: number): Promise<ChangesResult> {
+  #fetch(part: RegionPart, upTo: number, waitMs: number, bytesMax: number): Promise<ChangesResult> {
     const { regionId, start, end, after } = part;
     const { family } = this.#range;
     const call = { family, start, end, after, sinceMs: 0, upTo, waitMs, bytesMax };
-    return this.#calls.ask(this.#questioner, regionId, call);
+    return this.#calls.ask(this.#watcher, regionId, call);
   }
 
   #advance(to: ChangePlace): void {
     const { start, end } = this.#range;
-    const isPast = this.#parts.every(({ after }) => comparePlaces(after, to) <= 0);
+    const isPast = this.#parts.every(({ after }) => comparePositions(after, to) <= 0);
     this.#parts = isPast
       ? [{ start, end, after: to }]
       : this.#parts.map((part) =>
-          comparePlaces(part.after, to) < 0 ? { ...part, after: to } : part,
+          comparePositions(part.after, to) < 0 ? { ...part, after: to } : part,
         );
   }
 
   async *#round(parts: readonly RegionPart[]): AsyncGenerator<ChangeBatch, void, void> {
-    const isSame = parts.every(({ after }) => comparePlaces(after, (parts[0] as Part).after) === 0);
+    const isSame = parts.every(({ after }) => comparePositions(after, (parts[0] as Part).after) === 0);
     const goal = isSame
-      ? await this.#news(parts)
+      ? await this.#awaitGoal(parts)
       : Math.max(...parts.map(({ after }) => after.version));
     const bytesMax = this.#calls.pageBytes(parts.length);
     const load = async (part: RegionPart): Promise<Page> => {
       if (part.after.key === undefined && part.after.version >= goal) {
         return { part, rows: [], to: part.after };
       }
-      const { rows, to } = await this.#ask(part, goal, this.#calls.waitMs, bytesMax);
+      const { rows, to } = await this.#fetch(part, goal, this.#calls.waitMs, bytesMax);
       return { part, rows, to };
     };
     let pages = await Promise.all(parts.map(load));
     for (;;) {
-      const to = pages.map((page) => page.to).reduce((a, b) => (comparePlaces(a, b) <= 0 ? a : b));
-      const isDue = (row: ChangedRow): boolean => comparePlaces(row, to) <= 0;
+      const to = pages.map((page) => page.to).reduce((a, b) => (comparePositions(a, b) <= 0 ? a : b));
+      const isDue = (row: ChangedRow): boolean => comparePositions(row, to) <= 0;
       const rows = pages.flatMap((page) => page.rows.filter(isDue));
-      rows.sort(comparePlaces);
+      rows.sort(comparePositions);
       this.#advance(to);
       yield { rows, to };
       if (to.key === undefined && to.version >= goal) break;
       const next = async (page: Page): Promise<Page> => {
         const left = page.rows.filter((row) => !isDue(row));
-        if (comparePlaces(page.to, to) > 0) return { ...page, rows: left };
+        if (comparePositions(page.to, to) > 0) return { ...page, rows: left };
         return load({ ...page.part, after: page.to });
       };
       pages = await Promise.all(pages.map(next));
@@ -247,31 +256,32 @@ export class RangeFeed {
     if (parts.length > FEW_REGIONS) await this.#calls.sleep(PACE_MS * parts.length);
   }
 
-  /** Resolves to the version up to which some region has something. */
-  async #news(parts: readonly RegionPart[]): Promise<number> {
+  /** Long-polls the regions until one has changes, or until the feed is idle. Resolves to the goal of the next round. */
+  async #awaitGoal(parts: readonly RegionPart[]): Promise<number> {
     const names = new Set(parts.map(nameOf));
-    for (const name of this.#wakers.keys()) if (!names.has(name)) this.#wakers.delete(name);
+    for (const name of this.#polls.keys()) if (!names.has(name)) this.#polls.delete(name);
     for (;;) {
-      // The listener is set before the answers are checked, because more of them may arrive while PD is asked for the time below.
+      // The listener is set before the responses are checked, because more of them may arrive while PD is asked for the time
+      // below.
       const answered = new Promise<void>((resolve) => {
-        this.#onNews = resolve;
+        this.#onPollEnd = resolve;
       });
       let goal = 0;
       for (const part of parts) {
         const name = nameOf(part);
-        const waker = this.#wakers.get(name);
-        if (waker?.isOver === false) continue;
-        this.#wakers.delete(name);
-        if (waker?.answer === undefined) {
-          if (waker !== undefined) throw waker.error;
-          this.#wake(name, part);
+        const poll = this.#polls.get(name);
+        if (poll?.isOver === false) continue;
+        this.#polls.delete(name);
+        if (poll?.answer === undefined) {
+          if (poll !== undefined) throw poll.error;
+          this.#startPoll(name, part);
           continue;
         }
-        const { to, closed } = waker.answer;
-        const isNews = to.key !== undefined || to.version < closed;
-        if (isNews && comparePlaces(part.after, { version: closed, key: undefined }) < 0) {
+        const { to, closed } = poll.answer;
+        const hasChanges = to.key !== undefined || to.version < closed;
+        if (hasChanges && comparePositions(part.after, { version: closed, key: undefined }) < 0) {
           goal = Math.max(goal, closed);
-        } else this.#wake(name, part);
+        } else this.#startPoll(name, part);
       }
       if (goal === 0 && this.#isIdle) goal = await this.#calls.present();
       if (goal > 0) return goal;
@@ -279,28 +289,28 @@ export class RangeFeed {
     }
   }
 
-  #wake(name: string, part: RegionPart): void {
-    const waker: Waker = { answer: undefined, error: undefined, isOver: false };
-    this.#wakers.set(name, waker);
-    this.#ask(part, 0, this.#calls.waitMs, 0)
+  #startPoll(name: string, part: RegionPart): void {
+    const poll: LongPoll = { answer: undefined, error: undefined, isOver: false };
+    this.#polls.set(name, poll);
+    this.#fetch(part, 0, this.#calls.waitMs, 0)
       .then(
         (answer) => {
-          waker.answer = answer;
+          poll.answer = answer;
         },
         (error: unknown) => {
-          waker.error = error;
+          poll.error = error;
         },
       )
       .finally(() => {
-        waker.isOver = true;
-        this.#onNews();
+        poll.isOver = true;
+        this.#onPollEnd();
       });
   }
 }
 
 /**
- * Each region begins at its own version. A transaction that is committed in one region and still locked in another would lie on both sides
- * of that beginning, so all regions begin before such transactions.
+ * Returns the starting position of each region. Each starts at its own version. A transaction that is committed in one region and
+ * still locked in another would lie on both sides of the start, so all regions start before such transactions.
  */
 function firstParts(regions: readonly Part[], beginnings: readonly Beginning[]): Part[] {
   const latest = beginnings.reduce((least, { limit }) => Math.min(least, limit), Infinity);
@@ -310,8 +320,8 @@ function firstParts(regions: readonly Part[], beginnings: readonly Beginning[]):
   });
 }
 
-/** Negative when `a` comes first. A place without a key is behind all of its version. */
-function comparePlaces(a: ChangePlace, b: ChangePlace): number {
+/** Negative if `a` comes first. A position without a key comes after all changes of its version. */
+function comparePositions(a: ChangePlace, b: ChangePlace): number {
   if (a.version !== b.version) return a.version - b.version;
   if (a.key === undefined || b.key === undefined) {
     return Number(a.key === undefined) - Number(b.key === undefined);

@@ -1,6 +1,6 @@
 /**
- * Questions for changes: they wait at the nodes until there is something. So they have a queue of their own, beside the calls of a client,
- * on the same connections.
+ * Sends the change requests of all watches of a client. These are long polls that would occupy the slots of ordinary calls, so
+ * they have their own CallQueue on the same connections.
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, hasCode, NokvError } from '../../base/errors.js';
@@ -13,28 +13,28 @@ import { lockOf } from '../txn/lock-resolver.js';
 import type { Nodes } from '../routing/nodes.js';
 import { type PendingCall, WriteName } from '../routing/pending-call.js';
 
-/** Somebody who asks, and can be told that it is over. */
+/** A watch, as far as WatchCalls needs to know it. */
 export interface Questioner {
-  /** Under way. */
+  /** The watch's requests in flight, each with the function that rejects it. */
   readonly questions: Map<PendingCall, (reason: Error) => void>;
-  /** Ends it with an error; undefined: without. */
+  /** Ends the watch, with an error if `reason` is defined. */
   stop(reason: Error | undefined): void;
 }
 
-/** Of a question with an answer. */
+/** The timeout of one request, including its long poll. */
 const CALL_MS = 20_000;
-/** A node takes 4,096 of a connection, others included. */
+/** A node accepts 4,096 concurrent requests per connection. This limit leaves room for the client's other calls. */
 const RUNNING_MAX = 3_000;
-/** So long they wait; where not all of them can, for less, and take turns. */
+/** The long-poll timeout. The short one applies when requests exceed RUNNING_MAX, so that they take turns. */
 const WAIT_MS = 10_000;
 const WAIT_MS_SHORT = 1_000;
-/** What all watchers of a client hold, about; */
+/** The approximate limit on the changes that all watches of a client buffer. */
 const BYTES_MAX = 64 * MIB;
-/** and each of them. */
+/** The limit on the changes that one watch buffers. */
 const PAGE_BYTES_MAX = MIB;
 const PAGE_BYTES_MIN = 16 * KIB;
-const AGAIN_MS = 50;
-/** A timestamp serves all watchers for so long. */
+const RETRY_MS = 50;
+/** All watches reuse one timestamp from PD for this long. */
 const PRESENT_MS = 30_000;
 
 export class WatchCalls {
@@ -42,7 +42,7 @@ export class WatchCalls {
   readonly #calls: ClusterCalls;
   readonly nodes: Nodes;
   readonly #queue: CallQueue;
-  readonly #questioners: Set<Questioner>;
+  readonly #watchers: Set<Questioner>;
   #running: number;
   #present: Promise<number>;
   #presentMs: number;
@@ -53,7 +53,7 @@ export class WatchCalls {
     this.nodes = nodes;
     this.#queue = new CallQueue(env, CALL_MS, RUNNING_MAX);
     this.#queue.attach(nodes);
-    this.#questioners = new Set();
+    this.#watchers = new Set();
     this.#running = 0;
     this.#present = Promise.resolve(0);
     this.#presentMs = -Infinity;
@@ -63,28 +63,31 @@ export class WatchCalls {
     return this.#env.clock.monotonicMs();
   }
 
-  /** Until `leave`. @throws ClosedError */
-  enter(questioner: Questioner): void {
+  /** Registers a watch until `leave` is called. @throws ClosedError */
+  enter(watcher: Questioner): void {
     if (this.#calls.isClosed) throw new ClosedError('watch', 'client');
-    this.#questioners.add(questioner);
+    this.#watchers.add(watcher);
   }
 
-  leave(questioner: Questioner): void {
-    this.#questioners.delete(questioner);
-    for (const [pending, reject] of questioner.questions) {
+  leave(watcher: Questioner): void {
+    this.#watchers.delete(watcher);
+    for (const [pending, reject] of watcher.questions) {
       this.#queue.drop(pending);
       reject(new ClosedError('watch', 'client'));
     }
-    questioner.questions.clear();
+    watcher.questions.clear();
   }
 
-  /** Bytes of an answer, when a watcher has so many questions at a time. */
-  pageBytes(questions: number): number {
-    const all = BYTES_MAX / Math.max(1, this.#questioners.size);
-    return Math.max(PAGE_BYTES_MIN, Math.floor(Math.min(PAGE_BYTES_MAX, all) / questions));
+  /** Returns the size limit of one response, for a watch that has this many requests in flight. */
+  pageBytes(requests: number): number {
+    const all = BYTES_MAX / Math.max(1, this.#watchers.size);
+    return Math.max(PAGE_BYTES_MIN, Math.floor(Math.min(PAGE_BYTES_MAX, all) / requests));
   }
 
-  /** A version of the last moments, for places where nothing changes; 0: a region with an order of its own needs none. */
+  /**
+   * Returns a recent timestamp from PD, to which idle feeds can advance. It is 0 if PD does not respond, or if the cluster has a
+   * single region, which needs no timestamp.
+   */
   present(): Promise<number> {
     const { nowMs } = this;
     if (!this.nodes.routes.isSplit) return Promise.resolve(0);
@@ -98,14 +101,14 @@ export class WatchCalls {
     return this.#running < RUNNING_MAX ? WAIT_MS : WAIT_MS_SHORT;
   }
 
-  /** @throws (rejects) as a call of a client */
+  /** Requests changes from the leader of a region. */
   async ask(
-    questioner: Questioner,
+    watcher: Questioner,
     regionId: number,
     call: Omit<ChangesCall, 'kind'>,
     clocks?: ReadonlyMap<Caller, number>,
   ): Promise<ChangesResult> {
-    const { questions } = questioner;
+    const { questions } = watcher;
     let asked: PendingCall | undefined;
     this.#running++;
     try {
@@ -129,16 +132,19 @@ export class WatchCalls {
     }
   }
 
-  /** Behind an error: resolves when it may go better. @throws (rejects) what nothing can be done about */
+  /**
+   * Prepares a retry after an error: resolves the lock that was met, or refreshes the routes. @throws (rejects) errors that a
+   * retry cannot fix
+   */
   async recover(error: unknown): Promise<void> {
     const isOver = !(error instanceof NokvError) || error instanceof ClosedError;
     if (isOver) throw error;
     const lock = lockOf(error);
     if (lock !== undefined) {
       const isSettled = await this.#calls.settleLock(lock).catch(() => false);
-      if (!isSettled) await this.#env.clock.sleep(AGAIN_MS);
+      if (!isSettled) await this.#env.clock.sleep(RETRY_MS);
     } else if (hasCode(error, 'NOKV_EPOCH') || error.retryable || hasCode(error, 'NOKV_TIMEOUT')) {
-      await Promise.race([this.nodes.refresh(), this.#env.clock.sleep(AGAIN_MS)]);
+      await Promise.race([this.nodes.refresh(), this.#env.clock.sleep(RETRY_MS)]);
     } else throw error;
   }
 
@@ -146,10 +152,10 @@ export class WatchCalls {
     return this.#env.clock.sleep(ms);
   }
 
-  /** Ends all watchers. */
+  /** Ends all watches with ClosedError. */
   close(): void {
-    for (const questioner of [...this.#questioners]) {
-      questioner.stop(new ClosedError('watch', 'client'));
+    for (const watcher of [...this.#watchers]) {
+      watcher.stop(new ClosedError('watch', 'client'));
     }
     void this.#queue.close();
   }

@@ -1,17 +1,18 @@
 /**
- * About how many keys there are, for INFO, which many clients ask for whenever they connect. Exact where counting takes no time;
- * else what the last count has found, while another one runs now and then.
+ * Approximate key counts for INFO, which many clients send whenever they connect. A cluster stores no key count, so counting is a
+ * scan. While the scan is fast, every request gets an exact count. Otherwise a request gets the result of the last scan, and
+ * occasionally starts a new one in the background.
  */
 import type { Clock } from '../../../base/env.js';
 import { type KeyCounts, NO_EXPIRY } from '../../backend.js';
 import { DATABASES, databaseOf, KEY_ROWS } from '../../keyspace/row-keys.js';
 import type { ClusterReader } from './cluster-reader.js';
 
-/** A count that takes no longer is made for every question. */
-const SOON_MS = 50;
-/** Nobody waits longer for the first count: then it tells how far it is. */
-const PATIENCE_MS = 500;
-/** Of all time, so much goes into counting at most: one part of this. */
+/** If a count takes at most this long, it is repeated for every request. */
+const FAST_MS = 50;
+/** The longest wait for a running count. After that, the request gets the partial result. */
+const WAIT_MS_MAX = 500;
+/** After a slow count, the next one waits this many times as long as that count took. */
 const PAUSE_FACTOR = 50;
 
 export class AboutCounts {
@@ -33,27 +34,27 @@ export class AboutCounts {
     this.#soFar = [];
   }
 
-  /** By database; without the empty key. */
+  /** Returns the counts by database. The empty key is not included. */
   async ask(): Promise<readonly KeyCounts[]> {
-    const isSoon = this.#lastTookMs <= SOON_MS;
-    const restMs = isSoon ? 0 : PAUSE_FACTOR * this.#lastTookMs;
-    if (this.#running === undefined && this.#clock.monotonicMs() - this.#endedMs >= restMs) {
+    const isFast = this.#lastTookMs <= FAST_MS;
+    const pauseMs = isFast ? 0 : PAUSE_FACTOR * this.#lastTookMs;
+    if (this.#running === undefined && this.#clock.monotonicMs() - this.#endedMs >= pauseMs) {
       this.#running = this.#tryCounting().finally(() => {
         this.#running = undefined;
       });
     }
-    if (this.#last !== undefined && !isSoon) return this.#last;
+    if (this.#last !== undefined && !isFast) return this.#last;
     if (this.#running === undefined) return this.#last ?? this.#soFar;
-    let patience: ReturnType<Clock['setTimer']> | undefined;
+    let timer: ReturnType<Clock['setTimer']> | undefined;
     const isOver = new Promise<void>((resolve) => {
-      patience = this.#clock.setTimer(PATIENCE_MS, resolve);
+      timer = this.#clock.setTimer(WAIT_MS_MAX, resolve);
     });
     await Promise.race([this.#running, isOver]);
-    patience?.cancel();
+    timer?.cancel();
     return this.#running === undefined ? (this.#last ?? this.#soFar) : this.#soFar;
   }
 
-  /** A cluster that cannot tell now is asked again with the next question. */
+  /** Ignores a failure, because the next request counts again. */
   async #tryCounting(): Promise<void> {
     await this.#count().catch(() => undefined);
   }

@@ -1,8 +1,12 @@
 /**
- * A batch of commands: their bodies run one after another on rows of one moment, until nothing is missing; then one write commits
- * all changes, on condition that nobody has written meanwhile what they depend on. If somebody has, all runs again.
+ * Executes a batch of commands with optimistic concurrency control.
  *
- * A batch runs again only when its write is known to have had no effect. An error with the outcome `unknown` goes to its jobs.
+ * 1. The command closures run one after another against rows of one snapshot (decision.ts). If a closure needs a row that has not
+ * been fetched, the batch fetches the missing rows and runs that closure again.
+ * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
+ * 3. If the condition holds, the commands get their replies. Otherwise the batch runs again at a new snapshot.
+ *
+ * A batch runs again only if its write is known to have had no effect. An error with the outcome `unknown` is passed to its jobs.
  */
 import type { Clock } from '../../../base/env.js';
 import { NokvError } from '../../../base/errors.js';
@@ -17,50 +21,53 @@ import { flushInSteps } from './large-flush.js';
 import { Wants } from './snapshot-reads.js';
 import { type BatchWrite, bytesOf, writeOf } from './batch-write.js';
 
-/** Then a batch writes what is decided so far: the longer it reads, the more likely is a conflict. */
+/** After this many fetch rounds, a batch commits the jobs that are decided, because a longer read makes a conflict more likely. */
 const ROUNDS_MAX = 32;
-/** Between two attempts at most. */
+/** The longest pause between two attempts. */
 const BACKOFF_MS_MAX = 50;
-/** Others may write the same keys all the time. */
+/** A batch fails after conflicting for this long, because other clients may keep writing the same keys. */
 const CONFLICTS_MS_MAX = 10_000;
 
 export interface BatchHost extends DecisionHost {
   readonly clock: Clock;
   readonly moments: CommonMoments;
-  /** A job is answered; the view has counted its lookups. */
+  /** Called when a job gets its reply, with the view that has counted the job's hits and misses. */
   onAnswered(view: ClusterView): void;
-  /** The last write has failed, or not. */
+  /** Called after each write, with whether it has failed. */
   onWritten(hasFailed: boolean): void;
 }
 
 export class Batch {
   readonly #host: BatchHost;
-  readonly #onMoment: () => void;
+  readonly #onSnapshot: () => void;
   #jobs: readonly Job[];
-  /** Those that did not fit. */
+  /** The jobs that did not fit into this batch's write. */
   #left: readonly Job[];
-  /** Keys that were wanted before: they are read at once when all runs again. */
+  /** The keys that earlier attempts have needed. A retry fetches them all in advance. */
   readonly #known: Map<string, Uint8Array>;
-  /** Monotonic milliseconds after which it is given up. */
+  /** The monotonic time at which the batch stops retrying. */
   #endMs: number;
-  /** It reads in several regions. */
-  #isWide: boolean;
-  /** The control plane is away, and these jobs need it. */
+  /** True once the batch needs a snapshot that is valid in all regions. */
+  #isCrossRegion: boolean;
+  /** True if the batch has stopped because its jobs need a snapshot from PD, and PD is unavailable. */
   isStranded: boolean;
 
-  /** `onMoment` is called when the moment of its reads is known: what comes later may be written. */
-  constructor(host: BatchHost, jobs: readonly Job[], onMoment = (): void => undefined) {
+  /**
+   * `onSnapshot` is called once the snapshot of the reads is fixed. From then on, later commands may write without affecting
+   * them.
+   */
+  constructor(host: BatchHost, jobs: readonly Job[], onSnapshot = (): void => undefined) {
     this.#host = host;
-    this.#onMoment = onMoment;
+    this.#onSnapshot = onSnapshot;
     this.#jobs = jobs;
     this.#left = [];
     this.#known = new Map();
     this.#endMs = host.clock.monotonicMs() + CONFLICTS_MS_MAX;
-    this.#isWide = false;
+    this.#isCrossRegion = false;
     this.isStranded = false;
   }
 
-  /** Answers the first jobs, at least one unless `isStranded`; returns the others. Never rejects. */
+  /** Completes the leading jobs, at least one unless `isStranded` is set, and returns the remaining jobs. It never rejects. */
   async run(): Promise<readonly Job[]> {
     const { clock, reader } = this.#host;
     reader.batches++;
@@ -90,8 +97,8 @@ export class Batch {
       await this.#commit(decision);
     } catch (error) {
       if (!isOtherMoment(error)) throw error;
-      // The moment was one of a single region, or is given up.
-      this.#isWide = true;
+      // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
+      this.#isCrossRegion = true;
     }
   }
 
@@ -100,14 +107,15 @@ export class Batch {
     return this.#host.clock.sleep((longest * this.#host.random.u32()) / 2 ** 32);
   }
 
-  /** Runs the bodies until nothing is missing. */
+  /** Runs the closures and fetches the rows that they miss, until the jobs of one write are decided. */
   async #decide(): Promise<Decision> {
     const { reader, calls } = this.#host;
-    const reads = reader.begin(this.#onMoment);
-    const isWide = calls.isSplit && (this.#isWide || !areTogether(this.#jobs));
-    const at = isWide ? await this.#host.moments.next() : undefined;
+    const reads = reader.begin(this.#onSnapshot);
+    const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
+    const at = isCrossRegion ? await this.#host.moments.next() : undefined;
     const fetch = (wants: Wants, needed: number): Promise<void> => {
-      // Who only writes has no moment before that: nobody may come behind it yet.
+      // The snapshot is announced only at the first fetch. A batch that only writes must not announce one, because later commands
+      // could then overtake its write.
       if (at !== undefined && reads.at === undefined) reads.begin(at, at.timeMs);
       return reader.fetch(wants, reads, needed);
     };
@@ -121,11 +129,11 @@ export class Batch {
       const wants = new Wants();
       const isDone = decision.advance(wants);
       for (const [name, key] of wants.keys) this.#known.set(name, key);
-      if (!isWide && calls.isSplit && !areTogether(this.#jobs)) return this.#decide();
+      if (!isCrossRegion && calls.isSplit && !areInOneRegion(this.#jobs)) return this.#decide();
       if (isDone || (round >= ROUNDS_MAX && decision.outcomes.length > 0)) return decision;
       if (this.#jobs[0]?.postponed !== undefined) return this.#decideAfterPause(this.#jobs[0]);
       const needed = (this.#jobs[0] as Job).keys.length;
-      // The time was an estimate so far: all bodies are to see the same one.
+      // Until the first fetch, the current time was an estimate. The decision starts over so that all closures see the same time.
       if (reads.at === undefined) decision = new Decision(this.#host, this.#jobs, reads);
       await fetch(wants, Math.max(1, needed));
     }
@@ -135,15 +143,15 @@ export class Batch {
     await job.postponed?.wait();
     job.postponed = undefined;
     const decision = await this.#decide();
-    // That took as long as the script runs, and was no conflict.
+    // The delay was the script's running time and not a conflict, so the retry deadline starts again.
     this.#endMs = this.#host.clock.monotonicMs() + CONFLICTS_MS_MAX;
     return decision;
   }
 
   async #commit(decision: Decision): Promise<void> {
     const { outcomes, changes, reads, firstWaiting } = decision;
-    // Who has read, before anything was changed, waits for nothing.
-    this.#answer(outcomes.slice(0, firstWaiting));
+    // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
+    this.#reply(outcomes.slice(0, firstWaiting));
     const waiting = outcomes.slice(firstWaiting);
     this.#jobs = waiting.map(({ job }) => job);
     if (waiting.length === 0) return;
@@ -151,7 +159,7 @@ export class Batch {
       ({ job, result }) => job.watched !== undefined && result !== CHANGED,
     );
     if (changes.isEmpty && watches.length === 0) {
-      this.#answer(waiting);
+      this.#reply(waiting);
       this.#jobs = [];
       return;
     }
@@ -162,7 +170,7 @@ export class Batch {
     );
     const unmet = await this.#write(write, changes.cleared);
     if (unmet < 0) {
-      this.#answer(waiting);
+      this.#reply(waiting);
       this.#jobs = [];
       return;
     }
@@ -172,7 +180,7 @@ export class Batch {
     this.#jobs = this.#jobs.filter((job) => job !== watcher);
   }
 
-  /** Returns -1 when the write is committed, or the position of the first row that has changed; then the write had no effect. */
+  /** Returns -1 if the write has committed. Otherwise it had no effect, and the result is the index of the first changed row. */
   async #write({ call }: BatchWrite, cleared: number): Promise<number> {
     const { calls, onWritten } = this.#host;
     try {
@@ -191,7 +199,7 @@ export class Batch {
     }
   }
 
-  #answer(outcomes: readonly Outcome[]): void {
+  #reply(outcomes: readonly Outcome[]): void {
     for (const { job, view, result, error } of outcomes) {
       if (view !== undefined) this.#host.onAnswered(view);
       if (error === undefined) job.resolve(result);
@@ -200,14 +208,14 @@ export class Batch {
   }
 }
 
-/** In one region, as far as they have named their keys. */
-function areTogether([first, ...others]: readonly Job[]): boolean {
+/** True if the keys that the jobs have declared all lie in one region. */
+function areInOneRegion([first, ...others]: readonly Job[]): boolean {
   const regionId = first?.regionId ?? SEVERAL_REGIONS;
   return regionId !== SEVERAL_REGIONS && others.every((job) => job.regionId === regionId);
 }
 
 function tooManyConflicts(): NokvError {
-  return new NokvError('NOKV_CONFLICT', 'Cannot write: others write the same keys all the time', {
+  return new NokvError('NOKV_CONFLICT', 'Cannot write: other clients keep changing the same keys', {
     retryable: true,
     hint: 'Nothing was written: try again',
   });

@@ -1,18 +1,18 @@
-/** What bodies have changed and nobody has written yet, by the names of keys. */
+/** The uncommitted changes of one or more command closures, indexed by key name (`watchName`). */
 import type { StoredValue } from '../../backend.js';
 import { databaseOf, databasesIn } from '../../keyspace/row-keys.js';
 
 export interface Change {
   readonly key: Uint8Array;
-  /** undefined: it is deleted. */
+  /** The new value, or undefined if the key is deleted. */
   readonly value: StoredValue | undefined;
 }
 
 export class Changes {
   readonly byName: Map<string, Change>;
-  /** The databases whose other keys are all deleted, a bit for each. */
+  /** A bit mask of the flushed databases. All their keys are deleted, except those in `byName`. */
   cleared: number;
-  /** Of keys and values. */
+  /** The total size of the changed keys and values. */
   bytes: number;
 
   constructor() {
@@ -43,14 +43,14 @@ export class Changes {
     this.cleared |= 1 << db;
   }
 
-  /** Nothing is changed after all. */
+  /** Drops all changes. */
   discard(): void {
     this.byName.clear();
     this.cleared = 0;
     this.bytes = 0;
   }
 
-  /** `later` come after these. */
+  /** Applies the `later` changes on top of these. */
   add(later: Changes): void {
     for (const db of databasesIn(later.cleared)) this.clear(db);
     for (const [name, { key, value }] of later.byName) this.set(name, key, value);

@@ -1,11 +1,16 @@
 /**
- * The gateway's store on a cluster. It keeps nothing that a restart would lose, and several serve the same data: what commands promise
- * comes from the cluster alone.
+ * The backend of a Redis gateway on a cluster. It holds no state that a restart would lose, and several gateways can serve the
+ * same data, because atomicity and isolation come from the cluster alone.
  *
- *   commands of a turn -> a batch: reads of one moment, bodies, one write    one batch of a region at a time; the next one fills meanwhile
- *   commands over all keys, WATCH -> alone, behind the batches before; those that follow wait only until their moment is known
+ * A command arrives as a closure that reads and writes keys synchronously through a view. It takes this path:
  *
- * Page: docs/internals/redis-storage.md.
+ *   request.ts         The closure and its declared keys become a job.
+ *   region-queues.ts   The job joins the queue of its region, or the common queue if it spans regions.
+ *   region-queue.ts    Each queue runs one batch at a time, while the next batch fills.
+ *   batch.ts           The batch runs its closures at one snapshot, and commits their changes in one conditional write.
+ *
+ * WATCH and commands over all keys run as tasks outside the batches. A task starts when the batches before it are done, and later
+ * commands wait only until its snapshot is fixed. See docs/internals/redis-storage.md.
  */
 import type { Env } from '../../../base/env.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
@@ -38,9 +43,9 @@ import { type MomentReads, Wants } from './snapshot-reads.js';
 import { ClusterRelay } from '../relay/cluster-relay.js';
 import type { ReadMoment } from '../../../rpc/messages/calls.js';
 
-/** Between two attempts to read all keys as of one moment, and for how long these go on. */
-const ANEW_MS = 50;
-const ANEW_MS_MAX = 10_000;
+/** The pause between attempts to read all keys at one snapshot, and the time after which these attempts stop. */
+const RETRY_MS = 50;
+const RETRY_MS_MAX = 10_000;
 
 export class ClusterBackend implements Backend {
   readonly lookups: Lookups;
@@ -48,12 +53,12 @@ export class ClusterBackend implements Backend {
   hasFailed: boolean;
   clears: number;
   readonly #host: BatchHost;
-  readonly #about: AboutCounts;
-  readonly #lines: Lines;
-  /** Those who wait for an answer. */
+  readonly #counts: AboutCounts;
+  readonly #queues: Lines;
+  /** The ordering state of each client, by the object that identifies the client. */
   readonly #callers: WeakMap<object, Caller>;
 
-  /** `cluster` stays the caller's to close. */
+  /** The caller remains responsible for closing `cluster`. */
   constructor(env: Env, cluster: ReachedCluster) {
     const { clock, random } = env;
     const { calls } = cluster;
@@ -77,8 +82,8 @@ export class ClusterBackend implements Backend {
         this.hasFailed = hasFailed;
       },
     };
-    this.#about = new AboutCounts(clock, this.#host.reader);
-    this.#lines = new Lines(this.#host);
+    this.#counts = new AboutCounts(clock, this.#host.reader);
+    this.#queues = new Lines(this.#host);
     this.#callers = new WeakMap();
   }
 
@@ -93,15 +98,15 @@ export class ClusterBackend implements Backend {
       return this.#enqueue({ keys, body, watched: undefined }, false, caller) as Promise<T>;
     }
     return new Promise((resolve, reject) => {
-      const wish = { keys: [], body, watched: undefined };
+      const request = { keys: [], body, watched: undefined };
       const end = resolve as (result: unknown) => void;
-      const job = new Job(wish, new Caller(), SEVERAL_REGIONS, end, reject);
-      const run = async (onMoment: () => void): Promise<void> => {
-        const left = await new Batch(this.#host, [job], onMoment).run();
-        if (left.length > 0) this.#lines.push(task);
+      const job = new Job(request, new Caller(), SEVERAL_REGIONS, end, reject);
+      const run = async (onSnapshot: () => void): Promise<void> => {
+        const left = await new Batch(this.#host, [job], onSnapshot).run();
+        if (left.length > 0) this.#queues.push(task);
       };
       const task = { caller: new Caller(), regionId: SEVERAL_REGIONS, run, reject };
-      this.#lines.push(task);
+      this.#queues.push(task);
     });
   }
 
@@ -111,37 +116,37 @@ export class ClusterBackend implements Backend {
     keys: readonly Uint8Array[] | typeof ALL_KEYS = [],
     caller?: object,
   ): Promise<T | typeof CHANGED> {
-    const wish = {
+    const request = {
       keys: keys === ALL_KEYS ? [] : keys,
       body,
       watched: watched.size === 0 ? undefined : watched,
     };
-    return this.#enqueue(wish, keys === ALL_KEYS, caller) as Promise<T | typeof CHANGED>;
+    return this.#enqueue(request, keys === ALL_KEYS, caller) as Promise<T | typeof CHANGED>;
   }
 
-  /** Without a `caller` it is the backend itself. */
-  #enqueue(wish: Wish, isOnAll: boolean, caller: object = this): Promise<unknown> {
+  /** Queues a command. Commands without a `caller` are ordered as if they came from one client. */
+  #enqueue(request: Wish, isOnAll: boolean, caller: object = this): Promise<unknown> {
     let known = this.#callers.get(caller);
     if (known === undefined) {
       known = new Caller();
       this.#callers.set(caller, known);
     }
-    const regionId = isOnAll ? SEVERAL_REGIONS : regionOf(wish, this.#host.calls);
+    const regionId = isOnAll ? SEVERAL_REGIONS : regionOf(request, this.#host.calls);
     return new Promise((resolve, reject) => {
-      this.#lines.push(new Job(wish, known, regionId, resolve, reject));
+      this.#queues.push(new Job(request, known, regionId, resolve, reject));
     });
   }
 
-  /** Behind all that came before. What comes later waits only until the moment of its reads is known. */
-  #runAlone<T>(read: (onMoment: () => void) => Promise<T>, regionId = SEVERAL_REGIONS): Promise<T> {
+  /** Runs a read as a task after all earlier commands. Later commands wait only until its snapshot is fixed. */
+  #runAlone<T>(read: (onSnapshot: () => void) => Promise<T>, regionId = SEVERAL_REGIONS): Promise<T> {
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
-        if (error instanceof NoCommonMoment) this.#lines.push(task);
+        if (error instanceof NoCommonMoment) this.#queues.push(task);
         else reject(error);
       };
-      const run = (onMoment: () => void): Promise<void> => read(onMoment).then(resolve, fail);
+      const run = (onSnapshot: () => void): Promise<void> => read(onSnapshot).then(resolve, fail);
       const task = { caller: new Caller(regionId), regionId, run, reject };
-      this.#lines.push(task);
+      this.#queues.push(task);
     });
   }
 
@@ -156,10 +161,10 @@ export class ClusterBackend implements Backend {
     );
   }
 
-  /** `at`: undefined for that of the answer, which only the region of the key knows. */
-  async #read(key: Uint8Array, onMoment?: () => void, at?: ReadMoment): Promise<MomentReads> {
+  /** Reads one key at `at`. By default the response names a snapshot, which is then valid only in the key's region. */
+  async #read(key: Uint8Array, onSnapshot?: () => void, at?: ReadMoment): Promise<MomentReads> {
     const { reader } = this.#host;
-    const [reads, wants] = [reader.begin(onMoment), new Wants()];
+    const [reads, wants] = [reader.begin(onSnapshot), new Wants()];
     if (at !== undefined) reads.begin(at, at.timeMs);
     wants.keys.set(watchName(key), key);
     await reader.fetch(wants, reads, 1);
@@ -168,17 +173,17 @@ export class ClusterBackend implements Backend {
 
   visitKeys(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void> {
     const { clock } = this.#host;
-    return this.#runAlone(async (onMoment) => {
-      const endMs = clock.monotonicMs() + ANEW_MS_MAX;
+    return this.#runAlone(async (onSnapshot) => {
+      const endMs = clock.monotonicMs() + RETRY_MS_MAX;
       for (;;) {
         try {
-          await this.#visitAll(db, visit, onMoment);
+          await this.#visitAll(db, visit, onSnapshot);
           return;
         } catch (error) {
-          // Some region does not show that moment.
+          // If a region cannot serve the snapshot, the visit starts again at a new one.
           if (!isOtherMoment(error) || clock.monotonicMs() > endMs) throw error;
           forget();
-          await clock.sleep(ANEW_MS);
+          await clock.sleep(RETRY_MS);
         }
       }
     });
@@ -187,10 +192,10 @@ export class ClusterBackend implements Backend {
   async #visitAll(
     db: number,
     visit: (key: Uint8Array) => boolean,
-    onMoment: () => void,
+    onSnapshot: () => void,
   ): Promise<void> {
     const empty = new Uint8Array(0);
-    const reads = await this.#read(empty, onMoment, await this.#host.moments.next());
+    const reads = await this.#read(empty, onSnapshot, await this.#host.moments.next());
     if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
     await this.#host.reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => visit(key));
   }
@@ -211,21 +216,21 @@ export class ClusterBackend implements Backend {
   }
 
   aboutCounts(): Promise<readonly KeyCounts[]> {
-    return this.#about.ask();
+    return this.#counts.ask();
   }
 
-  /** Every answered write is on the disks of most nodes. */
+  /** There is nothing to do: a majority of the replicas has synced every acknowledged write. */
   sync(): Promise<void> {
     return Promise.resolve();
   }
 
-  /** The cluster forgets them. */
+  /** There is nothing to do: the stores drop expired rows themselves. */
   expireSome(): boolean {
     return false;
   }
 
   async close(): Promise<void> {
-    await this.#lines.close();
+    await this.#queues.close();
     await this.relay.close();
   }
 }

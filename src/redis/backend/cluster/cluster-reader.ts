@@ -1,4 +1,7 @@
-/** Fetches from the cluster what bodies want, all as of the moment of the first answer. Where keys lie: docs/internals/redis-storage.md. */
+/**
+ * Fetches the rows, key listings and counts that command closures are missing. All fetches of a batch use one snapshot.
+ * docs/internals/redis-storage.md describes how Redis keys map to rows.
+ */
 import { compareArrays } from '../../../base/bytes.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { keyAfter } from '../../../engine/key-range.js';
@@ -13,21 +16,24 @@ import { READ_BYTES_MAX } from './command-limits.js';
 import { drawKey } from './draw-key.js';
 import { MomentReads, type RunStart, type Wants } from './snapshot-reads.js';
 
-/** Of values in one answer. */
+/** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * MIB;
-/** Of keys in one request. */
+/** The limit on the keys in one request, in bytes. */
 const KEYS_BYTES = MIB;
-/** No more values are fetched for all batches than this and a page for each, unless one command wants them. */
+/**
+ * The budget for fetched values, shared by all running batches. A batch exceeds its share by at most one page, unless a single
+ * command needs more.
+ */
 const READ_BYTES = 64 * MIB;
 const RUN_KEYS_FIRST = 256;
 const PAGE_ROWS = 10_000;
-/** How long a time that was heard from the leader is good for the next one. */
+/** For this long, a time that the leader has reported is used to estimate the current time. */
 const TIME_MS = 500;
 
 type Named = readonly [name: string, key: Uint8Array];
 type ScanResult = Extract<Result, { readonly kind: 'scan' }>;
 
-/** The family of a Redis key in a cluster. */
+/** Returns the column family of a Redis key. The empty key is stored under a fixed name in the internal family. */
 export function familyIn(key: Uint8Array): number {
   return key.length === 0 ? FAMILY_NOTES : FAMILY_DEFAULT;
 }
@@ -38,31 +44,38 @@ export function rowKeyIn(key: Uint8Array): Uint8Array {
 
 export class ClusterReader {
   readonly #calls: ClusterCalls;
-  /** The latest time of the leader that was heard, and when by the monotonic clock. */
-  #heardMs: number;
-  #heardAtMs: number;
-  /** Under way. */
+  /** The latest wall time that a leader has reported, and the monotonic time at which it arrived. */
+  #reportedMs: number;
+  #reportedAtMs: number;
+  /** The number of running batches. */
   batches: number;
 
   constructor(calls: ClusterCalls) {
     this.#calls = calls;
     this.batches = 0;
-    this.#heardMs = 0;
-    this.#heardAtMs = 0;
+    this.#reportedMs = 0;
+    this.#reportedAtMs = 0;
   }
 
-  /** Of values, for each batch. */
+  /** Each running batch's share of READ_BYTES. */
   get batchBytes(): number {
     return READ_BYTES / Math.max(1, this.batches);
   }
 
-  /** Nothing read yet. It knows the time if that was heard just now. */
-  begin(onMoment = (): void => undefined): MomentReads {
-    const sinceMs = this.#calls.nowMs() - this.#heardAtMs;
-    return new MomentReads(sinceMs < TIME_MS ? this.#heardMs + Math.floor(sinceMs) : 0, onMoment);
+  /**
+   * Returns an empty set of reads. Its current time is an estimate if a leader has reported its time recently, and unknown
+   * otherwise.
+   */
+  begin(onSnapshot = (): void => undefined): MomentReads {
+    const sinceMs = this.#calls.nowMs() - this.#reportedAtMs;
+    return new MomentReads(sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0, onSnapshot);
   }
 
-  /** `needed`: of the keys, the first ones that have to be read however large they are. @throws (rejects) as the calls of a client */
+  /**
+   * Fetches what `wants` lists into `reads`. The first `needed` keys are read regardless of their size, and the others within the
+   * batch's budget.
+   * @throws (rejects) the errors of `ClusterCalls.run`
+   */
   async fetch(wants: Wants, reads: MomentReads, needed: number): Promise<void> {
     const keys = [...wants.keys].filter(([name]) => name !== '');
     if (keys.length > 0) await this.#get(keys, reads, needed);
@@ -86,8 +99,8 @@ export class ClusterReader {
       const bytes = page.reduce((sum, key) => sum + key.length, 0);
       const call = { kind: 'get', family, keys: page, bytesMax: PAGE_BYTES, at: reads.at } as const;
       const result = await this.#calls.run('read', call, bytes);
-      if (result.kind !== 'get') throw new TypeError('cluster reader: another answer');
-      this.#hear(result, reads);
+      if (result.kind !== 'get') throw new TypeError('cluster reader: unexpected kind of result');
+      this.#recordResponse(result, reads);
       for (const value of result.values) this.#add(keys[done++] as Named, value, reads);
     } while (
       done < keys.length &&
@@ -95,13 +108,14 @@ export class ClusterReader {
     );
   }
 
-  #hear({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {
-    // Only a realignment of the cluster time sets the leader's wall time back so far.
-    const isRealigned = nowMs < this.#heardMs - LEAD_MS_MAX;
-    this.#heardMs = isRealigned ? nowMs : Math.max(nowMs, this.#heardMs);
-    this.#heardAtMs = this.#calls.nowMs();
+  #recordResponse({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {
+    // Only a realignment of the cluster time can set the leader's wall time back this far.
+    const isRealigned = nowMs < this.#reportedMs - LEAD_MS_MAX;
+    this.#reportedMs = isRealigned ? nowMs : Math.max(nowMs, this.#reportedMs);
+    this.#reportedAtMs = this.#calls.nowMs();
     if (reads.at === undefined) reads.begin(at, nowMs);
-    // The time of a timestamp is ahead of wall time in a realigned cluster. Otherwise the leader's time is never earlier.
+    // In a realigned cluster, the time within a timestamp is ahead of wall time. Otherwise the leader's time is never the earlier
+    // one.
     else if (!reads.hasAnswer) reads.nowMs = Math.min(reads.nowMs, nowMs);
     reads.hasAnswer = true;
   }
@@ -112,7 +126,7 @@ export class ClusterReader {
     reads.bytes += found?.value.length ?? 0;
   }
 
-  /** A page of live rows, as of the moment of the reads. */
+  /** Reads one page of keys at the snapshot of `reads`. */
   async scan(
     {
       start,
@@ -126,12 +140,12 @@ export class ClusterReader {
     const range = { family: FAMILY_DEFAULT, start, end, isReverse, isKeysOnly: true };
     const limits = { rowsMax, bytesMax, at: reads.at };
     const result = await this.#calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
-    if (result.kind !== 'scan') throw new TypeError('cluster reader: another answer');
-    this.#hear(result, reads);
+    if (result.kind !== 'scan') throw new TypeError('cluster reader: unexpected kind of result');
+    this.#recordResponse(result, reads);
     return result;
   }
 
-  /** Four times as long as before, at least. */
+  /** Extends a run of keys to at least four times its length, so that a long listing needs few rounds. */
   async #extend(name: string, { db, after }: RunStart, reads: MomentReads): Promise<void> {
     const run = reads.runs.get(name) ?? { keys: [], isEnd: false };
     reads.runs.set(name, run);
@@ -156,13 +170,13 @@ export class ClusterReader {
   }
 
   /**
-   * Calls `visit` for the live rows of spans behind a key, until it says false. `about`: how many will be wanted. True
-   * when there are no more.
+   * Calls `visit` for each live row of the spans after the key `after`, until `visit` returns false. `expectedRows` limits the
+   * page size. Resolves to true if all rows have been visited.
    */
   async visit(
     spans: readonly RowSpan[],
     after: Uint8Array | undefined,
-    about: number,
+    expectedRows: number,
     reads: MomentReads,
     visit: (row: FoundRow) => boolean,
   ): Promise<boolean> {
@@ -171,21 +185,21 @@ export class ClusterReader {
     for (const { start, end } of spans) {
       if (end !== undefined && compareArrays(least, end) >= 0) continue;
       const rest = { start: compareArrays(least, start) > 0 ? least : start, end };
-      if (!(await this.#visitSpan(rest, about, reads, visit))) return false;
+      if (!(await this.#visitSpan(rest, expectedRows, reads, visit))) return false;
     }
     return true;
   }
 
   async #visitSpan(
     span: RowSpan,
-    about: number,
+    expectedRows: number,
     reads: MomentReads,
     visit: (row: FoundRow) => boolean,
   ): Promise<boolean> {
     let start: Uint8Array | undefined = span.start;
     for (;;) {
       const page = await this.scan(
-        { start, end: span.end, rowsMax: Math.min(about, PAGE_ROWS) },
+        { start, end: span.end, rowsMax: Math.min(expectedRows, PAGE_ROWS) },
         reads,
       );
       let isWanted = true;
@@ -204,7 +218,7 @@ function isLive({ expiresAt }: FoundValue, nowMs: number): boolean {
   return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }
 
-/** The keys of one request, from `first` on. */
+/** Returns as many keys from index `first` on as fit into one request. */
 function pageOf(keys: readonly Named[], first: number): Uint8Array[] {
   const page: Uint8Array[] = [];
   let bytes = 0;

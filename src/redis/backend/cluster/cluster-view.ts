@@ -1,6 +1,9 @@
 /**
- * What the bodies of a batch see: rows of one moment, with the changes of the batch on top. Notes which of them a body has depended
- * on. A body that wants what was not read yet is left by MISSING; nothing of it stays.
+ * The view through which one run of a command closure reads and writes. It shows the fetched rows of one snapshot, overlaid with
+ * the changes of the batch's earlier commands and of this one, and it records the closure's read set.
+ *
+ * Closures are synchronous, so a view cannot wait for the network. When a closure needs something that has not been fetched, the
+ * view adds it to `wants` and throws MISSING. That run is discarded, and the closure runs again after the fetch.
  */
 import { compareArrays } from '../../../base/bytes.js';
 import { KEY_BYTES_MAX } from '../../../base/limits.js';
@@ -21,14 +24,14 @@ import { checkChanges, WRITE_ROWS_MAX } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
 import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
 
-/** The latest time of expiry. */
+/** The latest expiry time that can be stored. */
 const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
 const EMPTY_KEY = new Uint8Array(0);
 
-/** Rows that the result of a body depends on. */
+/** The read set of a closure or a batch: the rows on which its result depends. */
 export class Dependencies {
   readonly rows: Map<string, Uint8Array>;
-  /** The databases in which any key matters, a bit for each. */
+  /** A bit mask of the databases on whose whole key set the result depends. */
   databases: number;
 
   constructor() {
@@ -45,13 +48,14 @@ export class Dependencies {
 export interface ViewParts {
   readonly reads: MomentReads;
   readonly wants: Wants;
-  /** Of the bodies before this one. */
+  /** The changes of the earlier commands in the batch. */
   readonly before: Changes;
   readonly cursors: CursorStore;
   readonly random: () => number;
   /**
-   * So many reads of what is missing answer "absent", and the body goes on to say what else it wants. Such a run is thrown
-   * away. A script that reads a thousand keys in a loop then runs a few times, not a thousand.
+   * The number of missing rows that are reported as absent instead of throwing MISSING. The closure continues and reveals which
+   * other rows it needs, and its run is then discarded. A script that reads a thousand keys in a loop thus runs a few times
+   * instead of a thousand times.
    */
   readonly guesses: number;
 }
@@ -63,19 +67,19 @@ export class ClusterView implements KeyspaceView {
   readonly #reads: MomentReads;
   readonly #wants: Wants;
   readonly #before: Changes;
-  /** Of this body. */
+  /** The changes that this run has made. */
   readonly changes: Changes;
   readonly dependencies: Dependencies;
   hits: number;
   misses: number;
   readonly random: () => number;
-  /** It has wanted something that was not read yet. */
+  /** True if this run has read a row that was not fetched, which makes its result invalid. */
   hasMissed: boolean;
-  /** The rows that this body has added to the wants. */
+  /** The rows that this run has added to `wants`. */
   readonly wanted: Uint8Array[];
   #guesses: number;
 
-  /** One for each body. */
+  /** Each run of a closure gets a new view. */
   constructor({ reads, wants, before, cursors, random, guesses }: ViewParts) {
     this.counting = COUNT_NONE;
     this.cursors = cursors;
@@ -130,7 +134,7 @@ export class ClusterView implements KeyspaceView {
     checkChanges(this.changes);
   }
 
-  /** They come along when anything is missing. */
+  /** Adds keys to the next fetch, which happens only if something is missing. */
   prefetch(keys: readonly Uint8Array[]): void {
     for (const key of keys) {
       if (key.length > KEY_BYTES_MAX) continue;
@@ -206,7 +210,7 @@ export class ClusterView implements KeyspaceView {
     return this.#counts(db).expiring;
   }
 
-  /** Those that are stored, and what the changes make of them. */
+  /** Returns the stored counts, adjusted for the uncommitted changes. */
   #counts(db: number): KeyCounts {
     const { isCleared, byName } = this.#allChanges(db);
     let { keys, expiring } = isCleared ? { keys: 0, expiring: 0 } : this.#storedCounts(db);
@@ -249,7 +253,7 @@ export class ClusterView implements KeyspaceView {
         while (next < added.length && compareArrays(added[next] as Uint8Array, key) < 0) {
           yield added[next++] as Uint8Array;
         }
-        // One that was written again is among those that were added.
+        // A changed key is either deleted or already in `added`.
         if (!byName.has(watchName(key))) yield key;
       }
     }

@@ -1,12 +1,12 @@
-/** How much one command, transaction or script may read and write on a cluster. Page: docs/reference/redis.md. */
+/** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/redis.md. */
 import { MIB } from '../../../base/limits.js';
 import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/calls.js';
 import type { Changes } from './changes.js';
 
-/** The batch adds a few operations of its own. */
+/** The margin is for the few operations that the batch adds itself. */
 export const WRITE_ROWS_MAX = WRITE_OPERATIONS_MAX - 100;
-/** Fetched rows stay in memory between the runs of a body, where MemoryGuard does not see them. */
+/** Fetched rows stay in memory between the runs of a closure, where MemoryGuard does not count them. */
 const READ_ROWS_MAX = 2_500_000;
 export const READ_BYTES_MAX = 1024 * MIB;
 
@@ -19,7 +19,7 @@ export const TOO_MUCH_READ = tooLargeForCluster(
   'read ranges, or use HSCAN, SSCAN or ZSCAN',
 );
 
-/** `dependencies`: the keys that the write names as its conditions. @throws AbortedError */
+/** Checks that a command's changes and its read set (`dependencies`) fit into one write. @throws AbortedError */
 export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, Uint8Array>): void {
   if (changes.isEmpty) return;
   let { bytes } = changes;
@@ -28,7 +28,10 @@ export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, U
   if (changes.byName.size + dependencies.size > WRITE_ROWS_MAX) throw TOO_MANY_ROWS;
 }
 
-/** While a body runs. It may still delete what it has written, so bytes get some room. @throws AbortedError */
+/**
+ * Checks the changes of a running closure. The byte limit is doubled, because the closure may still delete what it has written.
+ * @throws AbortedError
+ */
 export function checkChanges({ byName, bytes }: Changes): void {
   if (byName.size > WRITE_ROWS_MAX) throw TOO_MANY_ROWS;
   if (bytes > 2 * WRITE_BYTES_MAX) throw TOO_MANY_BYTES;

@@ -1,6 +1,9 @@
 /**
- * What the bodies of a batch come to, on the rows of one moment. It grows in rounds: bodies run in order until one misses
- * a row, the batch fetches what is wanted, and the next round goes on with that body.
+ * Computes the replies and changes of a batch at one snapshot, without doing any I/O.
+ *
+ * The decision grows in rounds. In each round, the command closures run in order until one misses a row. The closures after it
+ * then run speculatively, only to collect the rows that they need too. The batch fetches those rows, and the next round continues
+ * with the closure that missed.
  */
 import type { Random } from '../../../base/env.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
@@ -14,14 +17,14 @@ import { ClusterView, Dependencies } from './cluster-view.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
 import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
 
-/** Changes of a batch; a single command may have more. */
+/** The limits on the changes of a batch. A single command may exceed them. */
 const BATCH_BYTES = 4 * 1024 * 1024;
 const BATCH_CHANGES = 10_000;
-/** Bodies behind one that misses a row run to say what they want, until so many in a row have wanted nothing new. */
-const IDLE_LOOKS_MAX = 16;
-/** A batch fetches up to so many rows ahead, so they hardly count against the limit of another job. */
-const LOOK_ROWS_MAX = 100_000;
-/** A body that has missed rows so often is let go on past them (ViewParts.guesses). */
+/** The look-ahead stops when this many consecutive closures have requested no new row. */
+const LOOK_AHEAD_IDLE_MAX = 16;
+/** A batch fetches at most this many rows ahead, so that they count little against the read limit of another job. */
+const LOOK_AHEAD_ROWS_MAX = 100_000;
+/** A closure that has missed rows this often may continue past missing rows (see `ViewParts.guesses`). */
 const MISSES_BEFORE_GUESSING = 3;
 const GUESSES_MAX = 65_536;
 
@@ -40,19 +43,19 @@ export interface DecisionHost {
 }
 
 export class Decision {
-  /** Of the first jobs. */
+  /** The outcomes of the leading jobs, which are decided. */
   readonly outcomes: Outcome[];
   readonly changes: Changes;
   readonly dependencies: Dependencies;
-  /** From here on answers wait for the write. */
+  /** The index of the first outcome whose reply must wait for the write. */
   firstWaiting: number;
   readonly reads: MomentReads;
   readonly #host: DecisionHost;
   readonly #jobs: readonly Job[];
-  /** How often the next job has missed something. */
+  /** How often the next undecided job has missed a row. */
   #misses: number;
-  /** The job at this position wants too many rows to fetch them ahead of its turn. */
-  #looksBefore: number;
+  /** The look-ahead stops before this index, whose job needs too many rows to fetch them ahead of its turn. */
+  #lookAheadEnd: number;
 
   constructor(host: DecisionHost, jobs: readonly Job[], reads: MomentReads) {
     this.outcomes = [];
@@ -63,10 +66,13 @@ export class Decision {
     this.#host = host;
     this.#jobs = jobs;
     this.#misses = 0;
-    this.#looksBefore = jobs.length;
+    this.#lookAheadEnd = jobs.length;
   }
 
-  /** One round. True: all jobs are decided that fit one write. False: `wants` says what is missing, or the first job is postponed. */
+  /**
+   * Runs one round. Returns true if all jobs that fit into one write are decided. Returns false if `wants` lists missing data, or
+   * if the first job is postponed.
+   */
   advance(wants: Wants): boolean {
     const { outcomes } = this;
     for (
@@ -74,7 +80,7 @@ export class Decision {
       job !== undefined;
       job = this.#jobs[outcomes.length]
     ) {
-      // A flush has a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
+      // A flush gets a write of its own. It may take several steps (large-flush.ts), whose failure must not affect other jobs.
       if (this.changes.cleared !== 0) return true;
       if (outcomes.length > 0 && this.reads.bytes > this.#host.reader.batchBytes) return true;
       const isGuessing = this.#misses >= MISSES_BEFORE_GUESSING;
@@ -86,7 +92,7 @@ export class Decision {
       if (job.postponed !== undefined) return outcomes.length > 0;
       if (outcome === undefined) {
         if (!canRead(this.reads.rows.size + wants.keys.size, this.reads.bytes)) {
-          // A later job gets another try, as the first of a batch.
+          // Only the first job fails here. A later one is tried again as the first job of another batch.
           if (outcomes.length === 0)
             this.#add({ job, view: undefined, result: undefined, error: TOO_MUCH_READ });
           wants.keys.clear();
@@ -125,17 +131,17 @@ export class Decision {
   }
 
   #lookAhead(wants: Wants): void {
-    // In the first round nothing is read yet, and each body ends at its first key.
-    const idleMax = this.reads.rows.size === 0 ? Infinity : IDLE_LOOKS_MAX;
-    const roomForRows = LOOK_ROWS_MAX - this.reads.rows.size;
+    // In the first round no row has been fetched, so each closure stops at its first key and running all of them is cheap.
+    const idleMax = this.reads.rows.size === 0 ? Infinity : LOOK_AHEAD_IDLE_MAX;
+    const roomForRows = LOOK_AHEAD_ROWS_MAX - this.reads.rows.size;
     let idle = 0;
-    for (let i = this.outcomes.length + 1; i < this.#looksBefore && idle < idleMax; i++) {
+    for (let i = this.outcomes.length + 1; i < this.#lookAheadEnd && idle < idleMax; i++) {
       const wanted = wants.keys.size;
       const job = this.#jobs[i] as Job;
       this.#run(job, wants, 0);
       if (wants.keys.size > Math.max(wanted, roomForRows)) {
         for (const name of [...wants.keys.keys()].slice(wanted)) wants.keys.delete(name);
-        this.#looksBefore = i;
+        this.#lookAheadEnd = i;
         return;
       }
       if (job.postponed !== undefined) return;
@@ -143,7 +149,7 @@ export class Decision {
     }
   }
 
-  /** undefined: it misses something, or is postponed. */
+  /** Runs a job's closure once. Returns undefined if the closure has missed something or is postponed. */
   #run(job: Job, wants: Wants, guesses: number): Outcome | undefined {
     if (job.postponed !== undefined) return undefined;
     const { reads, changes: before } = this;
@@ -159,7 +165,7 @@ export class Decision {
       checkWrite(view.changes, view.dependencies.rows);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {
-      // It changes nothing; what it says may come from what it has read.
+      // A failed command changes nothing. Its read set is kept, because the error may depend on what it has read.
       view.changes.discard();
       if (error instanceof Postponed) job.postponed = error;
       else if (error !== MISSING && !view.hasMissed) return { job, view, result: undefined, error };
@@ -170,7 +176,10 @@ export class Decision {
     return undefined;
   }
 
-  /** The rows of a collection, and the keys of a script, may lie in another region than the keys that were named. */
+  /**
+   * True if a run has touched another region than the job's. The rows of a collection and the keys of a script need not lie in
+   * the region of the declared keys.
+   */
   #leavesRegion({ regionId }: Job, { wanted, changes, dependencies }: ClusterView): boolean {
     const { calls } = this.#host;
     if (!calls.isSplit || regionId === SEVERAL_REGIONS) return false;

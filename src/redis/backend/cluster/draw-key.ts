@@ -1,17 +1,19 @@
 /**
- * Some key of the cluster, by chance, in a few short scans: the choice of src/redis/backend/embedded/random-key.ts,
- * for a store that is asked
- * over the network. Of few keys each is equally likely. Of many, the draw descends by their bytes; keys behind gaps come more often.
+ * Picks a random key for RANDOMKEY with a few short scans. It is the algorithm of ../embedded/random-key.ts with asynchronous
+ * reads.
+ *
+ * In a small database, all keys are equally likely. In a large one, the algorithm picks one key byte after another between the
+ * least and the greatest candidate, so keys that follow a gap are chosen more often.
  */
 import { sharedPrefixLength } from '../../../base/bytes.js';
 import type { Result, ScanCall } from '../../../rpc/messages/calls.js';
 
-/** All are looked at when there are no more. */
+/** With at most this many keys, all of them are read and one is picked uniformly. */
 const FEW_KEYS = 128;
 
 type Scan = (range: Partial<ScanCall>) => Promise<Extract<Result, { readonly kind: 'scan' }>>;
 
-/** `scan`: pages of keys, all of one moment. `random`: in [0, 1). */
+/** `scan` returns pages of keys from one snapshot. `random` returns a number in [0, 1). */
 export async function drawKey(scan: Scan, random: () => number): Promise<Uint8Array | undefined> {
   const { rows, isEnd } = await scan({ rowsMax: FEW_KEYS });
   if (isEnd) return rows[Math.floor(random() * rows.length)]?.key;
@@ -22,7 +24,7 @@ export async function drawKey(scan: Scan, random: () => number): Promise<Uint8Ar
   for (;;) {
     const shared = sharedPrefixLength(least, 0, least.length, greatest, 0, greatest.length);
     if (shared === greatest.length) return least;
-    // The least key may end here: a choice beside the bytes that follow.
+    // If the least key ends at the shared prefix, it is one more choice, represented by -1.
     const low = shared === least.length ? -1 : (least[shared] as number);
     const high = greatest[shared] as number;
     const drawn = low + Math.floor(random() * (high - low + 1));

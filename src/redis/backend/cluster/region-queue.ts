@@ -1,18 +1,18 @@
 /**
- * Commands that are done one after another: those that come while a batch is under way are the next one. Reads that take long run beside
- * the batches, as soon as those before them are done.
+ * A FIFO queue of commands that runs one batch at a time. The jobs that arrive while a batch is running form the next batch. A
+ * task starts when the entries before it are done, and runs concurrently with later batches once its snapshot is fixed.
  */
 import { Batch, type BatchHost } from './batch.js';
 import { type Entry, Job, type Task } from './request.js';
 
-/** Jobs of one batch. */
+/** The limit on the jobs of one batch. */
 const BATCH_JOBS_MAX = 10_000;
 
 export interface LineHost {
   readonly batches: BatchHost;
-  /** Tasks that are under way. */
+  /** The running tasks. */
   readonly tasks: Set<Promise<void>>;
-  /** They need a moment that the control plane does not give; they are not the line's any more. */
+  /** Takes over entries that cannot run because they need a snapshot from PD, or are queued behind such entries. */
   onStranded(entries: readonly Entry[]): void;
 }
 
@@ -27,7 +27,7 @@ export class Line {
     this.#running = undefined;
   }
 
-  /** Resolves when nothing waits; undefined: nothing does. */
+  /** A promise that resolves when the queue is drained, or undefined if the queue is idle. */
   get running(): Promise<void> | undefined {
     return this.#running;
   }

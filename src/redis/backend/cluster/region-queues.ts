@@ -1,9 +1,12 @@
 /**
- * Which commands go together. Those that lie in one region are done in a line of that region, beside the other lines. A command over
- * several regions, or of a client that waits for an answer from another region, waits until all lines are at their ends; then it is done
- * together with everything that has come meanwhile.
+ * Assigns commands to queues while keeping each client's commands in order.
  *
- * While the control plane is away nobody waits for these: a client that needs several regions is held, and all others go on.
+ * A command whose keys lie in one region goes to that region's queue, and the queues of different regions run concurrently. A
+ * command is cross-region if it spans regions, or if its client still awaits a reply from another region. It waits until all
+ * region queues are drained, and then runs in the common queue together with everything that has arrived meanwhile.
+ *
+ * The common queue needs snapshots from PD. While PD is unavailable, it must not block the other clients. A client with a
+ * cross-region command is then held: its commands are served separately and in order, and all other clients continue.
  */
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { BatchHost } from './batch.js';
@@ -11,32 +14,32 @@ import { rowKeyIn } from './cluster-reader.js';
 import { type Caller, type Entry, Job, SEVERAL_REGIONS, type Wish } from './request.js';
 import { Line, type LineHost } from './region-queue.js';
 
-/** What takes longer may wait for the control plane. */
+/** If the common queue runs for longer than this, it may be waiting for PD, and PD's availability is checked. */
 const LONG_MS = 1_000;
 
 export class Lines {
   readonly #host: BatchHost;
-  readonly #lineHost: LineHost;
-  /** By region. */
-  readonly #lines: Map<number, Line>;
-  /** Of what goes over several regions. */
+  readonly #queueHost: LineHost;
+  /** The region queues, by region id. */
+  readonly #queues: Map<number, Line>;
+  /** The queue of cross-region commands. */
   readonly #common: Line;
   #arrived: Entry[];
-  #sorting: Promise<void> | undefined;
-  /** Clients that are served one by one. */
+  #dispatching: Promise<void> | undefined;
+  /** One promise for each held client, which resolves when the client is released. */
   readonly #held: Set<Promise<void>>;
 
   constructor(host: BatchHost) {
     this.#host = host;
-    this.#lineHost = {
+    this.#queueHost = {
       batches: host,
       tasks: new Set(),
-      onStranded: (entries) => this.#comeBack(entries),
+      onStranded: (entries) => this.#takeBack(entries),
     };
-    this.#lines = new Map();
-    this.#common = new Line(this.#lineHost);
+    this.#queues = new Map();
+    this.#common = new Line(this.#queueHost);
     this.#arrived = [];
-    this.#sorting = undefined;
+    this.#dispatching = undefined;
     this.#held = new Set();
   }
 
@@ -47,11 +50,11 @@ export class Lines {
       return;
     }
     this.#arrived.push(entry);
-    this.#sorting ??= this.#sort();
+    this.#dispatching ??= this.#dispatch();
   }
 
-  async #sort(): Promise<void> {
-    // What comes in this turn goes together.
+  async #dispatch(): Promise<void> {
+    // Waiting for the next turn of the event loop collects this turn's commands into one batch.
     await this.#host.clock.nextTurn();
     while (this.#arrived.length > 0) {
       const isApart = this.#host.moments.isAway || this.#common.running !== undefined;
@@ -59,11 +62,11 @@ export class Lines {
         this.#spread(this.#takeArrived());
         break;
       }
-      for (const { running } of this.#lines.values()) await running;
+      for (const { running } of this.#queues.values()) await running;
       this.#common.add(this.#takeArrived());
       await this.#untilDone(this.#common);
     }
-    this.#sorting = undefined;
+    this.#dispatching = undefined;
   }
 
   #takeArrived(): readonly Entry[] {
@@ -72,15 +75,15 @@ export class Lines {
     return arrived;
   }
 
-  /** Or until the control plane is away. */
-  async #untilDone(line: Line): Promise<void> {
+  /** Waits until the queue is drained or PD is found to be unavailable. */
+  async #untilDone(queue: Line): Promise<void> {
     const { clock, moments } = this.#host;
-    while (line.running !== undefined && !moments.isAway) {
+    while (queue.running !== undefined && !moments.isAway) {
       let timer: ReturnType<typeof clock.setTimer> | undefined;
       const isLong = new Promise<true>((resolve) => {
         timer = clock.setTimer(LONG_MS, () => resolve(true));
       });
-      const isStuck = await Promise.race([line.running, isLong]);
+      const isStuck = await Promise.race([queue.running, isLong]);
       timer?.cancel();
       if (isStuck === true) await moments.next().catch(() => undefined);
     }
@@ -101,23 +104,26 @@ export class Lines {
         else group.push(entry);
       }
     }
-    for (const [regionId, group] of groups) this.#lineOf(regionId).add(group);
+    for (const [regionId, group] of groups) this.#queueOf(regionId).add(group);
     for (const caller of held) {
       const serving = this.#serve(caller).finally(() => this.#held.delete(serving));
       this.#held.add(serving);
     }
   }
 
-  #lineOf(regionId: number): Line {
-    let line = this.#lines.get(regionId);
-    if (line === undefined) {
-      line = new Line(this.#lineHost);
-      this.#lines.set(regionId, line);
+  #queueOf(regionId: number): Line {
+    let queue = this.#queues.get(regionId);
+    if (queue === undefined) {
+      queue = new Line(this.#queueHost);
+      this.#queues.set(regionId, queue);
     }
-    return line;
+    return queue;
   }
 
-  /** One region after the other, until the control plane is back. */
+  /**
+   * Serves a held client in order, one region at a time. A command that spans regions waits for PD: it fails if PD stays
+   * unavailable, and otherwise the client is released.
+   */
   async #serve(caller: Caller): Promise<void> {
     const { moments } = this.#host;
     const { held = [] } = caller;
@@ -135,30 +141,30 @@ export class Lines {
       } else {
         await caller.untilAnswered();
         const end = held.findIndex(({ regionId }) => regionId !== first.regionId);
-        this.#lineOf(first.regionId).add(held.splice(0, end < 0 ? held.length : end));
+        this.#queueOf(first.regionId).add(held.splice(0, end < 0 ? held.length : end));
       }
     }
     caller.held = undefined;
     for (const entry of held) this.push(entry);
   }
 
-  /** Regions may have other ranges by now. */
-  #comeBack(entries: readonly Entry[]): void {
+  /** Takes back stranded entries. Their regions are looked up again, because the ranges may have changed. */
+  #takeBack(entries: readonly Entry[]): void {
     for (const entry of entries) {
       if (!(entry instanceof Job) || entry.regionId === SEVERAL_REGIONS) continue;
       entry.regionId = regionOf(entry, this.#host.calls);
       if (entry.regionId !== entry.caller.regionId) entry.caller.regionId = SEVERAL_REGIONS;
     }
     this.#arrived = [...entries, ...this.#arrived];
-    this.#sorting ??= this.#sort();
+    this.#dispatching ??= this.#dispatch();
   }
 
-  /** Resolves when everything that was pushed is over. */
+  /** Resolves when all queued commands and tasks have finished. */
   async close(): Promise<void> {
-    const { tasks } = this.#lineHost;
+    const { tasks } = this.#queueHost;
     for (;;) {
-      const lines = [this.#common, ...this.#lines.values()].map(({ running }) => running);
-      const all = [this.#sorting, ...lines, ...this.#held, ...tasks];
+      const queues = [this.#common, ...this.#queues.values()].map(({ running }) => running);
+      const all = [this.#dispatching, ...queues, ...this.#held, ...tasks];
       const waiting = all.filter((one) => one !== undefined);
       if (waiting.length === 0) return;
       await Promise.all(waiting);
@@ -170,7 +176,7 @@ function isOfOneRegion({ regionId, caller }: Entry): boolean {
   return regionId !== SEVERAL_REGIONS && caller.regionId !== SEVERAL_REGIONS;
 }
 
-/** That of all keys, as far as it is known, or SEVERAL_REGIONS. */
+/** Returns the region that contains all declared and watched keys according to the cached routes, or SEVERAL_REGIONS. */
 export function regionOf({ keys, watched }: Omit<Wish, 'body'>, calls: ClusterCalls): number {
   const names = watched === undefined ? [] : Array.from(watched.keys(), keyOfName);
   let found: number | undefined;
@@ -180,7 +186,7 @@ export function regionOf({ keys, watched }: Omit<Wish, 'body'>, calls: ClusterCa
       if (regionId !== (found ??= regionId)) return SEVERAL_REGIONS;
     }
   }
-  // Without a key it does not matter.
+  // A command without keys can run in any region's queue.
   return found ?? calls.regionOf(rowKeyIn(NO_KEY));
 }
 

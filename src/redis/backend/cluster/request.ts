@@ -1,17 +1,17 @@
-/** A command, or a transaction, that waits for its answer; and whose it is. */
+/** The entries of the region queues: jobs, which run in batches, and tasks, which run alone. Each belongs to a caller. */
 import type { KeyspaceView, Stamp } from '../../backend.js';
 import type { Postponed } from '../../postponed.js';
 
-/** In the place of a region: there are several, or none is known. */
+/** A region id that stands for several regions, or for an unknown one. */
 export const SEVERAL_REGIONS = 0;
 
-/** Somebody whose commands are done in the order in which they come. */
+/** A client whose commands must take effect in the order in which they arrive. */
 export class Caller {
-  /** Where all of his commands lie that are not answered, or SEVERAL_REGIONS. */
+  /** The region of all the client's unanswered commands, or SEVERAL_REGIONS. */
   regionId: number;
-  /** How many there are. */
+  /** The number of unanswered commands. */
   #waiting: number;
-  /** Those of them that cannot begin yet (lines.ts); undefined: he needs no special care. */
+  /** While the client is held (see region-queues.ts), its commands that cannot start yet. Otherwise undefined. */
   held: Entry[] | undefined;
   #onAnswer: () => void;
 
@@ -32,7 +32,7 @@ export class Caller {
     this.#onAnswer();
   }
 
-  /** Resolves when all have been answered that are not held. */
+  /** Resolves when all commands except the held ones have been answered. */
   async untilAnswered(): Promise<void> {
     while (this.#waiting > (this.held?.length ?? 0)) {
       await new Promise<void>((resolve) => {
@@ -42,22 +42,23 @@ export class Caller {
   }
 }
 
+/** A command or transaction as the gateway submits it: a closure, and what is known about its keys. */
 export interface Wish {
-  /** Keys that it will want, as far as that is known. */
+  /** The keys that the closure will access, as far as they are known in advance. */
   readonly keys: readonly Uint8Array[];
   readonly body: (view: KeyspaceView) => unknown;
-  /** Nothing is done when one of them has changed: then the answer is CHANGED. */
+  /** The keys of WATCH. If one of them has changed, the command has no effect and its result is CHANGED. */
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
 }
 
-/** Reads that take long, beside the batches. */
+/** A read, possibly a long one, that runs outside the batches. */
 export interface Task {
   readonly caller: Caller;
-  /** Where it reads, or SEVERAL_REGIONS. */
+  /** The region that the task reads, or SEVERAL_REGIONS. */
   readonly regionId: number;
-  /** Calls `onMoment` when the moment of its reads is known: what comes later may be written. Never rejects. */
-  readonly run: (onMoment: () => void) => Promise<void>;
-  /** In the place of `run`. */
+  /** Runs the task. It calls `onSnapshot` once its snapshot is fixed, which lets later commands write. It never rejects. */
+  readonly run: (onSnapshot: () => void) => Promise<void>;
+  /** Fails the task instead of running it. */
   readonly reject: (error: unknown) => void;
 }
 
@@ -68,16 +69,16 @@ export class Job implements Wish {
   readonly body: (view: KeyspaceView) => unknown;
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
   readonly caller: Caller;
-  /** Where its keys lie, or SEVERAL_REGIONS. */
+  /** The region of the job's keys, or SEVERAL_REGIONS. */
   regionId: number;
-  /** The random numbers of its body, which gets them again in each run. */
+  /** The random numbers that the closure has drawn. Every run gets the same ones, so that it needs the same rows. */
   readonly drawn: number[];
-  /** Its body has used up its time. It runs again as the first of a batch, after a pause. */
+  /** Set if the closure has used up its time slice. After a pause, it runs again as the first job of a batch. */
   postponed: Postponed | undefined;
   readonly #resolve: (result: unknown) => void;
   readonly #reject: (error: unknown) => void;
 
-  /** One of `resolve` and `reject` is to be called, once. */
+  /** Exactly one of `resolve` and `reject` must be called, once. */
   constructor(
     { keys, body, watched }: Wish,
     caller: Caller,
@@ -97,7 +98,7 @@ export class Job implements Wish {
     caller.onJob(regionId);
   }
 
-  /** Its body has turned out to need other regions, too. */
+  /** Marks the job as cross-region, because its closure has turned out to need other regions. */
   widen(): void {
     this.regionId = SEVERAL_REGIONS;
     this.caller.regionId = SEVERAL_REGIONS;

@@ -1,68 +1,68 @@
 /**
- * Moments that all regions of a cluster know, for batches that read in several. They come from the control plane. While that is away nobody
- * waits for it in the way of others: what lies in one region goes on without.
+ * Provides snapshots that are valid in all regions, for batches that read several regions. They are timestamps from PD, so this
+ * class also tracks whether PD is available. While it is not, region-queues.ts keeps single-region commands running.
  */
 import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterCalls, isGivenUp } from '../../../client/routing/cluster-calls.js';
 import type { ReadMoment } from '../../../rpc/messages/calls.js';
 
-/** Then it is away. */
-const PATIENCE_MS = 500;
-/** Between two looks whether it is back. */
-const LOOK_MS = 1_000;
+/** PD counts as unavailable if it gives no timestamp within this time. */
+const TIMEOUT_MS = 500;
+/** The timeout of each probe while PD is unavailable. */
+const PROBE_MS = 1_000;
 
 export class CommonMoments {
   readonly #calls: ClusterCalls;
-  #isAway: boolean;
-  #isAsking: boolean;
+  #isUnavailable: boolean;
+  #isProbing: boolean;
 
   constructor(calls: ClusterCalls) {
     this.#calls = calls;
-    this.#isAway = false;
-    this.#isAsking = false;
+    this.#isUnavailable = false;
+    this.#isProbing = false;
   }
 
   get isAway(): boolean {
-    return this.#isAway;
+    return this.#isUnavailable;
   }
 
-  /** @throws (rejects) NoCommonMoment */
+  /** Returns a snapshot of the present, or undefined if the cluster has a single region. @throws (rejects) PdUnavailable */
   async next(): Promise<ReadMoment | undefined> {
     try {
-      return await this.#ask(PATIENCE_MS);
+      return await this.#request(TIMEOUT_MS);
     } catch (error) {
-      this.#isAway = true;
-      if (!this.#isAsking) void this.#askOn();
+      this.#isUnavailable = true;
+      if (!this.#isProbing) void this.#probe();
       throw new NoCommonMoment(error);
     }
   }
 
-  /** Default: as long as any call may take. */
-  async #ask(patienceMs?: number): Promise<ReadMoment | undefined> {
-    const moment = await this.#calls.moment(patienceMs);
-    this.#isAway = false;
-    return moment;
+  /** Requests a snapshot. The default timeout is that of any client call. */
+  async #request(timeoutMs?: number): Promise<ReadMoment | undefined> {
+    const snapshot = await this.#calls.moment(timeoutMs);
+    this.#isUnavailable = false;
+    return snapshot;
   }
 
-  /** Until it answers: then all goes its usual way again. */
-  async #askOn(): Promise<void> {
-    this.#isAsking = true;
-    while (this.#isAway && !this.#calls.isClosed) await this.#ask(LOOK_MS).catch(() => undefined);
-    this.#isAsking = false;
+  /** Probes PD until it responds. */
+  async #probe(): Promise<void> {
+    this.#isProbing = true;
+    while (this.#isUnavailable && !this.#calls.isClosed) await this.#request(PROBE_MS).catch(() => undefined);
+    this.#isProbing = false;
   }
 
-  /** Resolves when it answers. @throws (rejects) as the calls of a client */
+  /** Resolves when PD responds. @throws (rejects) TimeoutError after the timeout of a client call */
   async untilBack(): Promise<void> {
-    await this.#ask();
+    await this.#request();
   }
 }
 
-/** The control plane is away. */
+/** Thrown when no cross-region snapshot can be taken, because PD does not respond. */
 export class NoCommonMoment extends Error {
   readonly error: unknown;
 
   constructor(error: unknown) {
-    super('no moment that all regions know');
+    super('PD is unavailable, so there is no snapshot for several regions');
     this.error = error;
   }
 }

@@ -1,14 +1,14 @@
 /**
- * What was read of the cluster as of one moment, and what a body has asked for and did not find here: then MISSING is thrown
- * through it, what it wants is fetched, and it runs again.
+ * The data that a batch has fetched at one snapshot (SnapshotReads), and the data that its command closures still need (Wants). A
+ * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
 import type { KeyCounts, StoredValue } from '../../backend.js';
 import type { ReadMoment } from '../../../rpc/messages/calls.js';
 
-/** Thrown by a view. It has no stack worth having: one for all. */
+/** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
 export const MISSING = new Error('not read yet');
 
-/** Live keys from a place on, without the empty key. */
+/** Consecutive live keys of a database, without the empty key. `isEnd` is true if the database has no further keys. */
 export interface KeyRun {
   readonly keys: Uint8Array[];
   isEnd: boolean;
@@ -16,33 +16,33 @@ export interface KeyRun {
 
 export interface RunStart {
   readonly db: number;
-  /** undefined: from the first key on. */
+  /** The run starts after this key, or at the first key if it is undefined. */
   readonly after: Uint8Array | undefined;
 }
 
-/** Names (`watchName`) stand for keys. */
+/** The fetched data. Rows are indexed by key name (`watchName`), and an undefined value means that the row is absent. */
 export class MomentReads {
-  /** The leader's time, wall milliseconds; 0: unknown. */
+  /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
   readonly rows: Map<string, StoredValue | undefined>;
-  /** By their database and the key that they come after. */
+  /** The key runs, by their database and the key after which they start. */
   readonly runs: Map<string, KeyRun>;
-  /** By database. */
+  /** The key counts, by database. */
   readonly counts: Map<number, KeyCounts>;
-  /** A key by chance, by database; undefined when it has none. */
+  /** A random key for each database, or undefined for an empty database. */
   readonly drawn: Map<number, Uint8Array | undefined>;
-  /** How the rows of new collections begin: nothing is stored there. */
+  /** The row prefixes of newly created collections. Nothing is stored under them, so their rows need no fetch. */
   readonly unused: Set<string>;
-  /** Of values. */
+  /** The total size of the fetched values. */
   bytes: number;
   /** True once a store has answered one of these reads. */
   hasAnswer: boolean;
-  readonly #onMoment: () => void;
+  readonly #onSnapshot: () => void;
   #at: ReadMoment | undefined;
 
-  /** `onMoment` is called when the moment is known. */
-  constructor(nowMs: number, onMoment: () => void) {
-    this.#onMoment = onMoment;
+  /** `onSnapshot` is called once the snapshot is fixed. */
+  constructor(nowMs: number, onSnapshot: () => void) {
+    this.#onSnapshot = onSnapshot;
     this.#at = undefined;
     this.nowMs = nowMs;
     this.rows = new Map();
@@ -54,28 +54,29 @@ export class MomentReads {
     this.hasAnswer = false;
   }
 
-  /** undefined: nothing was read yet. */
+  /** The snapshot, or undefined before the first fetch. */
   get at(): ReadMoment | undefined {
     return this.#at;
   }
 
-  /** The moment of the first answer. */
+  /** Fixes the snapshot and the current time of these reads. */
   begin(at: ReadMoment, nowMs: number): void {
     this.#at = at;
     this.nowMs = nowMs;
-    this.#onMoment();
+    this.#onSnapshot();
   }
 }
 
+/** The data to fetch before the closures run again. */
 export class Wants {
-  /** By name. */
+  /** The rows, by key name. */
   readonly keys: Map<string, Uint8Array>;
-  /** Runs that have to be longer, by their names. */
+  /** The key runs that must be extended, by run name. */
   readonly runs: Map<string, RunStart>;
   hasTime: boolean;
-  /** Databases. */
+  /** The databases whose keys must be counted. */
   readonly counts: Set<number>;
-  /** Of who wants a key by chance, by database. */
+  /** The databases from which a random key is needed, each with the random source of the command. */
   readonly draws: Map<number, () => number>;
 
   constructor() {

@@ -1,11 +1,13 @@
 /**
- * The gateway's store on a database in the same process. Commands run one after another in this thread, each to its
- * end; what they read and change is in memory or read at once, so that nothing is locked and nothing retried. Only the
- * answer waits: until the batch with its changes, or with changes it has seen, is as durable as configured. A read that
- * has seen nothing pending is answered at once, without a promise.
+ * The backend of a Redis gateway on a database in the same process.
  *
- * The database may be read by others in the process at any time. Nobody else may write to it while it is served: the
- * count of keys would be wrong until it is opened again. Page: docs/internals/redis-storage.md.
+ * Each command is a closure that runs to completion on this thread, with synchronous reads, so nothing is locked or retried. Its
+ * changes go to an in-memory overlay (pending.ts), which is committed in batches (commit-queue.ts). Only the reply waits: until
+ * the batch with the command's changes, or with changes that it has read, has the configured durability. A read that has seen no
+ * pending change is answered at once, without a promise.
+ *
+ * Other code in the process may read the database at any time. It must not write while the gateway serves it, or the key counts
+ * are wrong until the next open. See docs/internals/redis-storage.md.
  */
 import { assert } from '../../../base/assert.js';
 import type { Clock, Env } from '../../../base/env.js';
@@ -27,7 +29,7 @@ import {
 } from '../../backend.js';
 import { type BoundedSpan, DATABASES, hasReservedPrefix } from '../../keyspace/row-keys.js';
 import { ScanCursors } from '../../scan-cursors.js';
-import { CommitLine } from './commit-line.js';
+import { CommitQueue } from './commit-queue.js';
 import { EmbeddedView } from './embedded-view.js';
 import { ExpiryIndex } from './expiry-index.js';
 import { type Counts, keyOfIndexKey } from './layout.js';
@@ -38,18 +40,18 @@ import { openCount } from './stored-count.js';
 import { WallTime } from './wall-time.js';
 import { WatchedKeys } from './watched-keys.js';
 
-/** Expired keys counted out at once. */
+/** The number of expired keys that one call of `expireSome` subtracts. */
 const EXPIRE_MAX = 1000;
 
-/** Serves `db`, which stays the caller's. Counts its keys first when somebody else has written to it since. */
+/** Opens a backend on `db`, which the caller remains responsible for closing. It recounts the keys if another program has written. */
 export async function openEmbeddedBackend(env: Env, db: Db): Promise<EmbeddedBackend> {
   const counts = await openCount(db, db.entryReader(), env.clock);
   const backend = new EmbeddedBackend(env, db, counts);
   try {
-    // What has expired since the last time, in bounded pieces.
+    // The keys that have expired since the last run are subtracted in bounded steps.
     while (await backend.expireSome()) continue;
   } catch (error) {
-    // It can wait: reads are served on a full disk.
+    // On a full disk this work is deferred, so that the gateway can still serve reads.
     if (!hasCode(error, 'NOKV_NO_SPACE')) throw error;
   }
   return backend;
@@ -60,10 +62,10 @@ export class EmbeddedBackend implements Backend {
   onExpired: ((key: Uint8Array) => void) | undefined;
   readonly #db: Db;
   readonly #pending: PendingWrites;
-  readonly #line: CommitLine;
-  /** By database. */
+  readonly #commits: CommitQueue;
+  /** The expiry index of each database. */
   readonly #expiry: readonly ExpiryIndex[];
-  /** Entries of the index that the current body has counted out. */
+  /** The index entries that the current closure has removed as expired. */
   #popped: Uint8Array[];
   readonly #watched: WatchedKeys;
   readonly #time: WallTime;
@@ -71,10 +73,10 @@ export class EmbeddedBackend implements Backend {
   readonly #source: KeySource;
   readonly #view: EmbeddedView;
   #isRunning: boolean;
-  /** Resolves when the last call of visitKeys is over. */
+  /** Resolves when the last call of `visitKeys` has finished. */
   #visiting: Promise<void>;
 
-  /** Use `openEmbeddedBackend`. `counts`: of the keys of `db`. */
+  /** Called by `openEmbeddedBackend`. `counts` are the key counts of `db`. */
   constructor(env: Env, db: Db, counts: Counts) {
     this.#db = db;
     this.#time = new WallTime(env.clock);
@@ -95,7 +97,7 @@ export class EmbeddedBackend implements Backend {
       watched.forget();
       this.#view.forget();
     };
-    this.#line = new CommitLine(
+    this.#commits = new CommitQueue(
       { db, clock: env.clock, pending, counts, nowMs },
       onFailure,
       (write) => this.#view.keepLarge(write, nowMs()),
@@ -119,12 +121,12 @@ export class EmbeddedBackend implements Backend {
     this.#popped = [];
   }
 
-  update<T>(keys: readonly Uint8Array[], body: (view: View) => T): T | Promise<T>;
-  update<T>(keys: typeof ALL_KEYS, body: (view: KeyspaceView) => T): T | Promise<T>;
-  update<T>(_keys: unknown, body: (view: KeyspaceView) => T): T | Promise<T> {
+  update<T>(keys: readonly Uint8Array[], closure: (view: View) => T): T | Promise<T>;
+  update<T>(keys: typeof ALL_KEYS, closure: (view: KeyspaceView) => T): T | Promise<T>;
+  update<T>(_keys: unknown, closure: (view: KeyspaceView) => T): T | Promise<T> {
     let result: T;
     try {
-      result = this.#run(body, this.#time.nowMs());
+      result = this.#run(closure, this.#time.nowMs());
     } catch (error) {
       if (this.waitsFor === undefined) throw error;
       return this.waitsFor.promise.then(() => {
@@ -134,8 +136,8 @@ export class EmbeddedBackend implements Backend {
     return this.waitsFor === undefined ? result : this.waitsFor.answer(result);
   }
 
-  updateAtOnce<T>(body: (view: KeyspaceView) => T, wallMs: number): T {
-    return this.#run(body, this.#time.of(wallMs));
+  updateAtOnce<T>(closure: (view: KeyspaceView) => T, wallMs: number): T {
+    return this.#run(closure, this.#time.of(wallMs));
   }
 
   find(
@@ -149,30 +151,33 @@ export class EmbeddedBackend implements Backend {
     return this.#view.find(bytes, start, length, this.#time.of(wallMs));
   }
 
-  /** `isForgetting`: the body changes no key but expired ones. */
-  #run<T>(body: (view: KeyspaceView) => T, nowMs: number, isForgetting = false): T {
+  /**
+   * Runs a closure and sets `waitsFor` to the batch that its reply must wait for. `isCleanup` says that the closure deletes only
+   * data that clients can no longer see.
+   */
+  #run<T>(closure: (view: KeyspaceView) => T, nowMs: number, isCleanup = false): T {
     const pending = this.#pending;
     this.#begin(nowMs);
     let result: T;
     try {
-      result = body(this.#view);
+      result = closure(this.#view);
     } catch (error) {
-      this.#takeBack();
+      this.#rollBack();
       throw error;
     }
     this.#isRunning = false;
-    const changed = pending.end(isForgetting);
-    if (changed !== undefined) this.#line.schedule();
+    const changed = pending.end(isCleanup);
+    if (changed !== undefined) this.#commits.schedule();
     this.waitsFor = changed ?? pending.met;
     return result;
   }
 
   updateUnchanged<T>(
     watched: ReadonlyMap<string, Stamp>,
-    body: (view: KeyspaceView) => T,
+    closure: (view: KeyspaceView) => T,
   ): T | typeof CHANGED | Promise<T | typeof CHANGED> {
     if (!this.#watched.isUnchanged(watched, this.#time.nowMs())) return CHANGED;
-    return this.update([], body as (view: View) => T);
+    return this.update([], closure as (view: View) => T);
   }
 
   stamp(key: Uint8Array): Stamp {
@@ -185,18 +190,18 @@ export class EmbeddedBackend implements Backend {
   }
 
   visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
-    // One after another: the keys of many at once would fill the memory.
+    // Visits run one at a time, because the keys that many of them collect could exhaust the memory.
     const visited = this.#visiting.then(() => this.#visitKeys(db, visit));
     this.#visiting = visited.catch(() => undefined);
     return visited;
   }
 
   async #visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
-    // What was decided before the call is to be seen; what comes later need not be.
-    await this.#line.settled();
-    const underWay = this.#pending.batches[0]?.promise;
+    // The visit must see the changes made before this call. It need not see later ones.
+    await this.#commits.settled();
+    const inFlight = this.#pending.batches[0]?.promise;
     await visitStoredKeys(this.#source, db, this.#clock, this.#time.nowMs(), visit);
-    await underWay;
+    await inFlight;
   }
 
   listRows(span: BoundedSpan, max: number): Promise<RowPage> {
@@ -204,7 +209,7 @@ export class EmbeddedBackend implements Backend {
   }
 
   async dropRows(spans: readonly BoundedSpan[]): Promise<void> {
-    await this.#line.settled();
+    await this.#commits.settled();
     const drop = (): void => spans.forEach((span) => dropStoredRows(this.#source, span));
     this.#run(drop, this.#time.nowMs(), true);
     await this.waitsFor?.promise;
@@ -215,7 +220,7 @@ export class EmbeddedBackend implements Backend {
   }
 
   get hasFailed(): boolean {
-    return this.#line.hasFailed;
+    return this.#commits.hasFailed;
   }
 
   get lookups(): Lookups {
@@ -230,9 +235,9 @@ export class EmbeddedBackend implements Backend {
     return this.#db.sync();
   }
 
-  /** What an answer waits for from the next batch on. */
+  /** Sets the durability that replies wait for, from the next batch on. */
   setDurability(durability: Durability): void {
-    this.#line.durability = durability;
+    this.#commits.durability = durability;
   }
 
   expireSome(): boolean | Promise<boolean> {
@@ -252,19 +257,19 @@ export class EmbeddedBackend implements Backend {
   }
 
   close(): Promise<void> {
-    return this.#line.settled();
+    return this.#commits.settled();
   }
 
   #begin(nowMs: number): void {
-    assert(!this.#isRunning, 'embedded backend: a body calls the backend');
+    assert(!this.#isRunning, 'embedded backend: a command closure must not call the backend');
     this.#isRunning = true;
     this.waitsFor = undefined;
     this.#view.begin(nowMs);
     this.#pending.begin();
   }
 
-  /** Nothing was changed; what was thrown may tell of something pending. */
-  #takeBack(): void {
+  /** Undoes the changes of a closure that has thrown. Its error may reveal pending data, so the reply may still have to wait. */
+  #rollBack(): void {
     const pending = this.#pending;
     this.#isRunning = false;
     if (pending.rollback()) {
@@ -272,7 +277,7 @@ export class EmbeddedBackend implements Backend {
       this.#view.forget();
     }
     const { met, batches } = pending;
-    // The batch of its own changes may be no more.
+    // The rollback may have removed the batch that the closure had read from, if that batch held only its own changes.
     this.waitsFor = met === undefined || batches.includes(met) ? met : batches.at(-1);
   }
 }

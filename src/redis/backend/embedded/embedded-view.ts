@@ -1,6 +1,7 @@
 /**
- * What commands see of an embedded database: what is stored, with the changes on top that are decided and not yet
- * committed. One view serves all commands, one after another.
+ * The view through which command closures read and write an embedded database: the stored rows, overlaid with the pending
+ * changes. One instance serves all commands in turn. Its writes also maintain the key counts, the expiry index and the WATCH
+ * stamps.
  */
 import type { Random } from '../../../base/env.js';
 import { VALUE_BYTES_MAX } from '../../../base/limits.js';
@@ -37,11 +38,11 @@ import type { PendingWrite } from './pending-write.js';
 import { randomLiveKey } from './random-key.js';
 import type { WatchedKeys } from './watched-keys.js';
 
-/** "Not there", where else an expiry time is told. */
+/** Stands in for the expiry time of a key that does not exist. */
 const ABSENT = -1;
-/** Up to so many keys are deleted one by one: a range tombstone would stay on the way of every read for a while. */
+/** A flush deletes up to this many keys individually, because a range tombstone would slow down every read for a while. */
 const CLEAR_ONE_BY_ONE_MAX = 1000;
-/** Of expiry times; the engine's numbers end here, in the year 287396. */
+/** The latest expiry time that the engine can store, in the year 287396. */
 const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
 const TOO_LONG = new RedisError('ERR string exceeds maximum allowed size (proto-max-bulk-len)');
 
@@ -49,7 +50,7 @@ export interface ViewParts {
   readonly db: Db;
   readonly reader: EntryReader;
   readonly pending: PendingWrites;
-  /** By database. */
+  /** The expiry index of each database. */
   readonly expiry: readonly ExpiryIndex[];
   readonly random: Random;
   readonly watched: WatchedKeys;
@@ -66,11 +67,11 @@ class LiveValue implements StoredValue {
 export class EmbeddedView implements KeyspaceView {
   nowMs: number;
   counting: Counting;
-  /** Backend.clears. */
+  /** The counter behind `Backend.clears`. */
   clears: number;
   readonly lookups: Lookups;
   readonly cursors: ScanCursors;
-  /** What `borrow` returns. */
+  /** The reused result of `borrow`. */
   readonly #borrowed: BorrowedBytes;
   readonly #db: Db;
   readonly #reader: EntryReader;
@@ -80,10 +81,10 @@ export class EmbeddedView implements KeyspaceView {
   readonly #watched: WatchedKeys;
   readonly #known: KnownKeys;
   readonly #large: LargeValues;
-  /** The key read last in this body, and its expiry or ABSENT: a write of it need not look again. */
+  /** The key that this closure has read last, and its expiry time or ABSENT. A write of that key needs no second lookup. */
   #seenKey: Uint8Array | undefined;
   #seenExpiresAt: number;
-  /** The key hashed last in this body: most writes follow a read. */
+  /** The key that this closure has hashed last. Most writes follow a read of the same key. */
   #hashedKey: Uint8Array | undefined;
   #hash: number;
 
@@ -108,7 +109,7 @@ export class EmbeddedView implements KeyspaceView {
     this.#hash = 0;
   }
 
-  /** Before each body. */
+  /** Must be called before each closure. */
   begin(nowMs: number): void {
     this.nowMs = nowMs;
     this.#seenKey = undefined;
@@ -128,7 +129,7 @@ export class EmbeddedView implements KeyspaceView {
     return this.#pending.find(familyOfKey(key), storedKey(key), this.#hashOf(key));
   }
 
-  /** Changes were taken back: nothing that was learned from them holds. */
+  /** Drops the cached knowledge about keys, because the changes that it was based on have been undone. */
   forget(): void {
     this.#known.clear();
   }
@@ -170,7 +171,7 @@ export class EmbeddedView implements KeyspaceView {
     return new LiveValue(bytes, reader.expiresAt);
   }
 
-  /** The engine would give each value memory of its own, which costs more than the lookup. */
+  /** Reads a value into pooled memory. The engine's `get` allocates a buffer per value, which costs more than the lookup. */
   #read(family: number, key: Uint8Array): Uint8Array | undefined {
     const found = this.#reader.borrow(family, key, this.nowMs);
     if (found === undefined) return undefined;
@@ -178,7 +179,7 @@ export class EmbeddedView implements KeyspaceView {
     return length === bytes.length ? bytes : pooledCopy(bytes, start, length);
   }
 
-  /** As #stored, without reading a value that is at hand. */
+  /** Like `#stored`, but takes a large value from the cache if it is current. */
   #storedOrLarge(key: Uint8Array): StoredValue | undefined {
     const name = watchName(key);
     if (!this.#large.has(name)) return this.#stored(key);
@@ -188,19 +189,19 @@ export class EmbeddedView implements KeyspaceView {
     return bytes === undefined ? this.#stored(key) : new LiveValue(bytes, reader.expiresAt);
   }
 
-  /** It has just been committed: the newest entry of its key is this one. */
+  /** Caches a large value. It must have been committed just now, so that it is the newest entry of its key. */
   keepLarge({ family, key, name, value }: PendingWrite, nowMs: number): void {
     if (this.#reader.has(family, key, nowMs)) this.#large.keep(name, this.#reader.seq, value);
   }
 
   borrow(key: Uint8Array): Uint8Array | BorrowedBytes | undefined {
-    // What is pending, and the empty key, are rare.
+    // Pending changes and the empty key are rare, so they take the ordinary path.
     if (!this.#pending.isEmpty || key.length === 0) return this.get(key)?.bytes;
     checkRowKey(key);
     const found = this.#reader.borrow(FAMILY_DEFAULT, key, this.nowMs);
     if (this.counting !== COUNT_NONE) this.#count(found !== undefined);
     if (found === undefined) return undefined;
-    // Read from the disk: it is nobody else's already.
+    // A value that fills its whole buffer was read from disk into its own memory, and can be returned as it is.
     if (found.length === found.bytes.length) return found.bytes;
     const borrowed = this.#borrowed;
     borrowed.bytes = found.bytes;
@@ -209,7 +210,7 @@ export class EmbeddedView implements KeyspaceView {
     return borrowed;
   }
 
-  /** GET alone, without a body: Backend.find. */
+  /** Implements `Backend.find`, the fast path of GET that needs no closure. */
   find(
     bytes: Uint8Array,
     start: number,
@@ -340,7 +341,7 @@ export class EmbeddedView implements KeyspaceView {
 
   keysAfter(db: number, after: Uint8Array | undefined): Iterable<Uint8Array> {
     this.#pending.meetAll();
-    // With no bound there is nothing but keys.
+    // Without a limit on skipped keys, the iterator never yields PassedKeys.
     return this.#steps(db, after, Infinity) as Iterable<Uint8Array>;
   }
 
@@ -387,7 +388,7 @@ export class EmbeddedView implements KeyspaceView {
     this.#seenKey = undefined;
   }
 
-  /** All keys, when there are few and they are soon found. */
+  /** Returns all keys of a database, or undefined if there are too many keys or too many tombstones to skip. */
   #fewKeys(db: number): Uint8Array[] | undefined {
     const size = this.size(db);
     if (size > CLEAR_ONE_BY_ONE_MAX) return undefined;
@@ -400,13 +401,13 @@ export class EmbeddedView implements KeyspaceView {
     return keys;
   }
 
-  /** When a key expires, wall milliseconds or NO_EXPIRY; NO_EXPIRY also when it is not there. */
+  /** Returns the expiry time of a key in wall milliseconds, or NO_EXPIRY if the key does not expire or does not exist. */
   expiryOf(key: Uint8Array): number {
     checkRowKey(key);
     return Math.max(NO_EXPIRY, this.#expiryOf(key));
   }
 
-  /** As expiryOf, or ABSENT. */
+  /** Like `expiryOf`, but returns ABSENT if the key does not exist. */
   #expiryOf(key: Uint8Array): number {
     if (this.#seenKey === key) return this.#seenExpiresAt;
     const write = this.#pendingWrite(key);

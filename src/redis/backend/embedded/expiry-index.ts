@@ -1,13 +1,13 @@
 /**
- * Forgetting the expired keys of one database. The engine drops an expired value by itself; what is left to do is the count of keys. For
- * every key that expires the index has an entry, ordered by time:
+ * The expiry index of one database, which keeps the key count correct as keys expire. The engine drops expired values by itself.
+ * The index has one entry for each key with an expiry, ordered by time, and follows three rules:
  *
- *   1. A write over a live key changes no count; the entry of the old value's expiry is deleted with it.
- *   2. A write over an absent or expired key counts one more, and leaves the old value's entry alone, if there is one.
- *   3. An entry whose time has come is deleted, and counts one less. Its key need not be looked at: by 1 it stands
- *      for a value that was live to the end.
+ * 1. A write over a live key leaves the count unchanged, and deletes the index entry of the old value.
+ * 2. A write over an absent or expired key adds one to the count, and leaves any index entry of the old value alone.
+ * 3. An entry that is due is deleted, and subtracts one from the count. Its key need not be read: by rule 1, the entry stands for
+ * a value that stayed live until it expired.
  *
- * All of it happens in the batches of the changes themselves, so that the count is exact at any moment.
+ * The index changes in the same batch as the keys, so the count is exact at any point.
  */
 import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
@@ -20,7 +20,7 @@ import { NOTHING } from './operations.js';
 import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 
-/** Beyond, expired keys count as there until they are counted out, as all do in Redis. */
+/** The limit on the due entries that `dueCount` examines. Further expired keys count as live until they are removed, as in Redis. */
 const DUE_MAX = 10_000;
 
 export class ExpiryIndex {
@@ -28,14 +28,14 @@ export class ExpiryIndex {
   readonly #onPop: (indexKey: Uint8Array) => void;
   readonly #reader: EntryReader;
   readonly #pending: PendingWrites;
-  /** Every entry before this key has been deleted: where to look, past their tombstones. */
+  /** All entries before this key have been deleted. Scans start here to skip their tombstones. */
   #lookFrom: Uint8Array;
-  /** No entry has an earlier time. */
+  /** A lower bound on the times of all entries. */
   #nextDueMs: number;
-  /** Keys counted out since the start. */
+  /** The number of expired keys that have been subtracted since the start. */
   expiredKeys: number;
 
-  /** `onPop` is told of each entry that is counted out. */
+  /** `onPop` is called for each entry that is removed as due. */
   constructor(
     db: number,
     reader: EntryReader,
@@ -51,14 +51,14 @@ export class ExpiryIndex {
     this.expiredKeys = 0;
   }
 
-  /** The key gets a value that is gone at `expiresAt`, which is to come. */
+  /** Adds the entry for a new value that expires at the future time `expiresAt`. */
   add(expiresAt: number, key: Uint8Array): void {
     this.#write(KIND_PUT, expiryKey(expiresAt, key));
     this.#pending.addCount(EXPIRING + this.#db, 1);
     if (expiresAt < this.#nextDueMs) this.#nextDueMs = expiresAt;
   }
 
-  /** The live value that is gone at `expiresAt` is replaced or deleted before. */
+  /** Removes the entry of a live value that is replaced or deleted before its expiry time. */
   remove(expiresAt: number, key: Uint8Array): void {
     this.#write(KIND_DELETE, expiryKey(expiresAt, key));
     this.#pending.addCount(EXPIRING + this.#db, -1);
@@ -68,7 +68,10 @@ export class ExpiryIndex {
     return this.#nextDueMs <= nowMs && this.#pending.count(EXPIRING + this.#db) > 0;
   }
 
-  /** Counts up to `max` expired keys out; false when there was nothing to do. Changes of the current body, and its to take back. */
+  /**
+   * Removes up to `max` due entries and subtracts them from the count. Returns false if there was nothing to do. The changes
+   * belong to the current closure, and are rolled back with it.
+   */
   popDue(nowMs: number, max: number): boolean {
     if (!this.isDue(nowMs)) return false;
     const before = this.expiredKeys;
@@ -81,8 +84,8 @@ export class ExpiryIndex {
   }
 
   /**
-   * Keys that have expired and are not counted out yet, up to DUE_MAX or somewhat more: whoever asks would have to wait
-   * until all are told. Changes nothing.
+   * Returns the number of expired keys that have not been subtracted yet, without changing anything. It stops at about DUE_MAX,
+   * because the command would otherwise block until all of them are counted.
    */
   dueCount(nowMs: number): number {
     if (!this.isDue(nowMs)) return 0;
@@ -95,14 +98,14 @@ export class ExpiryIndex {
     if (pending.isCleared(this.#db)) return due;
     const walk = this.#walk(expiryBound(this.#db, nowMs + 1));
     while (due < DUE_MAX && walk.step(PASSED_MAX) === AT_KEY) {
-      // What is written in memory was counted there, or is deleted and no longer counted.
+      // An entry with a pending write has either been counted above, or has been deleted and no longer counts.
       if (pending.peek(FAMILY_SYSTEM, walk.key) === undefined) due++;
     }
     walk.close();
     return due;
   }
 
-  /** What was deleted is there again, or everything is gone: look from the beginning. */
+  /** Forgets the scan position and the next due time, after a rollback has restored entries or a flush has deleted all of them. */
   reset(): void {
     this.#lookFrom = expiryBound(this.#db, 0);
     this.#nextDueMs = 0;
@@ -120,7 +123,7 @@ export class ExpiryIndex {
     this.#pending.addCount(EXPIRING + this.#db, -1);
   }
 
-  /** False when it has come to the end of what is due. */
+  /** Removes due entries that are stored in the database. Returns true if more of them may be left. */
   #popStored(nowMs: number, max: number): boolean {
     const pending = this.#pending;
     if (pending.isCleared(this.#db)) return false;
@@ -139,7 +142,7 @@ export class ExpiryIndex {
     return step !== AT_END;
   }
 
-  /** Entries that are due before they have reached the database. */
+  /** Removes entries that have become due before they were committed. */
   #popPending(nowMs: number): void {
     const due: Uint8Array[] = [];
     for (const write of this.#pending.newest(this.#db).values()) {
@@ -152,7 +155,7 @@ export class ExpiryIndex {
   #nextStoredMs(): number {
     if (this.#pending.isCleared(this.#db)) return Infinity;
     const walk = this.#walk(expiryBound(this.#db + 1, 0));
-    // Where very many are gone, the next one comes later than where it stops.
+    // The walk may stop early in a long run of tombstones. Its position is then still a lower bound for the next entry.
     const dueMs = walk.step(PASSED_MAX) === AT_END ? Infinity : expiryOfIndexKey(walk.key);
     walk.close();
     return dueMs;
@@ -167,13 +170,13 @@ export class ExpiryIndex {
     return nextMs;
   }
 
-  /** Entries before `end`. */
+  /** Opens a walk over the stored entries before `end`. */
   #walk(end: Uint8Array): KeyWalk {
     return this.#reader.walk({ gte: this.#lookFrom, lt: end, columnFamily: SYSTEM_FAMILY });
   }
 }
 
-/** The key of an index entry that is written; undefined for any other write. */
+/** Returns the key of a write that adds an index entry, or undefined for any other write. */
 function entryKeyOf({ kind, family, key }: PendingWrite): Uint8Array | undefined {
   return kind === KIND_PUT && family === FAMILY_SYSTEM && key !== EMPTY_KEY ? key : undefined;
 }

@@ -1,17 +1,17 @@
-/** Keeps `nokv import` from mixing the rows of an exported Redis collection with the rows that it has now. */
+/** Prevents `nokv import` from mixing the exported rows of a Redis collection with the rows that the same collection has now. */
 import { NokvError } from '../../../base/errors.js';
 import { idOfValue } from '../../keyspace/head.js';
 import { ownerKey } from '../../keyspace/ownership.js';
 import type { RowStore, RowWrite } from '../../../api/row-store.js';
 
-/** @throws (rejects) NokvError NOKV_CONFLICT when a write is the head of a collection that has rows in the store */
+/** @throws (rejects) NokvError NOKV_CONFLICT if one of the writes is the head of a collection that already has rows in the store */
 export async function refuseKnownCollections(
   store: Pick<RowStore, 'get'>,
   operations: readonly RowWrite[],
 ): Promise<void> {
   const owners: Promise<unknown>[] = [];
   for (const one of operations) {
-    // A head is not UTF-8, so it never comes as a string.
+    // A head is not valid UTF-8, so it never arrives as a string.
     const id =
       one.type === 'put' && typeof one.value !== 'string' ? idOfValue(one.value) : undefined;
     if (id !== undefined) owners.push(store.get(ownerKey(id)));

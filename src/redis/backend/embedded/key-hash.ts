@@ -1,9 +1,9 @@
-/** 32 bits of a key, for tables in memory. */
+/** Returns a 32-bit hash of a key, for in-memory hash tables. */
 export function keyHash(key: Uint8Array, seed: number): number {
   return keyHashOfPart(key, 0, key.length, seed);
 }
 
-/** Of the key bytes[start, start + length). */
+/** Returns the hash of the key in bytes[start, start + length). */
 export function keyHashOfPart(
   bytes: Uint8Array,
   start: number,

@@ -1,33 +1,35 @@
 /**
- * Keys of which it is known that they are there and do not expire, pending changes included: a write over one of them
- * need not look whether it changes the count of keys. What it would look at, the index of a memtable or blocks of tables,
- * costs as much as the rest of a SET; here it is one line of memory.
+ * A cache of keys that are known to exist without an expiry, including pending changes. A write over such a key does not change
+ * the key count, so it can skip the existence check. That check searches memtables or table blocks and costs as much as the rest
+ * of a SET, whereas this cache touches one CPU cache line.
  *
- *   slot:   length u8 | key | unused, to 32 bytes;   length 0: none
- *   pair:   two slots, one line of memory, for the keys of some hashes; nowhere else is a key looked for
+ * The cache is two-way set-associative. A key can be only in the pair of slots that its hash selects:
  *
- * The key itself is compared, so the answer is never wrong. In a full pair one of two makes room. Long keys are not kept.
- * `hash` is any number that depends on the key alone.
- * Its owner tells of every write, and forgets everything when changes are taken back.
+ *   slot:  length u8 | key | padding to 32 bytes     A length of 0 marks an empty slot.
+ *   pair:  two slots, which fill one cache line
+ *
+ * Lookups compare the whole key, so there are no false positives. Adding to a full pair evicts one of its keys, and long keys are
+ * not cached. `hash` may be any number that depends only on the key. The owner must report every write, and must clear the cache
+ * when changes are undone.
  */
 
 const SLOT_LOG = 5;
 const SLOT_BYTES = 1 << SLOT_LOG;
 const KEY_BYTES_MAX = SLOT_BYTES - 1;
-/** 8 MiB. */
+/** The table takes 8 MiB. */
 const PAIRS = 1 << 17;
-/** Memory of this size begins 16 bytes behind a page: from here on a pair is one line. */
+/** An allocation of this size starts 16 bytes after a page boundary, so this offset aligns the pairs with cache lines. */
 const ALIGNED = 48;
 const NONE = -1;
 
 export class KnownKeys {
   readonly #slots: Uint8Array;
   #isEmpty: boolean;
-  /** The slot that makes room next in a full pair. */
+  /** The offset within a full pair of the slot that was evicted last. It alternates between the two slots. */
   #hand: number;
 
   constructor() {
-    // Memory that is never touched is never there.
+    // The operating system commits the pages only when they are first touched.
     const memory = new ArrayBuffer(ALIGNED + 2 * PAIRS * SLOT_BYTES);
     this.#slots = new Uint8Array(memory, ALIGNED);
     this.#isEmpty = true;
@@ -38,7 +40,7 @@ export class KnownKeys {
     return this.#find(key, hash) !== NONE;
   }
 
-  /** It has got a value that does not expire. */
+  /** Records that the key has a value without an expiry. */
   add(key: Uint8Array, hash: number): void {
     const { length } = key;
     if (length === 0 || length > KEY_BYTES_MAX || this.has(key, hash)) return;
@@ -53,7 +55,7 @@ export class KnownKeys {
     this.#isEmpty = false;
   }
 
-  /** It is gone, or will be. */
+  /** Records that the key has been deleted or has got an expiry. */
   remove(key: Uint8Array, hash: number): void {
     const at = this.#find(key, hash);
     if (at !== NONE) this.#slots[at] = 0;
@@ -64,10 +66,10 @@ export class KnownKeys {
     this.#isEmpty = true;
   }
 
-  /** The slot of the key, or NONE. */
+  /** Returns the offset of the key's slot, or NONE. */
   #find(key: Uint8Array, hash: number): number {
     const { length } = key;
-    // No key, or one that is not kept.
+    // The empty key and long keys are never cached.
     if (length === 0 || length > KEY_BYTES_MAX) return NONE;
     const at = pairOf(hash);
     if (this.#isAt(at, key)) return at;
@@ -78,13 +80,13 @@ export class KnownKeys {
     const slots = this.#slots;
     const { length } = key;
     if (slots[at] !== length) return false;
-    // Backwards: keys that meet here share their beginning more often than their end.
+    // The comparison runs backwards, because different keys share a prefix more often than a suffix.
     for (let i = length - 1; i >= 0; i--) if (slots[at + 1 + i] !== key[i]) return false;
     return true;
   }
 }
 
-/** Offset of the two slots of the keys with this hash. */
+/** Returns the offset of the pair of slots for this hash. */
 function pairOf(hash: number): number {
   return (hash & (PAIRS - 1)) << (SLOT_LOG + 1);
 }

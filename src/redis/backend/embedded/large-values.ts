@@ -1,13 +1,13 @@
 /**
- * Large values that were read or written last. They lie in the value log, where a value is read and checked as a whole:
- * commands that want a few bytes of one (GETBIT, GETRANGE, SETBIT) would pay for all of it each time.
+ * An LRU cache of large values. They are stored in the value log, which reads and verifies a value as a whole, so a command that
+ * needs a few bytes (GETBIT, GETRANGE, SETBIT) would otherwise pay for the whole value each time.
  *
- * A value is kept with the sequence number of its entry, and given out only while that is the newest of its key: whoever
- * writes the key need not tell.
+ * A value is cached with the sequence number of its entry, and is returned only while that entry is the newest of its key.
+ * Writers therefore need not invalidate the cache.
  */
 import { KIB, MIB } from '../../../base/limits.js';
 
-/** Shorter values are not kept. */
+/** Shorter values are not cached. */
 export const LARGE_BYTES_MIN = 16 * KIB;
 const BYTES_MAX = 64 * MIB;
 
@@ -17,7 +17,7 @@ interface LargeValue {
 }
 
 export class LargeValues {
-  /** By the name of the key; used longest ago first. */
+  /** The values by key name, least recently used first. */
   readonly #values: Map<string, LargeValue>;
   #bytes: number;
 
@@ -34,7 +34,7 @@ export class LargeValues {
     return this.#values.has(name);
   }
 
-  /** The value of the entry `seq` of a key. Nobody alters it. */
+  /** Returns the cached value if it belongs to the entry `seq`. The caller must not modify it. */
   find(name: string, seq: number): Uint8Array | undefined {
     const value = this.#remove(name);
     if (value?.seq !== seq) return undefined;
@@ -42,7 +42,7 @@ export class LargeValues {
     return value.bytes;
   }
 
-  /** Nobody alters the bytes any more. */
+  /** Caches a value. Its bytes must not be modified afterwards. */
   keep(name: string, seq: number, bytes: Uint8Array): void {
     this.#remove(name);
     if (bytes.length < LARGE_BYTES_MIN || bytes.length > BYTES_MAX) return;

@@ -1,14 +1,14 @@
 /**
- * What the gateway keeps in a database beside the rows of gateway/keyspace/row-keys.ts, which lie in the default family.
- * Page: docs/internals/redis-storage.md.
+ * The system rows of an embedded gateway. The rows of Redis keys are in the default family (see redis/keyspace/row-keys.ts and
+ * docs/internals/redis-storage.md).
  *
- *   family   key                                       value
- *   system   redis/empty                               the value of the empty key of database 0, with expiresAt
- *   system   redis/expiry/ u8 db, u56 expiresAt, key   nothing; one for every key that expires and is still counted
- *   system   redis/count                               u64 keys of database 0, u64 wall ms when counted, u64 keys that expire;
- *                                                      for each other database with keys: u64 keys, u64 db, u64 keys that expire
+ *   key                                       value
+ *   redis/empty                               the value of the empty key of database 0, with its expiry
+ *   redis/expiry/ u8 db, u56 expiresAt, key   empty; one entry for each key that has an expiry and is still counted
+ *   redis/count                               u64 keys of database 0, u64 wall time of the count in ms, u64 keys with an expiry;
+ *                                             for each other non-empty database: u64 keys, u64 db, u64 keys with an expiry
  *
- * Numbers of keys are big-endian, those of values little-endian.
+ * Integers are big-endian in keys and little-endian in values.
  */
 import { getU64, putU64, viewOf } from '../../../base/codec.js';
 import { crc32 } from '../../../base/crc32.js';
@@ -20,16 +20,16 @@ import { DATABASES, databaseOf, type RowSpan } from '../../keyspace/row-keys.js'
 export const EMPTY_KEY = Buffer.from('redis/empty');
 export const COUNT_KEY = Buffer.from('redis/count');
 export const EXPIRY_PREFIX = Buffer.from('redis/expiry/');
-/** The first key behind all of EXPIRY_PREFIX. */
+/** The exclusive upper bound of the keys with EXPIRY_PREFIX. */
 export const EXPIRY_END = Buffer.from('redis/expiry0');
 const INDEX_HEAD_BYTES = EXPIRY_PREFIX.length + 8;
-/** Of a longer key the index holds so many bytes, its checksum and its length: the engine's keys end somewhere. */
+/** Engine keys are limited in length, so for a longer key the index stores this many bytes, its checksum and its length. */
 const INDEXED_BYTES_MAX = KEY_BYTES_MAX - INDEX_HEAD_BYTES - 8;
 
-/** Before the names of system keys in maps of names; a name of a user key has characters below 0x100 only. */
+/** The prefix of the names of system keys in maps. It cannot collide with user keys, whose names have only characters below 0x100. */
 const SYSTEM_MARK = '\u0100';
 
-/** An encoded index key as a name in maps. */
+/** Returns the map key for an index key. */
 function systemName(key: Uint8Array): string {
   return SYSTEM_MARK + watchName(key);
 }
@@ -38,7 +38,7 @@ export function isSystemName(name: string): boolean {
   return name.startsWith(SYSTEM_MARK);
 }
 
-/** The name of what is stored at a key: of a user key its `watchName`. */
+/** Returns the map key for a stored row. For a user key, that is its `watchName`. */
 export function nameOfStored(family: number, key: Uint8Array): string {
   if (family === FAMILY_DEFAULT) return watchName(key);
   return key === EMPTY_KEY ? '' : systemName(key);
@@ -48,12 +48,12 @@ export function familyOfKey(key: Uint8Array): number {
   return key.length === 0 ? FAMILY_SYSTEM : FAMILY_DEFAULT;
 }
 
-/** The engine's key for a Redis key; the same array unless it is empty. */
+/** Returns the engine's key for a Redis key, which is the same array unless the key is empty. */
 export function storedKey(key: Uint8Array): Uint8Array {
   return key.length === 0 ? EMPTY_KEY : key;
 }
 
-/** The index key of `key`, which is gone at `expiresAt`. */
+/** Returns the index key for a key that expires at `expiresAt`. */
 export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
   const isLong = key.length > INDEXED_BYTES_MAX;
   const indexed = isLong ? INDEXED_BYTES_MAX : key.length;
@@ -68,7 +68,7 @@ export function expiryKey(expiresAt: number, key: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** The least index key of a key that is gone at `expiresAt` or later. */
+/** Returns the lower bound of the index keys for expiry times from `expiresAt` on. */
 export function expiryBound(db: number, expiresAt: number): Uint8Array {
   const bytes = new Uint8Array(INDEX_HEAD_BYTES);
   putExpiryHead(bytes, db, expiresAt);
@@ -83,7 +83,7 @@ function putExpiryHead(bytes: Uint8Array, db: number, expiresAt: number): void {
   bytes[EXPIRY_PREFIX.length] = db;
 }
 
-/** The time in an index key. */
+/** Extracts the expiry time from an index key. */
 export function expiryOfIndexKey(key: Uint8Array): number {
   const view = viewOf(key);
   return (
@@ -92,18 +92,21 @@ export function expiryOfIndexKey(key: Uint8Array): number {
   );
 }
 
-/** The key in an index key; undefined when it is too long to be there whole. */
+/** Extracts the row key from an index key. Returns undefined if the row key was too long to be stored in full. */
 export function keyOfIndexKey(key: Uint8Array): Uint8Array | undefined {
   return key.length === KEY_BYTES_MAX ? undefined : key.subarray(INDEX_HEAD_BYTES);
 }
 
-/** The database that a key or an entry of the index belongs to, or NO_DATABASE. */
+/** Returns the database to which a row or an index entry belongs, or NO_DATABASE. */
 export function databaseOfStored(family: number, key: Uint8Array): number {
   if (family === FAMILY_DEFAULT) return databaseOf(key);
   return key === EMPTY_KEY ? 0 : (key[EXPIRY_PREFIX.length] as number);
 }
 
-/** At KEYS + db: keys that are live or not yet subtracted. At EXPIRING + db: those of them that expire. */
+/**
+ * The key counts. Index KEYS + db counts the keys that are live, or expired but not yet subtracted. Index EXPIRING + db counts
+ * those among them that have an expiry.
+ */
 export type Counts = number[];
 export const KEYS = 0;
 export const EXPIRING = DATABASES;
@@ -119,7 +122,7 @@ export function addCount(counts: Counts, at: number, added: number): void {
 
 const COUNT_BYTES = 24;
 
-/** The value of COUNT_KEY. */
+/** Encodes the value of COUNT_KEY. */
 export function encodeCount(counts: Counts, atMs: number): Uint8Array {
   const used = [0];
   for (let db = 1; db < DATABASES; db++) if (counts[KEYS + db] !== 0) used.push(db);
@@ -134,7 +137,7 @@ export function encodeCount(counts: Counts, atMs: number): Uint8Array {
   return bytes;
 }
 
-/** undefined: it is of a build that kept one number. */
+/** Decodes the value of COUNT_KEY. Returns undefined for the format of older builds, which stored a single number. */
 export function decodeCount(bytes: Uint8Array): { counts: Counts; atMs: number } | undefined {
   if (bytes.length === 0 || bytes.length % COUNT_BYTES !== 0) return undefined;
   const view = viewOf(bytes);
@@ -147,7 +150,7 @@ export function decodeCount(bytes: Uint8Array): { counts: Counts; atMs: number }
   return { counts, atMs: getU64(view, 8) };
 }
 
-/** A span as the options of a scan. */
+/** Converts a span to the range options of a scan. */
 export function rangeOfSpan({ start, end }: RowSpan): { gte: Uint8Array; lt?: Uint8Array } {
   return end === undefined ? { gte: start } : { gte: start, lt: end };
 }

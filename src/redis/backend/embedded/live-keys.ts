@@ -1,6 +1,6 @@
 /**
- * The live keys in order: those of the database, and the changes on top that are not committed. Where very many keys were
- * deleted, it says now and then how far it is, for callers that may stop there (PassedKeys).
+ * Iterates over the live keys in order, merging the stored keys with the pending changes. Within a long run of deleted keys it
+ * periodically yields its position (PassedKeys), so that the caller can stop there instead of blocking the event loop.
  */
 import { compareArrays } from '../../../base/bytes.js';
 import type { Clock } from '../../../base/env.js';
@@ -14,9 +14,9 @@ import { EMPTY_KEY, isSystemName, rangeOfSpan } from './layout.js';
 import type { PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 
-/** Keys that are gone, passed at once: a few milliseconds. */
+/** The number of deleted keys that one step may skip, which takes a few milliseconds. */
 export const PASSED_MAX = 4096;
-/** Keys visited between two turns of the event loop. */
+/** The number of keys that are visited in one turn of the event loop. */
 const VISITED_MAX = 4096;
 
 export interface KeySource {
@@ -25,8 +25,8 @@ export interface KeySource {
 }
 
 /**
- * Keys greater than `after` (all: undefined) that are live at `nowMs`, as of the call of `next` for the first one.
- * `passedMax`: of keys that are gone, before it tells.
+ * Yields the keys greater than `after` (all keys if it is undefined) that are live at `nowMs`, as of the first call of `next`. It
+ * yields PassedKeys after skipping `passedMax` deleted keys.
  */
 export function* liveKeysAfter(
   { reader, pending }: KeySource,
@@ -42,7 +42,7 @@ export function* liveKeysAfter(
     return write?.kind === KIND_PUT && (write.expiresAt === NO_EXPIRY || write.expiresAt > nowMs);
   };
   let at = 0;
-  /** Those of the pending keys that come before `name`, or all. */
+  /** Yields the remaining pending keys that sort before `name`, or all of them if it is undefined. */
   function* pendingBefore(name: string | undefined): Generator<Uint8Array, void, void> {
     for (; at < changed.length; at++) {
       const own = changed[at] as string;
@@ -55,7 +55,7 @@ export function* liveKeysAfter(
       if (changed.length > 0) {
         const isKey = !(one instanceof PassedKeys);
         const name = watchName(isKey ? one : one.key);
-        // What is gone may be there again; who goes on behind it has seen it.
+        // A skipped key may have a pending put. The caller resumes after that key, so the put must be yielded before PassedKeys.
         yield* pendingBefore(isKey ? name : `${name}\0`);
         if (isKey && writes.has(name)) continue;
       }
@@ -91,12 +91,12 @@ function* storedKeysAfter(
   }
 }
 
-/** The database's clock may be behind ours, never ahead. */
+/** Checks the expiry again, because the database's clock may be behind the gateway's. It is never ahead. */
 function isLive({ expiresAt }: KeyWalk, nowMs: number): boolean {
   return expiresAt === NO_EXPIRY || expiresAt > nowMs;
 }
 
-/** Calls `visit` for every key that is committed and live at `nowMs`, with turns of the event loop in between, until it says false. */
+/** Calls `visit` for each committed key that is live at `nowMs`, until it returns false. It regularly yields to the event loop. */
 export async function visitStoredKeys(
   { reader }: KeySource,
   db: number,
@@ -112,7 +112,7 @@ export async function visitStoredKeys(
   }
 }
 
-/** Names of written or deleted user keys greater than `after`, in order. */
+/** Returns the sorted names of the user keys greater than `after` that have a pending put or delete. */
 function changedNames(
   writes: ReadonlyMap<string, PendingWrite>,
   after: Uint8Array | undefined,
@@ -125,7 +125,7 @@ function changedNames(
   return names.sort(compareNames);
 }
 
-/** One character a byte: the order of the characters is that of the bytes. */
+/** A name has one character per byte, so string order equals byte order. */
 function compareNames(a: string, b: string): number {
   return a < b ? -1 : a > b ? 1 : 0;
 }

@@ -1,4 +1,4 @@
-/** Operations of batches that the gateway makes beside those of its clients. */
+/** Constructors for the batch operations that the gateway adds to the writes of its clients. */
 import type { BatchOperation } from '../../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import { encodeKey } from '../../../engine/key.js';
@@ -13,7 +13,7 @@ export function deleteOf(family: number, key: Uint8Array): BatchOperation {
   return operation(KIND_DELETE, family, key, NOTHING);
 }
 
-/** Of [start, end); without an end, to that of the family. */
+/** Returns a range delete of [start, end). An undefined `end` stands for the end of the family. */
 export function rangeDeleteOf(
   family: number,
   start: Uint8Array,

@@ -1,8 +1,8 @@
-/** A write that waits in a batch (pending.ts) until the engine takes it. */
+/** A write that waits in a pending batch (pending.ts) until it is committed. */
 import type { BatchOperation } from '../../../engine/batch.js';
 import { nameOfStored } from './layout.js';
 
-/** One write. Its key and value are not altered; the engine takes it as it is. */
+/** A put or delete. It implements BatchOperation, so it is passed to the engine without a copy. */
 export class PendingWrite implements BatchOperation {
   readonly kind: number;
   readonly family: number;
@@ -10,13 +10,13 @@ export class PendingWrite implements BatchOperation {
   readonly value: Uint8Array;
   readonly expiresAt: number;
   readonly version: number;
-  /** Of the key. */
+  /** The hash of the key. */
   readonly hash: number;
-  /** In its table. */
+  /** The index of this write in `WriteTable.all`. */
   place: number;
-  /** Nobody else has the memory of the value. */
+  /** True if nothing else refers to the value's memory, so that it may be modified in place. */
   isFresh: boolean;
-  /** The write of the same key and batch that it replaces; known until the body is over. */
+  /** The earlier write of the same key in this batch. It is kept for a rollback until the closure has finished. */
   previous: PendingWrite | undefined;
 
   constructor(
@@ -39,7 +39,7 @@ export class PendingWrite implements BatchOperation {
     this.previous = undefined;
   }
 
-  /** Of the key, for maps of names. */
+  /** The name of the key, for use as a map key. */
   get name(): string {
     return nameOfStored(this.family, this.key);
   }

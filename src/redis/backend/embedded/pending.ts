@@ -1,13 +1,13 @@
 /**
- * Changes that are decided and not yet committed. Commands run one after another in memory; what they change is seen
- * by the next one at once, through this overlay, and goes to the engine in batches: each is one atomic record of the
- * log, and only one is on its way at any time, so that what fails takes with it everything that was decided on top.
+ * The overlay of changes that commands have made but that are not committed yet. Commands run one after another, and each sees
+ * the changes of the earlier ones through this overlay.
  *
- *   command -> open batch -> (end of the turn, or the batch before it is done) -> engine -> answered
+ *   command -> open batch -> (end of the turn, or the previous batch is committed) -> engine -> reply
  *
- * Of writes to the same key only the last one of a batch is written.
+ * Each batch is one atomic WAL record, and keeps only the last write of each key. Only one batch is in flight at a time, so that
+ * when it fails, all later batches that were computed from its changes can be failed with it.
  *
- * A body's changes are in one batch, and can be taken back until it is over.
+ * All changes of a command closure go into one batch, and can be rolled back until the closure has finished.
  */
 import { BATCH_BYTES_MAX, MIB } from '../../../base/limits.js';
 import { KIND_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
@@ -21,23 +21,23 @@ import { NOTHING } from './operations.js';
 import { PendingWrite } from './pending-write.js';
 import { WriteTable } from './write-table.js';
 
-/** What is committed at once. */
+/** The writes that are committed together. */
 export class PendingBatch implements CommitSignal {
-  /** Later batches have greater ones. */
+  /** A sequence number that grows with each batch. */
   readonly order: number;
-  /** Handed to the engine; takes no more writes. */
+  /** True once the batch has been passed to the engine. It then accepts no more writes. */
   isSent: boolean;
-  /** The last write of every key. */
+  /** The last write of each key. */
   writes: WriteTable;
-  /** Those of them with large values in memory of their own, and some that were replaced. */
+  /** The writes with large values in their own memory, for the cache of large values. Some may have been replaced since. */
   readonly large: PendingWrite[];
-  /** The databases whose keys are all deleted first, a bit for each. */
+  /** A bit mask of the databases that are flushed before the writes are applied. */
   clearing: number;
-  /** It holds nothing but deletes of what is gone already: no answer tells of it. */
-  isForgetting: boolean;
-  /** Keys and values, about. */
+  /** True if the batch only deletes data that clients can no longer see, so that no reply depends on it. */
+  isCleanup: boolean;
+  /** The approximate size of the keys and values. */
   bytes: number;
-  /** What it adds to the counts of keys. */
+  /** The batch's changes to the key counts. */
   readonly added: Counts;
   readonly promise: Promise<void>;
   #resolvePromise!: () => void;
@@ -46,14 +46,14 @@ export class PendingBatch implements CommitSignal {
   #lastResult: unknown;
   #lastAnswer: Promise<unknown> | undefined;
 
-  /** `writes`: about so many will come. */
+  /** `writes` is the expected number of writes. */
   constructor(order: number, writes: number) {
     this.order = order;
     this.isSent = false;
     this.writes = new WriteTable(writes);
     this.large = [];
     this.clearing = 0;
-    this.isForgetting = true;
+    this.isCleanup = true;
     this.bytes = 0;
     this.added = noCounts();
     this.promise = new Promise<void>((resolve, reject) => {
@@ -61,7 +61,7 @@ export class PendingBatch implements CommitSignal {
       this.#rejectPromise = reject;
     });
     this.#waiters = [];
-    // Who has asked for an answer learns of the failure by that.
+    // A failure reaches the commands through `answer` and `notify`, so it must not also be an unhandled rejection.
     this.promise.catch(() => undefined);
     this.#lastResult = undefined;
     this.#lastAnswer = undefined;
@@ -75,7 +75,7 @@ export class PendingBatch implements CommitSignal {
     this.#waiters.push(waiter);
   }
 
-  /** It is committed. */
+  /** Notifies all waiters that the batch has been committed. */
   resolve(): void {
     this.#resolvePromise();
     for (const waiter of this.#waiters) waiter.onCommitted();
@@ -86,7 +86,10 @@ export class PendingBatch implements CommitSignal {
     for (const waiter of this.#waiters) waiter.onCommitFailed(error);
   }
 
-  /** `result`, when the batch is committed. Many commands answer the same OK: they share a promise. */
+  /**
+   * Returns a promise of `result` that resolves when the batch is committed. Consecutive equal results, such as OK, share a
+   * promise.
+   */
   answer<T>(result: T): Promise<T> {
     if (this.#lastAnswer === undefined || this.#lastResult !== result) {
       this.#lastResult = result;
@@ -96,52 +99,52 @@ export class PendingBatch implements CommitSignal {
   }
 }
 
-/** A byte as it was before the current body. */
+/** The undo record for a byte that the current closure has modified in place. */
 interface Altered {
   readonly value: Uint8Array;
   readonly at: number;
   readonly byte: number;
 }
 
-/** What a batch was before a body cleared a database. */
+/** The undo record for a flush: the state of the batch before the current closure cleared a database. */
 interface Cleared {
   readonly writes: WriteTable;
   readonly clearing: number;
   readonly undo: PendingWrite[];
 }
 
-/** Another batch is begun when one has so much. */
+/** A new batch is started when the open one reaches either limit. */
 const BATCH_BYTES_FULL = 16 * MIB;
 const BATCH_WRITES_FULL = 64 * 1024;
-/** What a write takes beside key and value, about. */
+/** The approximate overhead of a write, in addition to its key and value. */
 const WRITE_BYTES = 64;
-/** Somewhat below that of the engine, which counts exactly. */
+/** The hard limit of a batch. It is somewhat below the engine's limit, because sizes are only estimated here. */
 const BATCH_BYTES_LIMIT = BATCH_BYTES_MAX - 2 * BATCH_BYTES_FULL;
 
-/** What is found of a key whose database is cleared. */
+/** The write that `find` returns for a key whose database has a pending flush. */
 const CLEARED = new PendingWrite(KIND_DELETE, 0, NOTHING, NOTHING, NO_EXPIRY, 0);
 
 export class PendingWrites {
-  /** Not committed, oldest first; the first may be on its way. */
+  /** The uncommitted batches, oldest first. The first one may be in flight. */
   readonly batches: PendingBatch[];
-  /** The newest batch that a read of the current body depends on. */
+  /** The newest batch on which a read of the current closure depends. */
   met: PendingBatch | undefined;
-  /** Where the current body writes; undefined before its first change. */
+  /** The batch that the current closure writes to, or undefined before its first change. */
   #current: PendingBatch | undefined;
-  /** The writes of the current body. */
+  /** The writes of the current closure, for a rollback. */
   #undo: PendingWrite[];
   #altered: Altered[];
   #cleared: Cleared | undefined;
-  /** As of the last body. */
+  /** The key counts, including all pending changes. */
   #counts: Counts;
-  /** What the current body has added to them: pairs of a place and a number. */
+  /** The current closure's changes to the counts, as pairs of an index and a delta. */
   readonly #counted: number[];
   #lastOrder: number;
-  /** Of the last batch that was sent. */
+  /** The number of writes in the previous batch, which sizes the table of the next one. */
   #lastWrites: number;
   readonly #seed: number;
 
-  /** `seed`: any number, so that nobody knows which keys have the same hash. */
+  /** `seed` randomizes the hash function, so that clients cannot choose keys that collide. */
   constructor(counts: Counts, seed: number) {
     this.#counts = counts.slice();
     this.batches = [];
@@ -156,40 +159,40 @@ export class PendingWrites {
     this.#seed = seed;
   }
 
-  /** Of a key as it is stored. */
+  /** Returns the hash of a key in its stored form. */
   hashOf(key: Uint8Array): number {
     return keyHash(key, this.#seed);
   }
 
-  /** Everything is in the database: a read need not ask here. */
+  /** True if all changes are committed, so that reads can skip the overlay. */
   get isEmpty(): boolean {
     return this.batches.length === 0;
   }
 
-  /** No stored key of this database is seen any more, only what is here. */
+  /** True if the database has a pending flush, which hides all its stored keys. */
   isCleared(db: number): boolean {
     return this.batches.some(({ clearing }) => hasDatabase(clearing, db));
   }
 
-  /** `at`: a place in Counts. */
+  /** Returns the count at index `at` of Counts. */
   count(at: number): number {
     return this.#counts[at] as number;
   }
 
-  /** A change of the current body, which has written something. */
+  /** Changes a count on behalf of the current closure, which must have written something. */
   addCount(at: number, added: number): void {
     addCount(this.#counts, at, added);
     addCount(this.#open().added, at, added);
     this.#counted.push(at, added);
   }
 
-  /** Before each body. */
+  /** Must be called before each closure. */
   begin(): void {
     this.met = undefined;
     this.#current = undefined;
   }
 
-  /** The newest write of a key, or undefined: then the database knows. Notes what was met. */
+  /** Returns the newest pending write of a key, or undefined if the stored row is current. It records the batch in `met`. */
   find(family: number, key: Uint8Array, hash = this.hashOf(key)): PendingWrite | undefined {
     const { batches } = this;
     for (let i = batches.length - 1; i >= 0; i--) {
@@ -202,7 +205,7 @@ export class PendingWrites {
     return undefined;
   }
 
-  /** As `find`, for what is no matter of an answer: notes nothing. */
+  /** Like `find`, for lookups that do not affect the reply. It leaves `met` unchanged. */
   peek(family: number, key: Uint8Array): PendingWrite | undefined {
     const { met } = this;
     const write = this.find(family, key);
@@ -210,7 +213,7 @@ export class PendingWrites {
     return write;
   }
 
-  /** False: nobody has written the key bytes[start, start + length), or may have deleted it. */
+  /** Returns false if the key in bytes[start, start + length) certainly has no pending write or flush. */
   maybeHas(bytes: Uint8Array, start: number, length: number): boolean {
     const { batches } = this;
     if (batches.length === 0) return false;
@@ -220,7 +223,7 @@ export class PendingWrites {
     return false;
   }
 
-  /** The newest write of every key and index entry of a database, by name. */
+  /** Returns the newest pending write of each key and index entry of a database, by name. */
   newest(db: number): ReadonlyMap<string, PendingWrite> {
     const newest = new Map<string, PendingWrite>();
     for (const { clearing, writes } of this.batches) {
@@ -232,15 +235,15 @@ export class PendingWrites {
     return newest;
   }
 
-  /** The current body has looked at every key. */
+  /** Records that the current closure depends on all keys, and thus on every pending change that clients can see. */
   meetAll(): void {
     const { batches } = this;
     let last = batches.length - 1;
-    while (last >= 0 && (batches[last] as PendingBatch).isForgetting) last--;
+    while (last >= 0 && (batches[last] as PendingBatch).isCleanup) last--;
     this.met = batches[last];
   }
 
-  /** Keeps key and value, which are the receiver's from now on. @throws RedisError when it is too much at once */
+  /** Adds a write, and takes ownership of its key and value. @throws RedisError if the batch would exceed its hard limit */
   write(
     kind: number,
     family: number,
@@ -267,7 +270,7 @@ export class PendingWrites {
     this.#undo.push(write);
   }
 
-  /** Alters a value where it is. False when it is on its way already, or somebody else has its memory. */
+  /** Modifies one byte of a pending value in place. Returns false if the write's batch is closed or the value's memory is shared. */
   alterByte(write: PendingWrite, at: number, byte: number): boolean {
     const batch = this.batches.at(-1);
     if (!write.isFresh || batch === undefined || isClosed(batch)) return false;
@@ -286,7 +289,7 @@ export class PendingWrites {
     this.#cleared ??= { writes, clearing, undo: this.#undo };
     this.#undo = [];
     batch.writes = new WriteTable(0);
-    // Copies: a write knows its place in one table, and the old table may be needed again.
+    // The writes are copied, because each records its index in one table, and a rollback needs the old table again.
     for (const { kind, family, key, value, expiresAt, hash } of writes.all) {
       if (databaseOfStored(family, key) === db) continue;
       batch.writes.add(new PendingWrite(kind, family, key, value, expiresAt, hash));
@@ -295,11 +298,14 @@ export class PendingWrites {
     for (const at of [KEYS + db, EXPIRING + db]) this.addCount(at, -this.count(at));
   }
 
-  /** The batch that the current body changed; undefined: it changed nothing. `isForgetting`: no key but expired ones. */
-  end(isForgetting: boolean): PendingBatch | undefined {
+  /**
+   * Ends the current closure. Returns the batch that it has changed, or undefined if it changed nothing. `isCleanup` says that it
+   * deleted only data that clients can no longer see.
+   */
+  end(isCleanup: boolean): PendingBatch | undefined {
     const batch = this.#current;
     if (batch === undefined) return undefined;
-    if (!isForgetting) batch.isForgetting = false;
+    if (!isCleanup) batch.isCleanup = false;
     const undo = this.#undo;
     for (let write = undo.pop(); write !== undefined; write = undo.pop()) {
       write.previous = undefined;
@@ -310,7 +316,7 @@ export class PendingWrites {
     return batch;
   }
 
-  /** Takes back what the current body did; false when it did nothing. */
+  /** Undoes the changes of the current closure. Returns false if it made none. */
   rollback(): boolean {
     const batch = this.#current;
     if (batch === undefined) return false;
@@ -333,23 +339,23 @@ export class PendingWrites {
       addCount(this.#counts, at, -added);
       addCount(batch.added, at, -added);
     }
-    // It was begun for this body, and nobody waits for it.
+    // An empty batch was opened for this closure, so no other command waits for it.
     if (batch.isEmpty) this.batches.pop();
     return true;
   }
 
-  /** The oldest batch is in the database. */
+  /** Removes the oldest batch, which has been committed. */
   committed(): void {
     this.#lastWrites = this.batches.shift()?.writes.all.length ?? 0;
   }
 
-  /** Nothing of what is here will be in the database, which has `counts` of keys. */
+  /** Fails and discards all pending batches. `counts` are the committed key counts. */
   fail(error: unknown, counts: Counts): void {
     for (const batch of this.batches.splice(0)) batch.reject(error);
     this.#counts = counts.slice();
   }
 
-  /** The batch of the current body. */
+  /** Returns the batch that the current closure writes to, and opens one if necessary. */
   #open(): PendingBatch {
     if (this.#current !== undefined) return this.#current;
     let batch = this.batches.at(-1);
@@ -367,7 +373,7 @@ function clears(clearing: number, family: number, key: Uint8Array): boolean {
   return clearing !== 0 && hasDatabase(clearing, databaseOfStored(family, key));
 }
 
-/** One that lies in what a client has sent would keep all of that. */
+/** True if the value fills its buffer. Caching a slice of a client's input would keep that whole buffer alive. */
 function ownsMemory(value: Uint8Array): boolean {
   return value.buffer.byteLength === value.length;
 }

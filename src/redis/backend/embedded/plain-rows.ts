@@ -1,4 +1,4 @@
-/** Listing and deleting spans of rows that are not keys, in an embedded database. */
+/** Lists and deletes spans of internal rows, such as the elements of collections, in an embedded database. */
 import { KIND_DELETE, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../engine/entry.js';
 import type { EntryReader } from '../../../engine/read/entry-reader.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../engine/key.js';
@@ -9,7 +9,7 @@ import { rangeOfSpan } from './layout.js';
 import { type KeySource, PASSED_MAX } from './live-keys.js';
 import { NOTHING } from './operations.js';
 
-/** So many rows are deleted one by one: a range tombstone for each small collection would slow all reads. */
+/** Up to this many rows are deleted individually, because a range tombstone for each small collection would slow down all reads. */
 const ONE_BY_ONE_MAX = 256;
 
 export function listStoredRows(reader: EntryReader, span: BoundedSpan, max: number): RowPage {
@@ -24,7 +24,7 @@ export function listStoredRows(reader: EntryReader, span: BoundedSpan, max: numb
   }
 }
 
-/** Changes of the current body. Requires that no write to the span is pending. */
+/** Deletes a span as part of the current closure. The span must have no pending writes. */
 export function dropStoredRows({ reader, pending }: KeySource, span: BoundedSpan): void {
   const { keys, next } = listStoredRows(reader, span, ONE_BY_ONE_MAX);
   if (next === undefined) {

@@ -1,15 +1,16 @@
 /**
- * Some live key, by chance. Of a small keyspace every key is equally likely. In a large one the choice descends by
- * the bytes of the keys: of all keys with the prefix so far, one of the bytes between the least and the greatest
- * that follow is drawn, and the nearest one that occurs is taken. So every key can come; keys behind a gap, and those
- * of sparse branches, come more often than others. Of numbered or random names all come about alike.
+ * Picks a random live key for RANDOMKEY. In a small database, all keys are equally likely.
+ *
+ * In a large one, the key is chosen byte by byte. Among the keys with the prefix chosen so far, the algorithm draws a value
+ * between the least and the greatest next byte, and takes the first byte from there on that occurs. Every key can be chosen, but
+ * keys after a gap or in a sparse branch are more likely. For numbered or random names, the distribution is nearly uniform.
  */
 import { sharedPrefixLength } from '../../../base/bytes.js';
 import type { DbIterator } from '../../../engine/read/db-iterator.js';
 
-/** Walked from the beginning. */
+/** With at most this many keys, one is picked uniformly by walking from the first key. */
 const WALKED_KEYS_MAX = 128;
-/** Expired or deleted meanwhile: then another draw. */
+/** A drawn key may be expired or have a pending delete. The draw is then repeated, up to this many times. */
 const DRAWS_MAX = 8;
 
 export function randomLiveKey(
@@ -44,7 +45,7 @@ function drawStored(open: () => DbIterator, random: () => number): Uint8Array | 
     for (;;) {
       const shared = sharedPrefixLength(least, 0, least.length, greatest, 0, greatest.length);
       if (shared === least.length && shared === greatest.length) return least;
-      // The least key may end here: a choice beside the bytes that follow.
+      // If the least key ends at the shared prefix, it is one more choice, represented by -1.
       const low = shared === least.length ? -1 : (least[shared] as number);
       const high = greatest[shared] as number;
       const drawn = low + Math.floor(random() * (high - low + 1));
@@ -66,7 +67,7 @@ function atOrAfter(iterator: DbIterator, key: Uint8Array): Uint8Array | undefine
   return iterator.seek(key) ? iterator.key : undefined;
 }
 
-/** The greatest key with a prefix. */
+/** Returns the greatest key with the given prefix. */
 function lastWith(iterator: DbIterator, prefix: Uint8Array): Uint8Array | undefined {
   let end = prefix.length;
   while (end > 0 && prefix[end - 1] === 0xff) end--;

@@ -1,9 +1,10 @@
 /**
- * How many keys a database has, and how many of them expire, as found when the gateway opens it. The gateway ends every
- * batch with the counts, so that their own sequence number is the newest of the database exactly when the gateway wrote
- * last: after a clean close as after a crash, which cuts the log between batches. When anybody else has written (an
- * import, an embedded program), or the clock was set back to before the counts were taken, everything is counted again,
- * once, and the index of expiring keys is made anew.
+ * Loads the key counts when the gateway opens a database.
+ *
+ * The gateway ends every batch with a write of the counts. That row therefore has the database's newest sequence number exactly
+ * when the gateway was the last writer. This also holds after a crash, which can cut the WAL only between batches. If another
+ * program has written since, such as an import, or if the clock has been set back to before the time of the counts, all keys are
+ * counted again and the expiry index is rebuilt.
  */
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
@@ -29,10 +30,10 @@ import {
 } from './layout.js';
 import { NOTHING, putOf, rangeDeleteOf } from './operations.js';
 
-/** Keys, or index entries, between two turns of the event loop. */
+/** The number of keys that are counted in one turn of the event loop. */
 const KEYS_PER_TURN = 4096;
 
-/** The numbers of keys; counts them all when what is stored cannot be relied on, or is of a build that kept one number. */
+/** Returns the key counts. It recounts if the stored counts are missing, stale, or in the format of an older build. */
 export async function openCount(db: Db, reader: EntryReader, clock: Clock): Promise<Counts> {
   const nowMs = clock.nowMs();
   const stored = reader.get(FAMILY_SYSTEM, COUNT_KEY, nowMs);

@@ -1,13 +1,13 @@
 /**
- * Wall time that never goes back while the process lives: a key that has expired stays expired, whatever is done to the
- * machine's clock. When the clock was set back, time goes on by the monotonic one until the wall has caught up.
+ * A wall clock that never goes backwards while the process runs, so that an expired key stays expired. If the machine's clock is
+ * set back, this time advances with the monotonic clock until the machine's clock has caught up.
  */
 import type { Clock } from '../../../base/env.js';
 
 export class WallTime {
   readonly #clock: Clock;
   #lastMs: number;
-  /** A pair of readings of the two clocks. */
+  /** Simultaneous readings of the two clocks, taken by `sample`. */
   #wallMs: number;
   #monotonicMs: number;
 
@@ -18,12 +18,12 @@ export class WallTime {
     this.#monotonicMs = clock.monotonicMs();
   }
 
-  /** Integer milliseconds since 1970, never less than before. */
+  /** Returns the time in whole milliseconds since 1970. It is never less than an earlier result. */
   nowMs(): number {
     return this.of(this.#clock.nowMs());
   }
 
-  /** The same, when the machine's clock has shown `wallMs` just now. */
+  /** Like `nowMs`, for a caller that has just read `wallMs` from the machine's clock. */
   of(wallMs: number): number {
     if (wallMs >= this.#lastMs) {
       this.#lastMs = wallMs;
@@ -34,7 +34,7 @@ export class WallTime {
     return this.#lastMs;
   }
 
-  /** Call it now and then, so that a clock that is set back costs no time but what passed since. */
+  /** Takes the readings from which time advances after the clock is set back. It should be called regularly to keep them recent. */
   sample(): void {
     this.#wallMs = this.nowMs();
     this.#monotonicMs = this.#clock.monotonicMs();

@@ -1,7 +1,8 @@
 /**
- * Keys that somebody watches: each has a number that changes with every write, delete and expiry. Nobody says when he
- * stops watching, so there is room for so many, and the oldest leave: their stamps are never right again, and the
- * client that comes back with one of them is told that something has changed.
+ * Version stamps for WATCH. Each watched key has a number that changes with every write, delete and expiry.
+ *
+ * The backend is not told when a client stops watching, so the table is bounded and evicts the keys that were watched longest
+ * ago. A stamp of an evicted key never matches again, so its client is told that the key has changed.
  */
 import { NO_EXPIRY } from '../../backend.js';
 
@@ -10,12 +11,12 @@ const NAME_CHARACTERS_MAX = 16 * 1024 * 1024;
 
 interface Watched {
   number: number;
-  /** When the value it had then expires, wall milliseconds, or NO_EXPIRY. */
+  /** The expiry time of the stamped value in wall milliseconds, or NO_EXPIRY. */
   expiresAt: number;
 }
 
 export class WatchedKeys {
-  /** Oldest first. */
+  /** The watched keys by name, least recently watched first. */
   readonly #keys: Map<string, Watched>;
   #characters: number;
   #lastNumber: number;
@@ -30,14 +31,17 @@ export class WatchedKeys {
     return this.#keys.size === 0;
   }
 
-  /** Begins to watch, or goes on. `expiresAt`: of its live value; NO_EXPIRY also when there is none. */
+  /**
+   * Watches a key and returns its stamp. `expiresAt` is the expiry of its live value, or NO_EXPIRY if it has none or does not
+   * exist.
+   */
   stamp(name: string, expiresAt: number, nowMs: number): number {
     let watched = this.#keys.get(name);
     if (watched === undefined) {
       this.#makeRoom(name.length);
       watched = { number: ++this.#lastNumber, expiresAt };
     } else {
-      // To the end of the line.
+      // Deleting and inserting the key again makes it the most recently watched one.
       this.#keys.delete(name);
       this.#characters -= name.length;
       if (hasExpired(watched, nowMs)) {
@@ -50,7 +54,7 @@ export class WatchedKeys {
     return watched.number;
   }
 
-  /** The key gets a new value, or none (NO_EXPIRY). */
+  /** Invalidates the stamps of a key that is written or deleted. For a delete, `expiresAt` is NO_EXPIRY. */
   touch(name: string, expiresAt: number): void {
     const watched = this.#keys.get(name);
     if (watched === undefined) return;
@@ -58,7 +62,7 @@ export class WatchedKeys {
     watched.expiresAt = expiresAt;
   }
 
-  /** Is everything as it was? */
+  /** True if all stamps are still valid. */
   isUnchanged(stamps: ReadonlyMap<string, unknown>, nowMs: number): boolean {
     for (const [name, stamp] of stamps) {
       const watched = this.#keys.get(name);
@@ -72,7 +76,7 @@ export class WatchedKeys {
     return this.#keys.keys();
   }
 
-  /** All stamps are wrong from now on. */
+  /** Invalidates all stamps. */
   forget(): void {
     this.#keys.clear();
     this.#characters = 0;

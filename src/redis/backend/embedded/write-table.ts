@@ -1,54 +1,53 @@
 /**
- * The writes of a batch, one for each key, found by the bytes of the key: a write asks nothing more than this of what is
- * pending, and a name for it in a map would cost as much as all the rest.
+ * The writes of one batch, with one entry per key, in a hash table over the key bytes. A Map would need a string for each key,
+ * and building that string would cost as much as the rest of a write.
  *
- *   #places: an open hash table; 1 + the place of a write in `all`, or 0
- *
- * A write that is taken back is always the newest one, so that nothing is ever taken out between others.
+ * `#slots` uses open addressing with linear probing. A slot holds 1 + the index of a write in `all`, or 0 if it is empty. Only
+ * the newest write is ever removed, so a removal cannot break a probe sequence.
  */
 import type { PendingWrite } from './pending-write.js';
 
-const PLACES_MIN = 64;
-const PLACES_FIRST_MAX = 8192;
+const SLOTS_MIN = 64;
+const INITIAL_SLOTS_MAX = 8192;
 
 export class WriteTable {
-  /** In the order in which their keys came first. */
+  /** The writes, in the order in which their keys were first written. */
   readonly all: PendingWrite[];
-  #places: Int32Array;
+  #slots: Int32Array;
   #mask: number;
 
-  /** About so many `writes` will come. */
+  /** `writes` is the expected number of writes. */
   constructor(writes: number) {
     this.all = [];
-    this.#places = new Int32Array(placesFor(writes));
-    this.#mask = this.#places.length - 1;
+    this.#slots = new Int32Array(slotsFor(writes));
+    this.#mask = this.#slots.length - 1;
   }
 
-  /** `hash`: keyHash(key). */
+  /** Returns the write of a key. `hash` is the key's `keyHash`. */
   find(family: number, key: Uint8Array, hash: number): PendingWrite | undefined {
-    const place = this.#places[this.#slotOf(family, key, hash)] as number;
+    const place = this.#slots[this.#slotOf(family, key, hash)] as number;
     return place === 0 ? undefined : this.all[place - 1];
   }
 
-  /** Does any key have this hash? */
+  /** True if any key in the table has this hash. */
   hasHash(hash: number): boolean {
-    const places = this.#places;
-    for (let slot = hash & this.#mask; places[slot] !== 0; slot = (slot + 1) & this.#mask) {
-      if (this.all[(places[slot] as number) - 1]?.hash === hash) return true;
+    const slots = this.#slots;
+    for (let slot = hash & this.#mask; slots[slot] !== 0; slot = (slot + 1) & this.#mask) {
+      if (this.all[(slots[slot] as number) - 1]?.hash === hash) return true;
     }
     return false;
   }
 
-  /** Is it the one of its key? */
+  /** True if this write is the current one of its key. */
   has(write: PendingWrite): boolean {
     return this.all[write.place] === write;
   }
 
-  /** Enters a write, and notes in it which one it replaces. */
+  /** Adds a write. If it replaces an earlier write of the key, that one is stored in its `previous` field. */
   add(write: PendingWrite): void {
     const { all } = this;
     const slot = this.#slotOf(write.family, write.key, write.hash);
-    const place = this.#places[slot] as number;
+    const place = this.#slots[slot] as number;
     if (place > 0) {
       write.place = place - 1;
       write.previous = all[place - 1];
@@ -56,27 +55,27 @@ export class WriteTable {
       return;
     }
     write.place = all.length;
-    this.#places[slot] = all.push(write);
-    if (2 * all.length > this.#places.length) this.#grow();
+    this.#slots[slot] = all.push(write);
+    if (2 * all.length > this.#slots.length) this.#grow();
   }
 
-  /** Requires: it is the one that was added last, and not taken back. */
+  /** Undoes `add`. The write must be the newest one that has not been undone yet. */
   takeBack(write: PendingWrite): void {
     if (write.previous !== undefined) {
       this.all[write.place] = write.previous;
       return;
     }
-    this.#places[this.#slotOf(write.family, write.key, write.hash)] = 0;
+    this.#slots[this.#slotOf(write.family, write.key, write.hash)] = 0;
     this.all.pop();
   }
 
-  /** Where the key's write is told, or would be. */
+  /** Returns the slot of the key, or the empty slot where it would be inserted. */
   #slotOf(family: number, key: Uint8Array, hash: number): number {
-    const places = this.#places;
+    const slots = this.#slots;
     const mask = this.#mask;
     let slot = hash & mask;
     for (;;) {
-      const place = places[slot] as number;
+      const place = slots[slot] as number;
       if (place === 0) return slot;
       const write = this.all[place - 1] as PendingWrite;
       if (write.hash === hash && write.family === family && isSame(write.key, key)) return slot;
@@ -85,22 +84,22 @@ export class WriteTable {
   }
 
   #grow(): void {
-    const places = new Int32Array(4 * this.#places.length);
-    const mask = places.length - 1;
+    const slots = new Int32Array(4 * this.#slots.length);
+    const mask = slots.length - 1;
     for (const { hash, place } of this.all) {
       let slot = hash & mask;
-      while (places[slot] !== 0) slot = (slot + 1) & mask;
-      places[slot] = place + 1;
+      while (slots[slot] !== 0) slot = (slot + 1) & mask;
+      slots[slot] = place + 1;
     }
-    this.#places = places;
+    this.#slots = slots;
     this.#mask = mask;
   }
 }
 
-function placesFor(writes: number): number {
-  let places = PLACES_MIN;
-  while (places < 2 * writes && places < PLACES_FIRST_MAX) places *= 2;
-  return places;
+function slotsFor(writes: number): number {
+  let slots = SLOTS_MIN;
+  while (slots < 2 * writes && slots < INITIAL_SLOTS_MAX) slots *= 2;
+  return slots;
 }
 
 function isSame(a: Uint8Array, b: Uint8Array): boolean {

@@ -1,10 +1,12 @@
 /**
- * Counts the subscribers of channels at the other gateways. Those with subscribers are members, and answer questions. So a
- * subscription costs no write of its own. All rows are in the family of notes, and expire.
+ * Counts the subscribers of channels at the other gateways, on demand, so that a subscription needs no write of its own.
  *
- *   redis/members/GATEWAY             nothing; written again while the gateway has subscribers
- *   redis/questions/QUESTION          the channels, as messages without payload (message-row.ts)
- *   redis/answers/QUESTION/GATEWAY    u32 subscribers for each channel (big-endian)
+ * A gateway with subscribers registers as a member and watches for queries. To count, a gateway writes a query row and adds up
+ * the reply rows of all members. All rows are in the internal column family and have a TTL.
+ *
+ *   redis/members/GATEWAY          empty; renewed while the gateway has subscribers
+ *   redis/questions/QUERY          the channels, encoded as messages without payload (message-row.ts)
+ *   redis/answers/QUERY/GATEWAY    the number of subscribers of each channel, as big-endian u32
  */
 import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
@@ -24,7 +26,7 @@ const QUESTIONS = 'redis/questions/';
 const ANSWERS = 'redis/answers/';
 const ROW_TTL_MS = 15_000;
 const RENEW_MS = 5000;
-/** A member that is silent for so long is taken to be dead. */
+/** A member that does not reply within this time is assumed to be dead. */
 const ANSWER_MS = 2000;
 const MEMBERS_MAX = 10_000;
 const COUNT_BYTES = 4;
@@ -35,13 +37,13 @@ type Count = (name: ChannelName) => number;
 export class Census {
   readonly #host: RelayHost;
   readonly #id: string;
-  #questions = 0;
-  /** Set while this gateway has subscribers. */
+  #queries = 0;
+  /** Counts the local subscribers of a channel. It is set while this gateway has subscribers. */
   #count: Count | undefined;
-  /** Follows the questions while the row of this member may be there. */
+  /** Watches the queries for as long as this gateway's member row may exist. */
   #follower: Follower | undefined;
   #renewal: Timer | undefined;
-  /** The row is no longer renewed. */
+  /** True if the member row is no longer renewed and is about to expire. */
   #isLeaving = false;
 
   constructor(host: RelayHost, id: string) {
@@ -49,12 +51,12 @@ export class Census {
     this.#id = id;
   }
 
-  /** As Relay.answerCounts. */
+  /** Implements `Relay.answerCounts`: registers this gateway as a member. */
   join(count: Count): StopListening {
     this.#count = count;
     if (this.#follower === undefined) {
       this.#follower = new Follower(this.#host, rangeOf(QUESTIONS), {
-        onRow: (row) => this.#answer(row),
+        onRow: (row) => this.#reply(row),
         onGap: () => undefined,
       });
       this.#renew();
@@ -62,12 +64,12 @@ export class Census {
     return () => (this.#count = undefined);
   }
 
-  /** As Relay.countElsewhere. */
+  /** Implements `Relay.countElsewhere`: returns the number of subscribers at other gateways for each channel. */
   async ask(names: readonly ChannelName[]): Promise<number[]> {
     const awaited = await this.#otherMembers();
     let counts = names.map(() => 0);
     if (awaited.size === 0) return counts;
-    const number = ++this.#questions;
+    const number = ++this.#queries;
     const question = `${this.#id}/${number}`;
     const answers = `${ANSWERS}${question}/`;
     const messages = names.map((name) => ({ ...name, payload: NOTHING }));
@@ -93,7 +95,7 @@ export class Census {
     }
   }
 
-  /** Answers no more. */
+  /** Stops renewing the member row and replying to queries. */
   leave(): void {
     this.#renewal?.cancel();
     this.#follower?.stop();
@@ -109,17 +111,17 @@ export class Census {
       return;
     }
     this.#renewal = clock.setTimer(RENEW_MS, () => this.#renew());
-    // The next renewal makes up for a failure.
+    // A failure is ignored, because the next renewal writes the row again.
     this.#write(MEMBERS + this.#id, NOTHING).catch(() => undefined);
   }
 
-  #answer({ key, value }: ChangedRow): void {
+  #reply({ key, value }: ChangedRow): void {
     const question = watchName(key).slice(QUESTIONS.length);
     if (value === undefined || question.startsWith(`${this.#id}/`)) return;
     const { messages } = decodeMessageRow(value);
     const answer = Buffer.alloc(messages.length * COUNT_BYTES);
     messages.forEach((name, i) => answer.writeUInt32BE(this.#count?.(name) ?? 0, i * COUNT_BYTES));
-    // A gateway that cannot write is not counted.
+    // A failure is ignored. This gateway's subscribers are then left out of the count.
     this.#write(`${ANSWERS}${question}/${this.#id}`, answer).catch(() => undefined);
   }
 

@@ -1,6 +1,7 @@
 /**
- * The relay between the gateways of a cluster. It needs nothing of the nodes but writes and watches, and does nothing while
- * nobody publishes, subscribes or blocks. Page: docs/guides/redis-pubsub.md.
+ * Connects the gateways of one cluster for Pub/Sub, blocking commands and keyspace events. Gateways do not talk to each other
+ * directly: they write rows and watch the cluster's change feed. The relay is idle while no client publishes, subscribes or
+ * blocks. See docs/guides/redis-pubsub.md.
  */
 import type { Env } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
@@ -19,7 +20,7 @@ import { Outbox } from './outbox.js';
 import { rangeOfRow, RowWatches } from './row-watches.js';
 
 const ID_WORDS = 3;
-/** The keys of all databases. Those from 1 on lie side by side. */
+/** The key ranges of all databases. Databases 1 and above are adjacent, so one range covers them. */
 const KEY_SPANS: readonly RowSpan[] = [
   ...spansOf(0),
   { start: (spansOf(1)[0] as RowSpan).start, end: spansOf(DATABASES - 1)[0]?.end },
@@ -28,7 +29,7 @@ const KEY_SPANS: readonly RowSpan[] = [
 export class ClusterRelay implements Relay {
   readonly messageBytesMax = 15 * MIB;
   readonly #host: RelayHost;
-  /** Of the row of this gateway. */
+  /** The key of this gateway's message row. */
   readonly #key: Buffer;
   readonly #outbox: Outbox;
   readonly #watches: RowWatches;
@@ -54,7 +55,7 @@ export class ClusterRelay implements Relay {
       if (value === undefined || this.#key.equals(key)) return;
       const sender = watchName(key);
       const { number, messages } = decodeMessageRow(value);
-      // A write that its gateway has given up may still arrive behind later ones.
+      // A write that timed out at its gateway may still be applied after later ones. It is dropped to keep the messages in order.
       if (number <= (lastNumbers.get(sender) ?? 0)) return;
       lastNumbers.set(sender, number);
       for (const message of messages) onMessage(message);
@@ -96,7 +97,7 @@ export class ClusterRelay implements Relay {
     return () => watches.forEach((watch) => watch.stop());
   }
 
-  /** Ends all watches, and waits for the messages that are on their way. */
+  /** Ends all watches, and waits for the messages that are still being written. */
   close(): Promise<void> {
     this.#census.leave();
     this.#host.watchCalls.close();

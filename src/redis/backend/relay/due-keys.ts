@@ -1,14 +1,14 @@
-/** Keys by the time at which they expire, in slots of a tenth of a second, within bounded memory. */
+/** A timer wheel of keys, ordered by expiry time in slots of 100 ms. Its memory is bounded. */
 import { MIB } from '../../../base/limits.js';
 
 const SLOT_MS = 100;
 const BYTES_MAX = 256 * MIB;
-/** What a key takes beside its name, about. */
+/** The approximate memory overhead of a key, in addition to its name. */
 const KEY_BYTES = 200;
 
 export interface DueKey {
   readonly name: string;
-  /** Wall milliseconds. */
+  /** The expiry time in milliseconds since 1970. */
   readonly expiresAt: number;
   readonly slot: number;
 }
@@ -17,7 +17,7 @@ export class DueKeys {
   readonly #byName = new Map<string, DueKey>();
   readonly #bySlot = new Map<number, Set<DueKey>>();
   #bytes = 0;
-  /** All slots before it are empty. */
+  /** All slots before this one are empty. */
   #firstSlot: number;
 
   constructor(nowMs: number) {
@@ -28,12 +28,12 @@ export class DueKeys {
     return this.#byName.size;
   }
 
-  /** It was neither deleted nor added again. */
+  /** True if this entry is still current: its key has been neither deleted nor added again. */
   has(key: DueKey): boolean {
     return this.#byName.get(key.name) === key;
   }
 
-  /** Requires that it is not there. False: there is no room. */
+  /** Adds a key, which must not be present. Returns false if the memory limit is reached. */
   add(name: string, expiresAt: number): boolean {
     if (this.#bytes > BYTES_MAX) return false;
     const slot = Math.max(this.#firstSlot, Math.ceil(expiresAt / SLOT_MS));
@@ -54,7 +54,7 @@ export class DueKeys {
     this.#bytes -= name.length + KEY_BYTES;
   }
 
-  /** The first keys whose time has come. They stay until they are deleted. */
+  /** Returns the earliest keys that are due, up to the limits. They stay in the wheel until they are deleted. */
   due(nowMs: number, countMax: number, bytesMax: number): DueKey[] {
     const due: DueKey[] = [];
     let bytes = 0;

@@ -1,7 +1,7 @@
 /**
- * Finds the keys of a range that expire, for `expired` events. The cluster has no index of expiry, and expiry is no write. So
- * this scans the keys once, follows their changes, and keeps those with a time to live in memory. When the time of a key has
- * come, a read confirms that it is gone.
+ * Detects the expiry of keys in a range, for `expired` keyspace events. A cluster has no expiry index, and expiry does not appear
+ * in the change feed. So this class scans the keys once, follows their changes, and keeps the keys that have a TTL in memory.
+ * When a key is due, a read confirms that it is gone.
  */
 import type { Timer } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
@@ -15,7 +15,7 @@ import { DueKeys } from './due-keys.js';
 import { Follower, type RelayHost, type RowListener } from './follower.js';
 
 const TICK_MS = 100;
-/** Of one request or answer. */
+/** The limits of one request or response. */
 const PAGE_ROWS = 10_000;
 const PAGE_BYTES = MIB;
 
@@ -25,7 +25,7 @@ export class ExpiryWatch implements RowListener {
   readonly #onExpired: (row: Uint8Array) => void;
   readonly #follower: Follower;
   #keys: DueKeys;
-  /** Set until its tick is over. */
+  /** The timer of the next tick. It stays set until that tick has finished, so that ticks do not overlap. */
   #timer: Timer | undefined;
   #hasWarned: boolean;
 
@@ -44,14 +44,14 @@ export class ExpiryWatch implements RowListener {
     this.#timer?.cancel();
   }
 
-  /** Pages need no common moment: the changes since the beginning follow. */
+  /** Scans the existing keys. The pages need no common snapshot, because all changes since the start are applied afterwards. */
   async prepare(): Promise<void> {
     const limits = { rowsMax: PAGE_ROWS, bytesMax: PAGE_BYTES, at: undefined };
     const range = { family: FAMILY_DEFAULT, isReverse: false, isKeysOnly: true, ...this.#span };
     while (!this.#follower.isStopped) {
       const answer = await this.#host.calls.run('read', { kind: 'scan', ...range, ...limits }, 0);
       const { rows, isEnd } = resultOf('scan', answer);
-      for (const { key, expiresAt } of rows) this.#note(key, expiresAt);
+      for (const { key, expiresAt } of rows) this.#track(key, expiresAt);
       const last = rows.at(-1);
       const next = last && keyAfter(last.key);
       if (isEnd || next === undefined) break;
@@ -61,7 +61,7 @@ export class ExpiryWatch implements RowListener {
   }
 
   onRow({ key, value, expiresAt }: ChangedRow): void {
-    this.#note(key, value === undefined ? NO_EXPIRY : expiresAt);
+    this.#track(key, value === undefined ? NO_EXPIRY : expiresAt);
     this.#planTick();
   }
 
@@ -69,7 +69,7 @@ export class ExpiryWatch implements RowListener {
     this.#keys = new DueKeys(this.#host.clock.nowMs());
   }
 
-  #note(row: Uint8Array, expiresAt: number): void {
+  #track(row: Uint8Array, expiresAt: number): void {
     const name = watchName(row);
     this.#keys.delete(name);
     if (expiresAt === NO_EXPIRY || this.#keys.add(name, expiresAt) || this.#hasWarned) return;
@@ -83,7 +83,7 @@ export class ExpiryWatch implements RowListener {
       this.#timer = undefined;
       this.#planTick();
     };
-    // After a failed read the keys are still due.
+    // After a failed read the keys are still due, so the next tick tries them again.
     this.#timer ??= this.#host.clock.setTimer(TICK_MS, () => void this.#tick().then(goOn, goOn));
   }
 
@@ -102,7 +102,7 @@ export class ExpiryWatch implements RowListener {
     const { values, nowMs } = resultOf('get', await calls.run('read', call, 0));
     if (this.#follower.isStopped) return;
     for (const [i, key] of due.slice(0, values.length).entries()) {
-      // A key that lives on has a change on its way, or the clock of the leader is behind ours.
+      // A key may still be live because a change to it has not arrived yet, or because the leader's clock is behind this one.
       if (values[i] !== undefined || key.expiresAt > nowMs || !this.#keys.has(key)) continue;
       this.#keys.delete(key.name);
       this.#onExpired(keys[i] as Buffer);

@@ -1,4 +1,4 @@
-/** Follows the changes of a range of the cluster until it is stopped, across changes of leaders and regions. */
+/** Passes the change feed of a key range to a listener until it is stopped. It restarts the feed after a permanent error. */
 import type { Clock, Log, Timer } from '../../../base/env.js';
 import { ClosedError } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
@@ -7,7 +7,7 @@ import { type FeedRange, RangeFeed } from '../../../client/watch/range-feed.js';
 import type { Questioner, WatchCalls } from '../../../client/watch/watch-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 
-/** After an error that the feed cannot get over by itself. */
+/** The pause before a restart, after an error from which the feed cannot recover by itself. */
 const RESTART_MS = 1000;
 
 export interface RelayHost {
@@ -19,9 +19,9 @@ export interface RelayHost {
 
 export interface RowListener {
   onRow(row: ChangedRow): void;
-  /** It begins again after an error: changes up to now may be lost. */
+  /** Called when the feed restarts after an error. Changes up to this point may have been lost. */
   onGap(): void;
-  /** Called at each beginning. Changes wait until it is done. */
+  /** Called at each start of the feed. Changes are delivered only after it has resolved. */
   prepare?(): Promise<void>;
 }
 
@@ -34,7 +34,7 @@ export class Follower implements Questioner {
   #restart: Timer | undefined;
   #hasFailed: boolean;
 
-  /** The listener gets every change that is written after this call. */
+  /** The listener receives every change that is written after this call. */
   constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
     this.questions = new Map();
     this.isStopped = false;

@@ -1,9 +1,10 @@
 /**
- * The row through which a gateway passes messages to the others. Its key is `redis/messages/` and a random id of the gateway,
- * in the family of notes. Each write replaces the value; the others read every version as a change.
+ * The row through which a gateway publishes messages to the other gateways. Its key is `redis/messages/` followed by the
+ * gateway's random id, in the internal column family. Each write replaces the value, and the other gateways receive every version
+ * through the change feed. All integers are big-endian.
  *
- *   u48 number of the write, then for each message:     (big-endian)
- *   u8 1 for a shard channel, u32 length of the channel, u32 length of the payload, channel, payload
+ *   value:    u48 sequence number of the write, followed by the messages
+ *   message:  u8 1 for a shard channel, u32 channel length, u32 payload length, channel, payload
  */
 import { FAMILY_NOTES } from '../../../engine/key.js';
 import type { Message } from '../../relay.js';
@@ -14,7 +15,7 @@ export const MESSAGE_ROWS = {
   end: Buffer.from('redis/messages0'),
 } as const;
 
-const NUMBER_BYTES = 6; // between gateways, frozen
+const NUMBER_BYTES = 6; // Gateways of different versions share this format, so it must not change.
 const HEADER_BYTES = 9;
 
 export interface MessageRow {
@@ -41,7 +42,7 @@ export function encodeMessageRow({ number, messages }: MessageRow): Buffer {
   return value;
 }
 
-/** Messages are copies. @throws RangeError for a value that is cut off */
+/** Decodes a row into messages that own their memory. @throws RangeError for a truncated value */
 export function decodeMessageRow(bytes: Uint8Array): MessageRow {
   const value = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const messages: Message[] = [];

@@ -1,12 +1,15 @@
-/** Messages on their way into the row of this gateway. One write is under way at a time, while the next one fills. */
+/**
+ * Writes published messages to this gateway's message row. One write is in flight at a time, while the next one collects
+ * messages.
+ */
 import { MIB } from '../../../base/limits.js';
 import type { Message } from '../../relay.js';
 import type { RelayHost } from './follower.js';
 import { encodedBytesOf, encodeMessageRow, MESSAGE_ROWS } from './message-row.js';
 
-/** Of one write; a single message may have more. */
+/** The size limit of one write. A single message may exceed it. */
 const WRITE_BYTES = MIB;
-/** Longer than the cluster keeps changes, so that a late reader finds all of them or an error. */
+/** This is longer than the cluster keeps history, so a lagging reader gets either all changes or an error. */
 const ROW_TTL_MS = 15 * 60_000;
 
 interface Parcel {
@@ -18,9 +21,9 @@ export class Outbox {
   readonly #host: RelayHost;
   readonly #key: Uint8Array;
   #number: number;
-  /** Not sent yet, and the last one. */
+  /** The last parcel, while it has not been sent and still accepts messages. */
   #open: Parcel | undefined;
-  /** Of the last parcel, while any is waiting or under way. */
+  /** The completion of the last parcel's write, while any parcel is queued or in flight. */
   #last: Promise<void> | undefined;
 
   constructor(host: RelayHost, key: Uint8Array) {
@@ -31,7 +34,7 @@ export class Outbox {
     this.#last = undefined;
   }
 
-  /** As Relay.send. When a write fails, all that wait behind it fail with it. */
+  /** Implements `Relay.send`. If a write fails, all writes that are queued behind it fail too. */
   send(messages: readonly Message[]): Promise<void> {
     for (const message of messages) {
       const bytes = encodedBytesOf(message);
@@ -68,7 +71,7 @@ export class Outbox {
   }
 }
 
-/** Writes a row that only gateways see. */
+/** Writes a row in the internal column family, which Redis clients cannot see. */
 export async function writeNote(
   { calls }: RelayHost,
   key: Uint8Array,

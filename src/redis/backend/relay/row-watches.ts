@@ -1,9 +1,9 @@
 /**
- * Watches the rows that blocked clients wait for. A wake-up comes from the write itself, so it does not depend on the gateway
- * of the writer, and writers pay nothing for it.
+ * Watches the rows that blocked clients wait for. The wake-up comes from the change feed, so it does not depend on the writer's
+ * gateway and adds no work there.
  *
- * A leader checks each watch at each write, so their number is bounded: the first rows get a watch each, and further ones
- * share watches of ever shorter prefixes.
+ * A region leader checks every watch on every write, so the number of watches is bounded. The first rows get a watch each, and
+ * further rows share watches on ever shorter prefixes.
  */
 import type { Timer } from '../../../base/env.js';
 import type { FeedRange } from '../../../client/watch/range-feed.js';
@@ -14,20 +14,20 @@ import type { StopListening } from '../../relay.js';
 import { familyIn, rowKeyIn } from '../cluster/cluster-reader.js';
 import { Follower, type RelayHost } from './follower.js';
 
-/** While there are fewer watches than `below`, a new one covers the keys that share so many first bytes. */
+/** While there are fewer than `below` watches, a new watch covers all keys that share the first `keyBytes` bytes. */
 const WIDTHS = [
   { below: 128, keyBytes: Infinity },
   { below: 160, keyBytes: 12 },
   { below: 192, keyBytes: 4 },
   { below: Infinity, keyBytes: 1 },
 ] as const;
-/** A watch is kept without rows for so long: a worker blocks again when its job is done. */
+/** A watch without listeners stays open for this long, because a worker usually blocks again after finishing its job. */
 const LINGER_MS = 2000;
 
 interface Watch {
   readonly name: string;
   readonly follower: Follower;
-  /** By the name of the row. */
+  /** The listeners, by row name. */
   readonly listeners: Map<string, () => void>;
   linger: Timer | undefined;
 }
@@ -41,7 +41,7 @@ export class RowWatches {
     this.#watches = new Map();
   }
 
-  /** As Relay.watch. */
+  /** Implements `Relay.watch`. */
   add(row: Uint8Array, onChange: () => void): StopListening {
     const name = watchName(rowKeyIn(row));
     const watch = this.#watchOf(row);

@@ -1,10 +1,10 @@
 /**
- * Sends batches of pending writes to the database, one after another. A batch waits for the end of the event loop's
- * turn, so that what all connections sent in it shares one record of the log and one sync; while one is on its way,
- * the next one fills.
+ * Group commit: sends the batches of pending writes to the database, one at a time. A batch waits for the end of the event-loop
+ * turn, so that the commands of all connections in that turn share one WAL record and one sync. While one batch is being
+ * committed, the next one fills.
  *
- * Every batch ends with the counts of keys. So the count is right after a crash at any moment, and its own sequence
- * number says whether anybody else has written since (stored-count.ts).
+ * Every batch ends with a write of the key counts. The counts are therefore correct after a crash at any point, and their
+ * sequence number shows whether another program has written since (see stored-count.ts).
  */
 import type { Clock } from '../../../base/env.js';
 import type { BatchOperation } from '../../../engine/batch.js';
@@ -22,19 +22,19 @@ import { deleteOf, putOf, rangeDeleteOf } from './operations.js';
 import type { PendingBatch, PendingWrites } from './pending.js';
 import type { PendingWrite } from './pending-write.js';
 
-export class CommitLine {
-  /** Of the batches sent from now on. */
+export class CommitQueue {
+  /** The durability of the batches that are sent from now on. */
   durability: Durability;
-  /** The last batch failed. */
+  /** True if the last batch has failed. */
   hasFailed: boolean;
   readonly #db: Db;
   readonly #clock: Clock;
   readonly #pending: PendingWrites;
   readonly #nowMs: () => number;
-  /** Called when nothing that was pending will ever be there. */
+  /** Called when a failure has discarded all pending writes. */
   readonly #onFailure: () => void;
   readonly #onLargeCommitted: (write: PendingWrite) => void;
-  /** Of the database. */
+  /** The key counts as of the last committed batch. */
   #committed: Counts;
   #isScheduled: boolean;
   #isSending: boolean;
@@ -57,7 +57,7 @@ export class CommitLine {
     this.#isSending = false;
   }
 
-  /** There is something to send. */
+  /** Schedules the pending batch for the end of this turn. If a commit is in flight, its completion sends the next batch. */
   schedule(): void {
     if (this.#isScheduled || this.#isSending) return;
     this.#isScheduled = true;
@@ -84,7 +84,10 @@ export class CommitLine {
     );
   }
 
-  /** A workdir of an older format stays usable by its build for as long as it holds only strings of database 0. */
+  /**
+   * Commits a batch. A workdir of an older format is upgraded only by its first collection or numbered database, so it stays
+   * usable by the older build while it holds only strings of database 0.
+   */
   #commit(operations: readonly BatchOperation[]): Promise<void> {
     const { tree } = this.#db.parts;
     try {
@@ -110,7 +113,7 @@ export class CommitLine {
     this.#sendNext();
   }
 
-  /** Later batches were decided on what this one would have changed: none of them may happen. */
+  /** Fails all pending batches, because the later ones were computed from this one's changes. */
   #failed(error: unknown): void {
     this.#isSending = false;
     this.hasFailed = true;
@@ -127,7 +130,7 @@ export class CommitLine {
   }
 }
 
-/** Deletes all keys of a database. */
+/** Returns the operations that delete all keys of a database. */
 function clearingOf(db: number): BatchOperation[] {
   return [
     ...(db === 0 ? [deleteOf(FAMILY_SYSTEM, EMPTY_KEY)] : []),
