@@ -28,7 +28,7 @@ function encodingOf([first, second]: Uint8Array): string {
 
 /**
  * Returns the secret that a node requires of its callers, or undefined if neither flag is set.
- * @throws as readSecretFile; NokvError NOKV_INVALID if the two flags give different secrets
+ * @throws the errors of `readSecretFile`; NokvError NOKV_INVALID if the two flags give different secrets
  */
 export function nodeSecretOf(flags: {
   readonly secret: string | undefined;

@@ -1,14 +1,14 @@
 /**
- * Where to cut the key space of a new cluster, when nobody knows its keys: each region gets an even share of the text keys that begin with
- * 0 to 9 and a to z. What lies beside and between these belongs to the neighbours.
+ * Chooses the initial split keys of a cluster whose data is not known yet. Each region gets an equal share of the text keys that
+ * begin with 0 to 9 or a to z. All other keys fall into whichever region covers their position in the key order.
  */
 
-/** Digits of numbers with this base stand in the order of their bytes. */
+/** Split keys are base-36 numbers, whose digits (0 to 9, a to z) sort in the same order as their bytes. */
 const LETTERS = 36;
-/** So many places of the order fall on each region, or more: no share is much larger than another. */
+/** The keys get enough digits for at least this many values per region, so that rounding leaves the shares nearly equal. */
 const PLACES_MIN = 4;
 
-/** The first keys of all regions but the first one, ascending. */
+/** Returns the start keys of all regions except the first, in ascending order. */
 export function evenSplitKeys(regions: number): readonly Uint8Array[] {
   let [length, places] = [1, LETTERS];
   while (places < PLACES_MIN * regions) {
@@ -17,7 +17,7 @@ export function evenSplitKeys(regions: number): readonly Uint8Array[] {
   }
   return Array.from({ length: regions - 1 }, (_, i) => {
     const place = Math.floor(((i + 1) * places) / regions);
-    // Zeros at the end say nothing.
+    // Trailing zeros are dropped to keep the keys short.
     const text = place.toString(LETTERS).padStart(length, '0').replace(/0+$/, '');
     return new TextEncoder().encode(text);
   });

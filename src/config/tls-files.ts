@@ -1,4 +1,4 @@
-/** What a node proves itself with, and what it wants of others, from the files that its flags name. */
+/** Loads a node's TLS certificate, private key and certificate authority from the files that its flags name. */
 import type { ClientTls, Fs, TlsMaterial } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { readInputFile } from '../env/input-file.js';
@@ -9,14 +9,17 @@ export interface TlsFiles {
   readonly caFile?: string | undefined;
 }
 
-/** Nothing without files. @throws NokvError NOKV_INVALID when one is missing, IoError */
+/**
+ * Returns the TLS settings for serving and for calling other nodes, or neither if no file is given.
+ * @throws NokvError NOKV_INVALID if only some of the files are given; IoError
+ */
 export function tlsOf(
   fs: Fs,
   { certFile, keyFile, caFile }: TlsFiles,
 ): { tls?: TlsMaterial; peerTls?: ClientTls } {
   if (certFile === undefined && keyFile === undefined && caFile === undefined) return {};
   if (certFile === undefined || keyFile === undefined || caFile === undefined) {
-    throw new NokvError('NOKV_INVALID', 'Cannot use TLS: something is missing', {
+    throw new NokvError('NOKV_INVALID', 'Cannot use TLS: the certificate, the key or the CA is missing', {
       hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
     });
   }

@@ -1,4 +1,4 @@
-/** What the fields of a topology must say together: names and addresses are there once, and each key belongs to one region. */
+/** Checks that the fields of a topology are consistent: ids and addresses are unique, and each key belongs to exactly one region. */
 import { compareArrays } from '../base/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { readableKey, unescapeText } from '../base/escaped-text.js';
@@ -7,16 +7,16 @@ import { PD_REGION } from '../rpc/pd-region.js';
 import { WHOLE_REGION } from '../raftstore/region/initial-regions.js';
 import { compareStarts, pdMembersOf, type Topology, type TopologyRegion } from './topology.js';
 
-/** Stores of one cluster, at most. */
+/** The maximum number of stores in a topology. */
 export const STORES_MAX = 99;
-/** Regions with which one begins, at most. */
+/** The maximum number of initial regions. */
 export const REGIONS_MAX = 10_000;
 
-/** @throws NokvError NOKV_INVALID naming file and place */
+/** @throws NokvError NOKV_INVALID, which names the file and the path of the field */
 export function checkTopology(topology: Topology, file: string): void {
   const { cluster_id: clusterId, stores, regions = [], pd } = topology;
   if (!/^[\x21-\x7e]{1,64}$/.test(clusterId)) {
-    throw invalid(file, 'cluster_id', 'it is not 1 to 64 letters without spaces');
+    throw invalid(file, 'cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces');
   }
   if (stores.length === 0) throw invalid(file, 'stores', 'it is empty');
   if (stores.length > STORES_MAX) throw invalid(file, 'stores', `it has more than ${STORES_MAX}`);
@@ -43,24 +43,24 @@ export function checkTopology(topology: Topology, file: string): void {
   if (pd !== undefined) return;
   throw invalid(file, 'regions', 'a cluster with several regions needs "pd", which is missing', {
     hint:
-      'Add "pd": { "addr": "127.0.0.1:20270", "work_dir": "./nokv-pd" }: the clock that orders writes of several regions. ' +
-      `Its process is: nokv pd --config ${file} --id 1 --init`,
+      'Add "pd": { "addr": "127.0.0.1:20270", "work_dir": "./nokv-pd" }. PD issues the timestamps that order writes across regions. ' +
+      `Start it with: nokv pd --config ${file} --id 1 --init`,
   });
 }
 
-/** `ids`: with their places. */
+/** Checks that ids are in range and unique. Each id comes with the path of its field. */
 function checkIds(ids: readonly (readonly [string, number])[], file: string): void {
   const seen = new Set<number>();
   for (const [at, id] of ids) {
     if (id === 0) throw invalid(file, at, 'it must be greater than 0');
-    // Higher ones belong to the control plane.
+    // The ids from PD_REGION on are reserved for PD.
     if (id >= PD_REGION) throw invalid(file, at, 'it is too large');
-    if (seen.has(id)) throw invalid(file, at, `${id} is there twice`);
+    if (seen.has(id)) throw invalid(file, at, `${id} is used twice`);
     seen.add(id);
   }
 }
 
-const OF_MEMBERS = 'it belongs to each of the members';
+const OF_MEMBERS = 'with "members", set it on each member';
 
 function checkPd({ pd }: Topology, file: string): void {
   if (pd === undefined) return;
@@ -85,7 +85,7 @@ function checkAddresses({ stores, pd }: Topology, file: string): void {
   const check = (at: string, address: string | undefined): void => {
     if (address === undefined) return;
     const other = before.get(address);
-    if (other !== undefined) throw invalid(file, at, `${address} is that of ${other}, too`);
+    if (other !== undefined) throw invalid(file, at, `${address} is also used by ${other}`);
     before.set(address, at);
   };
   stores.forEach((store, i) => {
@@ -112,11 +112,11 @@ function checkPeers(
   peers.forEach(({ store_id: id }, j) => {
     const place = `${at}.peers[${j}].store_id`;
     if (!storeIds.has(id)) throw invalid(file, place, `there is no store ${id}`);
-    if (seen.has(id)) throw invalid(file, place, `${id} is there twice`);
+    if (seen.has(id)) throw invalid(file, place, `${id} is used twice`);
     seen.add(id);
   });
   if (leader !== undefined && !seen.has(leader)) {
-    throw invalid(file, `${at}.leader_store_id`, `store ${leader} is no member`);
+    throw invalid(file, `${at}.leader_store_id`, `store ${leader} is not among the peers`);
   }
 }
 
@@ -124,52 +124,52 @@ function checkWhole(
   { id, start_key: start = '', end_key: end = '' }: TopologyRegion,
   file: string,
 ) {
-  if (id !== WHOLE_REGION) throw invalid(file, 'regions[0].id', 'the one region has the id 1');
+  if (id !== WHOLE_REGION) throw invalid(file, 'regions[0].id', 'a single region must have the id 1');
   if (start === '' && end === '') return;
-  const reason = 'the one region covers all keys: leave out start_key and end_key';
+  const reason = 'a single region must cover all keys: leave out start_key and end_key';
   throw invalid(file, 'regions[0]', reason);
 }
 
-/** A region with its place in the file. undefined: no bound. */
+/** A region's key range, with the path of the region in the file. An undefined bound is open. */
 interface Range {
   readonly at: string;
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
 }
 
-/** In the order of their keys, each begins where the one before it ends. */
+/** Checks that the regions cover the key space: in key order, each one starts where the previous one ends. */
 function checkRanges(regions: readonly TopologyRegion[], file: string): void {
   const ranges = regions.map((region, i): Range => {
     const at = `regions[${i}]`;
     const start = boundAt(`${at}.start_key`, region.start_key, file);
     const end = boundAt(`${at}.end_key`, region.end_key, file);
     const isEmpty = start !== undefined && end !== undefined && compareArrays(start, end) >= 0;
-    if (isEmpty) throw invalid(file, `${at}.end_key`, 'it is not behind start_key');
+    if (isEmpty) throw invalid(file, `${at}.end_key`, 'it must be greater than start_key');
     return { at, start, end };
   });
   ranges.sort((a, b) => compareStarts(a.start, b.start));
   let before: Range | undefined;
   for (const range of ranges) {
-    // Where the one before ends: a gap, or keys of both.
+    // A start after the previous region's end is a gap, and a start before it is an overlap.
     const isAfter = before === undefined || before.end !== undefined;
     const order = isAfter ? compareStarts(before?.end, range.start) : 1;
     if (order < 0) throw gap(file, `${range.at}.start_key`, before?.end, range.start);
     if (order > 0) {
       const from =
-        range.start === undefined ? 'the first ones' : `those from ${named(range.start)} on`;
-      throw invalid(file, range.at, `it has keys of ${before?.at ?? ''}, too: ${from}`);
+        range.start === undefined ? 'the first keys' : `the keys from ${named(range.start)} on`;
+      throw invalid(file, range.at, `it overlaps ${before?.at ?? ''} in ${from}`);
     }
     before = range;
   }
   if (before?.end !== undefined) throw gap(file, `${before.at}.end_key`, before.end, undefined);
 }
 
-/** undefined: from the first one on, to the last one. */
+/** Returns the error for a range that no region covers. An undefined bound is open. */
 function gap(file: string, at: string, from?: Uint8Array, to?: Uint8Array): NokvError {
   const before = to === undefined ? undefined : `before ${named(to)}`;
   const behind = before === undefined ? 'on' : `to ${before}`;
   const keys = from === undefined ? (before ?? '') : `from ${named(from)} ${behind}`;
-  return invalid(file, at, `no region has the keys ${keys}`);
+  return invalid(file, at, `no region covers the keys ${keys}`);
 }
 
 const named = (key: Uint8Array): string => `"${readableKey(key)}"`;
@@ -178,7 +178,7 @@ function boundAt(at: string, text = '', file: string): Uint8Array | undefined {
   if (text === '') return undefined;
   const key = unescapeText(text);
   if (key === undefined) {
-    throw invalid(file, at, 'a backslash begins none of \\n \\r \\t \\0 \\\\ \\xNN');
+    throw invalid(file, at, 'a backslash must begin one of \\n \\r \\t \\0 \\\\ \\xNN');
   }
   if (key.length <= KEY_BYTES_MAX) return key;
   throw invalid(file, at, `it has more than ${KEY_BYTES_MAX} bytes`);

@@ -1,4 +1,4 @@
-/** Reads and writes topology files; topology.ts says what stands in them. */
+/** Reads, generates and writes topology files. topology.ts describes their content. */
 import { compareArrays } from '../base/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { readableKey } from '../base/escaped-text.js';
@@ -19,10 +19,10 @@ import { parseTopology } from './topology-parse.js';
 
 export const TOPOLOGY_NAME = 'raft_config.json';
 
-/** Of each region, where a control plane looks after them. */
+/** The number of replicas per region in a cluster with PD. */
 export const REPLICAS = 3;
 
-/** Of thousands of regions with long keys. */
+/** The limit allows for thousands of regions with long keys. */
 const FILE_BYTES_MAX = 64 * MIB;
 
 /** @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; IoError */
@@ -38,7 +38,7 @@ export function readTopology(path: string): Topology {
   if (stat.isDirectory || stat.bytes > FILE_BYTES_MAX) {
     throw new NokvError(
       'NOKV_INVALID',
-      `Cannot read the topology: ${path} is no file of up to 64 MiB`,
+      `Cannot read the topology: ${path} is a directory or is larger than 64 MiB`,
     );
   }
   return parseTopology(readInputFile(fs, path, FILE_BYTES_MAX), path);
@@ -47,31 +47,31 @@ export function readTopology(path: string): Topology {
 export interface NewTopology {
   readonly nodes: number;
   readonly host: string;
-  /** Of each store. */
+  /** The RPC port of each store. */
   readonly ports: readonly number[];
   readonly metricsPorts?: readonly number[];
   readonly redisPorts?: readonly number[];
-  /** With {id}. */
+  /** The workdir of each store, with {id} as a placeholder for the store id. */
   readonly workdirTemplate: string;
-  /** Without it there is no control plane, and one region. */
+  /** Without this field, the cluster has no PD and a single region. */
   readonly pd?: NewPd | undefined;
-  /** With even shares; default: one. */
+  /** The number of regions, which divide the key space evenly. Default: 1. */
   readonly regions?: number | undefined;
-  /** In its place: the first keys of all regions but the first one, in any order. */
+  /** An alternative to `regions`: the start keys of all regions except the first, in any order. */
   readonly splitKeys?: readonly Uint8Array[] | undefined;
-  /** Bytes from which on stores split a region. */
+  /** The size in bytes at which stores split a region. */
   readonly regionBytes?: number | undefined;
 }
 
 export interface NewPd {
-  /** One for each process. */
+  /** The RPC port of each PD member. */
   readonly ports: readonly number[];
   readonly httpPorts?: readonly number[];
-  /** With {name}: that of the process, pd or pd-ID. */
+  /** The workdir of each member, with {name} as a placeholder for `pd` or `pd-ID`. */
   readonly workdirTemplate: string;
 }
 
-/** A new cluster, with an id of its own. */
+/** Generates the topology of a new cluster, with a random cluster id. */
 export function newTopology(wanted: NewTopology): Topology {
   const { random } = createNodeEnv();
   const { host, ports, metricsPorts, redisPorts, pd, regionBytes } = wanted;
@@ -87,7 +87,7 @@ export function newTopology(wanted: NewTopology): Topology {
       ...(redisPort === undefined ? {} : { redis_addr: `${host}:${redisPort}` }),
     };
   });
-  // Without a control plane nobody would give a dead node's replicas to others: all have everything.
+  // Without PD, nothing would replace the replicas of a dead store, so every store gets a replica.
   const replicas = pd === undefined ? stores.length : REPLICAS;
   return {
     cluster_id: newClusterId(random),
@@ -113,11 +113,11 @@ function newPd({ ports, httpPorts, workdirTemplate }: NewPd, host: string): Topo
   return { members: ports.map((_, i) => ({ id: i + 1, ...placeOf(i, `pd-${i + 1}`) })) };
 }
 
-/** Without a loss, as parseBytes reads it. */
+/** Formats a size so that `parseBytes` reads it back exactly. */
 const sizeText = (bytes: number): string =>
   bytes % MIB === 0 ? `${bytes / MIB}MiB` : String(bytes);
 
-/** In the order of their keys, with ids from 1: each begins one store further. */
+/** Returns the regions in key order, with ids from 1. Replicas are placed round-robin: each region starts one store further. */
 function newRegions(
   splitKeys: readonly Uint8Array[],
   stores: readonly TopologyStore[],
@@ -138,18 +138,18 @@ function newRegions(
   }));
 }
 
-/** Never over a file that is there. @throws NokvError NOKV_INVALID, IoError */
+/** Writes a new topology file. @throws NokvError NOKV_INVALID if the file exists; IoError */
 export function writeTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   if (fs.stat(path) !== undefined) {
-    throw new NokvError('NOKV_INVALID', `Cannot write the topology: ${path} is there already`, {
-      hint: 'A cluster keeps its file; name another one, or remove it',
+    throw new NokvError('NOKV_INVALID', `Cannot write the topology: ${path} already exists`, {
+      hint: 'An existing cluster needs its topology file. Choose another path, or remove the file',
     });
   }
   writeText(path, topology);
 }
 
-/** In the place of the file that is there. @throws IoError */
+/** Replaces a topology file atomically. @throws IoError */
 export function replaceTopology(path: string, topology: Topology): void {
   const { fs } = createNodeEnv();
   const draft = `${path}.new`;
@@ -158,7 +158,7 @@ export function replaceTopology(path: string, topology: Topology): void {
   fs.rename(draft, path);
 }
 
-/** @throws NokvError NOKV_INVALID for what readTopology would refuse */
+/** Creates and syncs the file. @throws NokvError NOKV_INVALID for a topology that `readTopology` would reject */
 function writeText(path: string, topology: Topology): void {
   const bytes = new TextEncoder().encode(textOf(topology));
   parseTopology(bytes, path);
@@ -171,7 +171,7 @@ function writeText(path: string, topology: Topology): void {
   }
 }
 
-/** Each region has a line of its own: there may be thousands. */
+/** Formats a topology as JSON with one line per region, because there may be thousands of regions. */
 function textOf({ regions = [], ...rest }: Topology): string {
   const head = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length);
   const lines = regions.map((region) => `    ${JSON.stringify(region)}`).join(',\n');

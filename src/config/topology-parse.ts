@@ -1,6 +1,6 @@
 /**
- * Reads a topology. Every field is checked; what is wrong is named by its place, and an unknown field by the nearest known one.
- * What the fields say together is checked by topology-checks.ts.
+ * Parses a topology file and checks the type of every field. An error names the path of the field, and suggests the closest known
+ * name for an unknown one. topology-checks.ts checks that the fields are consistent with each other.
  */
 import { parseBytes } from '../base/byte-size.js';
 import { closestName } from '../base/closest-name.js';
@@ -53,14 +53,14 @@ const ONE_PD: Fields = { ...PLACE, http_addr: 'address' };
 const PD: Fields = { ...ONE_PD, members: 'list' };
 const PD_MEMBER: Fields = { id: 'count', ...ONE_PD };
 
-/** @throws NokvError NOKV_INVALID naming file and place */
+/** @throws NokvError NOKV_INVALID, which names the file and the path of the field */
 export function parseTopology(bytes: Uint8Array, file: string): Topology {
   let value: unknown;
   try {
     value = JSON.parse(decodeText(bytes, file));
   } catch (error) {
     if (error instanceof SyntaxError)
-      throw invalid(file, '', `it is no JSON: ${jsonErrorReason(error)}`);
+      throw invalid(file, '', `it is not valid JSON: ${jsonErrorReason(error)}`);
     throw error;
   }
   const check = new Checker(file);
@@ -94,7 +94,7 @@ class Checker {
     required: readonly string[],
   ): Record<string, unknown> {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw invalid(this.#file, at, 'it is no object');
+      throw invalid(this.#file, at, 'it must be an object');
     }
     const found = value as Record<string, unknown>;
     for (const [name, item] of Object.entries(found)) {
@@ -113,7 +113,7 @@ class Checker {
     return found;
   }
 
-  /** None when there is no list. */
+  /** Checks a list of objects. An absent list counts as empty. */
   objects(
     value: unknown,
     at: string,
@@ -121,7 +121,7 @@ class Checker {
     required: readonly string[],
   ): readonly Record<string, unknown>[] {
     if (value === undefined) return [];
-    if (!Array.isArray(value)) throw invalid(this.#file, at, 'it is no list');
+    if (!Array.isArray(value)) throw invalid(this.#file, at, 'it must be a list');
     return value.map((item, i) => this.object(item, `${at}[${i}]`, fields, required));
   }
 
@@ -129,20 +129,20 @@ class Checker {
     if (kind === 'list' || kind === 'object') return;
     if (kind === 'count') {
       if (Number.isSafeInteger(value) && (value as number) >= 0) return;
-      throw invalid(this.#file, at, 'it is no number of 0 or more');
+      throw invalid(this.#file, at, 'it must be a non-negative integer');
     }
-    if (typeof value !== 'string') throw invalid(this.#file, at, 'it is no text');
+    if (typeof value !== 'string') throw invalid(this.#file, at, 'it must be a string');
     if (kind === 'template' && !value.includes('{id}')) {
       throw invalid(this.#file, at, 'it must contain {id}');
     }
     if (kind === 'region size' && !isRegionSize(value)) {
-      throw invalid(this.#file, at, `"${value}" is no size like 96MiB, of at least 1MiB`);
+      throw invalid(this.#file, at, `"${value}" is not a size of at least 1MiB, such as 96MiB`);
     }
     if (kind !== 'address') return;
     try {
       addressOf(value);
     } catch {
-      throw invalid(this.#file, at, `"${value}" is no address like 127.0.0.1:20170`);
+      throw invalid(this.#file, at, `"${value}" is not an address like 127.0.0.1:20170`);
     }
   }
 }

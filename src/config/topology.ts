@@ -1,19 +1,19 @@
 /**
- * The topology of a cluster, as raft_config.json has it: who is in it, and where. And what the rest of the product wants to know of it.
- * topology-parse.ts reads the file. docs/operations/cluster.md
+ * The topology of a cluster as stored in raft_config.json: its stores, PD members and initial regions. The functions here resolve
+ * defaults and templates. topology-parse.ts reads the file, and docs/operations/cluster.md documents it.
  */
 import { compareArrays } from '../base/bytes.js';
 import { unescapeText } from '../base/escaped-text.js';
 import { type FirstRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
-/** Which addresses and directories: those of the host, or those inside of containers. */
+/** Selects the addresses and directories to use: those on the host, or those inside containers. */
 export type Scope = 'host' | 'docker';
 
-/** Where a process is. */
+/** The addresses and directories of a process. */
 interface TopologyPlace {
-  /** Where others reach it. */
+  /** The address at which other processes reach this one. */
   readonly addr: string;
-  /** Where it listens; default `addr`. */
+  /** The address to listen on. Default: `addr`. */
   readonly listen_addr?: string;
   readonly docker_addr?: string;
   readonly docker_listen_addr?: string;
@@ -23,44 +23,44 @@ interface TopologyPlace {
 
 export interface TopologyStore extends TopologyPlace {
   readonly store_id: number;
-  /** Names the machine; default: that of `addr`. */
+  /** The name of the machine. Default: the host part of `addr`. */
   readonly host?: string;
-  /** Of its HTTP endpoint; default: none. */
+  /** The address of the store's HTTP endpoint. Default: none. */
   readonly metrics_addr?: string;
-  /** Where it serves Redis clients; default: nowhere. */
+  /** The address at which the store serves Redis clients. Default: none. */
   readonly redis_addr?: string;
 }
 
 export interface TopologyRegion {
   readonly id: number;
-  /** Keys as text, with the escapes \n \r \t \0 \\ \xNN; '' or absent: no bound. */
+  /** The bounds are text with the escapes \n \r \t \0 \\ \xNN. An empty or absent bound is open. */
   readonly start_key?: string;
   readonly end_key?: string;
   readonly epoch?: { readonly version: number; readonly conf_version: number };
-  /** Peer ids are drawn by the stores; those written here are not used. */
+  /** `peer_id` is ignored, because stores choose their peer ids at random. */
   readonly peers: readonly { readonly store_id: number; readonly peer_id?: number }[];
   readonly leader_store_id?: number;
 }
 
 export interface TopologyPdMember extends TopologyPlace {
   readonly id: number;
-  /** Of its HTTP endpoint; default: none. */
+  /** The address of the member's HTTP endpoint. Default: none. */
   readonly http_addr?: string;
 }
 
-/** The control plane: one process by its own fields, or three by `members`. */
+/** The PD processes: either a single one, described by the inherited fields, or a list of `members`. */
 export interface TopologyPd extends Partial<Omit<TopologyPdMember, 'id'>> {
   readonly members?: readonly TopologyPdMember[];
 }
 
 export interface Topology {
-  /** Drawn by `nokv config init`; tells the disks of one cluster from those of another. */
+  /** A random id from `nokv config init`, which distinguishes the workdirs of one cluster from those of another. */
   readonly cluster_id: string;
   readonly max_retries?: number;
-  /** Like 96MiB: stores split regions that are larger. */
+  /** The size above which stores split a region, such as 96MiB. */
   readonly region_size?: string;
   readonly pd?: TopologyPd;
-  /** With {id} for the store id. */
+  /** The default workdir of a store, with {id} as a placeholder for the store id. */
   readonly store_work_dir_template?: string;
   readonly store_docker_work_dir_template?: string;
   readonly stores: readonly TopologyStore[];
@@ -73,7 +73,7 @@ interface ResolvedPlace {
   readonly workdir: string | undefined;
 }
 
-/** A store as the rest of the product wants it. */
+/** A store's settings with the scope, defaults and templates applied. */
 export interface ResolvedStore extends ResolvedPlace {
   readonly storeId: number;
   readonly host: string | undefined;
@@ -109,16 +109,16 @@ function resolvePlace(
   return { address, listen, workdir: dockerWorkdir ?? workdir };
 }
 
-/** A process of the control plane, likewise. */
+/** A PD member's settings with the scope and defaults applied. */
 export interface ResolvedPd extends ResolvedPlace {
   readonly id: number;
   readonly http: string | undefined;
 }
 
-/** Of a process without an id in the file. */
+/** The member id of a single PD process, for which the file has no id. */
 const ONLY_PD = 1;
 
-/** None without a control plane. */
+/** Returns the PD members. The list is empty for a cluster without PD. */
 export function resolvePd({ pd }: Topology, scope: Scope): readonly ResolvedPd[] {
   return pdMembersOf(pd).map((member) => ({
     id: member.id,
@@ -132,7 +132,7 @@ export function pdMembersOf(pd: TopologyPd | undefined): readonly TopologyPdMemb
   return pd?.addr === undefined ? [] : [{ ...pd, id: ONLY_PD, addr: pd.addr }];
 }
 
-/** The regions with which the cluster begins, in the order of their keys. */
+/** Returns the initial regions of the cluster in key order. */
 export function regionsOf({ regions = [], stores }: Topology): readonly FirstRegion[] {
   if (regions.length === 0) return [wholeRegion(stores.map(({ store_id: id }) => id))];
   const found = regions.map(({ id, start_key: start, end_key: end, peers }) => ({
@@ -144,11 +144,11 @@ export function regionsOf({ regions = [], stores }: Topology): readonly FirstReg
   return found.sort((a, b) => compareStarts(a.start, b.start));
 }
 
-/** undefined: no bound. Requires text that topology-checks.ts has seen. */
+/** Decodes a bound that topology-checks.ts has validated. Returns undefined for an open bound. */
 const boundOf = (text: string | undefined): Uint8Array | undefined =>
   text === undefined || text === '' ? undefined : unescapeText(text);
 
-/** undefined: before all keys. */
+/** Compares two start keys. An undefined start sorts before all keys. */
 export function compareStarts(a: Uint8Array | undefined, b: Uint8Array | undefined): number {
   return compareArrays(a ?? NO_KEY, b ?? NO_KEY);
 }

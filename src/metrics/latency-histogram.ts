@@ -1,13 +1,13 @@
-/** How long the calls of one command took on the thread, in powers of two: what LATENCY HISTOGRAM tells. */
+/** A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it. */
 
 import type { DurationFigures } from '../base/duration-histogram.js';
 
-/** 1.024 us, and twice as much each; the last one takes all that is longer than half a second. */
+/** The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a second. */
 const BUCKETS = 21;
 const FIRST_NS = 1024;
 const NS_MAX = 2 ** 31;
 
-/** Upper bounds of all buckets but the last one, milliseconds. */
+/** The upper bounds of all buckets except the last, in milliseconds. */
 export const LATENCY_BOUNDS_MS: readonly number[] = Array.from(
   { length: BUCKETS - 1 },
   (_, i) => (FIRST_NS * 2 ** i) / 1e6,
@@ -34,7 +34,7 @@ export class LatencyHistogram {
     return this.#counts.reduce((sum, count) => sum + count, 0);
   }
 
-  /** For metrics. */
+  /** Returns the histogram in the format of the stats object. */
   figures(totalMs: number): DurationFigures {
     const buckets: Record<string, number> = {};
     LATENCY_BOUNDS_MS.forEach((bound, i) => {
@@ -44,16 +44,16 @@ export class LatencyHistogram {
     return { count: this.calls, total_ms: totalMs, buckets };
   }
 
-  /** Bounds in microseconds, as Redis rounds them, each with the calls up to it; bounds that add none are left out. */
+  /** Returns the cumulative count at each bound of a non-empty bucket. The bounds are in microseconds, rounded as Redis does. */
   cumulative(): (readonly [microseconds: number, calls: number])[] {
-    const told: [number, number][] = [];
+    const reported: [number, number][] = [];
     let calls = 0;
     for (const [bucket, count] of this.#counts.entries()) {
       if (count === 0) continue;
       calls += count;
       const boundNs = FIRST_NS * 2 ** bucket;
-      told.push([Math.floor((boundNs + boundNs / 128 - 1) / 1000), calls]);
+      reported.push([Math.floor((boundNs + boundNs / 128 - 1) / 1000), calls]);
     }
-    return told;
+    return reported;
   }
 }

@@ -1,16 +1,18 @@
 /**
- * An HTTP endpoint that a host process may start beside its database:
+ * The HTTP endpoint for metrics and profiles, which a process may start alongside its database:
  *
- *   /debug/vars                     expvar: {"cmdline", "memstats", "NoKV.Stats"}; what `nokv stats --expvar` reads
- *   /metrics                        Prometheus text; ?released=0 leaves out the names that were released first
- *   /debug/pprof/profile?seconds=N  CPU profile of the main thread (default 5, at most 300); ends with its request
+ *   /debug/vars                     expvar: {"cmdline", "memstats", "NoKV.Stats"}, which `nokv stats --expvar` reads
+ *   /metrics                        Prometheus text; ?released=0 omits the legacy names (released-metrics.ts)
+ *   /debug/pprof/profile?seconds=N  CPU profile of the main thread (default 5, at most 300); stops if the client disconnects
  *   /debug/pprof/heap               heap snapshot
- *   /health                         of a node of a cluster: 200, or 503 with the reason
- *   /tso?batch=N                    of a member of the control plane: N timestamps, as JSON
+ *   /health                         on a cluster node: 200, or 503 with the reason
+ *   /tso?batch=N                    on a PD member: N timestamps, as JSON
  *
- * A source may have a site of its own in front of these, with its own access rules. Profiles require a credential, and the /debug routes
- * check the Host header (http-access.ts). The other routes have no access control. The server listens on 127.0.0.1 by default. It keeps
- * the process alive until it is closed, and outlives its database: stats of a closed one are answered with 503.
+ * A source may add a site with its own access rules, which takes precedence over these routes. Profiles require a credential, and
+ * the /debug routes check the Host header (http-access.ts). The other routes have no access control.
+ *
+ * The server listens on 127.0.0.1 by default, and keeps the process alive until it is closed. It can outlive its database, and
+ * then responds to requests for stats with 503.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
@@ -32,9 +34,9 @@ import { cpuProfile, heapSnapshot } from './profiler.js';
 import { prometheusText } from './prometheus.js';
 
 export interface MetricsServerOptions {
-  /** Default 0: any free port. */
+  /** The port to listen on. Default: 0, which picks a free port. */
   readonly port?: number;
-  /** Default 127.0.0.1. */
+  /** The address to listen on. Default: 127.0.0.1. */
   readonly host?: string;
   /**
    * The password that profiles require, by Basic authentication. Default: the cluster secret, if this process has used one;
@@ -43,32 +45,35 @@ export interface MetricsServerOptions {
   readonly password?: string;
 }
 
-/** Of a URL. */
+/** The query parameters of a URL. */
 export interface PageQuery {
   get(name: string): string | null;
 }
 
-/** What is asked: a database, or one with a server around it. */
+/** The source of the served data: a database, or a server that contains one. */
 export interface StatsSource {
   stats(): object;
-  /** For /health: why requests cannot be answered, or ''. Absent: there is no such page. */
+  /**
+   * Returns the reason why the node cannot serve requests, or '' if it is healthy. Without this method, /health responds with
+   * 404.
+   */
   health?(): string;
-  /** Others, by their paths. What they reject with is answered as 400 when the caller can mend it, else as 503. */
+  /** Additional JSON routes, by path. A rejection with NOKV_INVALID becomes status 400, and any other NokvError becomes 503. */
   readonly pages?: ReadonlyMap<string, (query: PageQuery) => Promise<object>>;
   readonly site?: Site;
   /** Returns the credentials that a heap snapshot would reveal, other than the cluster secret. */
   credentials?(): HeldCredentials;
 }
 
-/** Of a request. The types of the package must not need those of Node. */
+/** The request headers that a site needs. They are declared here so that the package's types do not depend on Node's. */
 export interface SiteHeaders {
   readonly authorization?: string | undefined;
   readonly host?: string | undefined;
 }
 
-/** It is asked first. */
+/** A handler that is offered every request before the built-in routes. */
 export interface Site {
-  /** undefined: it has no such page. Rejects like one of the others. */
+  /** Resolves to undefined if the site has no such page. A rejection is handled like one from `pages`. */
   answer(path: string, headers: SiteHeaders): Promise<SiteAnswer | undefined>;
 }
 
@@ -81,9 +86,9 @@ export interface SiteAnswer {
 export interface MetricsServer {
   readonly host: string;
   readonly port: number;
-  /** `http://host:port`. */
+  /** The base URL of the server, such as `http://127.0.0.1:9100`. */
   readonly url: string;
-  /** Ends open connections and stops listening. Idempotent. */
+  /** Stops listening and closes the open connections. It may be called repeatedly. */
   close(): Promise<void>;
 }
 
@@ -96,8 +101,9 @@ const OPTION_NAMES = new Set(['port', 'host', 'password']);
 type Server = ReturnType<typeof createServer> | ReturnType<typeof createTlsServer>;
 
 /**
- * Starts listening; with `tls`, for those who have a certificate of its authority.
- * @throws IoError when the address cannot be taken; TypeError, RangeError for a bad option
+ * Starts an HTTP server for the metrics and profiles of `source`. With `tls` it serves HTTPS, and if `tls.ca` is set, it requires
+ * client certificates from that authority.
+ * @throws (rejects) IoError if it cannot listen on the address; TypeError or RangeError for an invalid option
  */
 export async function startMetricsServer(
   source: StatsSource,
@@ -215,7 +221,7 @@ class Endpoint {
     this.#isProfiling = false;
   }
 
-  /** Never rejects. */
+  /** Responds to a request. It never rejects. */
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     try {
       if (request.method !== 'GET' && request.method !== 'HEAD') {
@@ -309,7 +315,7 @@ class Endpoint {
     };
   }
 
-  /** One profile at a time: two would measure each other. */
+  /** Allows one profile at a time, because concurrent profiles would measure each other. */
   async #exclusive(response: ServerResponse, work: () => Promise<void>): Promise<void> {
     if (this.#isProfiling) {
       send(response, 409, 'text/plain', 'another profile is being taken\n');
@@ -330,7 +336,7 @@ class Endpoint {
       send(response, 400, 'text/plain', `seconds is from 0 to ${PROFILE_SECONDS_MAX}\n`);
       return;
     }
-    // Of a client that has gone, the next one need not wait for the end.
+    // The profile stops when its client disconnects, so that the next client need not wait for it.
     const gone = new AbortController();
     response.once('close', () => gone.abort());
     const profile = await cpuProfile(this.#clock, seconds * 1000, gone.signal);
@@ -344,9 +350,9 @@ const PROMETHEUS_TYPE = 'text/plain; version=0.0.4';
 const INDEX = '/debug/vars\n/metrics\n/debug/pprof/profile?seconds=5\n/debug/pprof/heap\n';
 const NOT_HERE = `not here; try:\n${INDEX}`;
 
-/** The target of a request: a path, or a whole URL, as proxies are sent it; undefined when it is neither. */
+/** Parses a request target, which is a path or, as sent to proxies, a full URL. Returns undefined if it is neither. */
 function targetOf(text: string): URL | undefined {
-  // Put behind a host, as "//metrics" alone would be one.
+  // A host is prepended, because a path such as "//metrics" would otherwise be parsed as a host name.
   const whole = text.startsWith('/') ? `http://localhost${text}` : text;
   return URL.canParse(whole) ? new URL(whole) : undefined;
 }

@@ -1,10 +1,10 @@
-/** CPU profiles and heap snapshots of this process, through the inspector that Node has built in. */
+/** Takes CPU profiles and heap snapshots of this process through Node's built-in inspector. */
 import { Session } from 'node:inspector/promises';
 import type { Clock } from '../base/env.js';
 
 /**
- * A profile of the main thread as JSON (`.cpuprofile`: Chrome's developer tools open it). `signal` ends it: it is then
- * of the time until there.
+ * Returns a CPU profile of the main thread as JSON, in the `.cpuprofile` format of Chrome's developer tools. Aborting `signal`
+ * ends the profile early.
  */
 export async function cpuProfile(
   clock: Clock,
@@ -24,7 +24,7 @@ export async function cpuProfile(
   }
 }
 
-/** Resolves after the time, or at the signal. */
+/** Resolves after the given time, or when the signal is aborted. */
 function elapsed(clock: Clock, milliseconds: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {
@@ -37,7 +37,7 @@ function elapsed(clock: Clock, milliseconds: number, signal: AbortSignal): Promi
   });
 }
 
-/** A snapshot of the heap (`.heapsnapshot`), piece by piece. The process stands still meanwhile. */
+/** Streams a heap snapshot (`.heapsnapshot`) in chunks. The process is blocked while it is taken. */
 export async function heapSnapshot(onPiece: (text: string) => void): Promise<void> {
   const session = new Session();
   session.connect();

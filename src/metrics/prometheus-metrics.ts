@@ -1,7 +1,7 @@
 /**
- * What /metrics tells, by the guide of Prometheus: seconds and bytes, `_total` for what only rises, labels for parts.
- * docs/reference/stats.md has the
- * list; the rules and the dashboard in `monitoring` use these names.
+ * The metrics of /metrics. They follow Prometheus' naming conventions: seconds and bytes as units, `_total` for counters, and
+ * labels for dimensions. docs/reference/stats.md lists them, and the alert rules and the dashboard in `monitoring` use these
+ * names.
  */
 import { PACKAGE_VERSION } from '../base/version.js';
 import { LATENCY_BOUNDS_MS } from './latency-histogram.js';
@@ -33,26 +33,26 @@ const histogram = (name: string, help: string, source: Source): Metric => {
 const COMMAND_BOUNDS = { all: LATENCY_BOUNDS_MS, fromMs: 0, toMs: Infinity };
 
 const WRITES: readonly Metric[] = [
-  gauge('uptime_seconds', 'Since the database was opened.', at('uptime_ms', SECONDS)),
+  gauge('uptime_seconds', 'Time since the database was opened.', at('uptime_ms', SECONDS)),
   gauge('entries', 'Rows in memtables and tables, older versions included.', at('entries')),
   counter('write_entries', 'Rows written, deletes included.', at('write.entries_total')),
   counter(
     'write_batches',
-    'Groups of writes: one record of the log each.',
+    'Group commits. Each is one WAL record.',
     at('write.batches_total'),
   ),
-  counter('write_bytes', 'Bytes written to the log.', at('write.bytes_total')),
-  gauge('write_queue_bytes', 'Writes that wait now.', at('write.queue_bytes')),
-  gauge('write_queue_depth', 'How many writes wait now.', at('write.queue_depth')),
+  counter('write_bytes', 'Bytes written to the WAL.', at('write.bytes_total')),
+  gauge('write_queue_bytes', 'Size of the queued writes.', at('write.queue_bytes')),
+  gauge('write_queue_depth', 'Number of queued writes.', at('write.queue_depth')),
   gauge(
     'write_held_back',
-    'Whether writers are slowed down or stopped: 1 for the mode that is on.',
+    'Write throttling: 1 for the active mode, slowdown or stop.',
     states('mode', 'write.throttle_mode', ['slowdown', 'stop']),
   ),
   counter('write_stalls', 'Times that a writer was stopped.', at('write.stall_count')),
   counter(
     'write_stall_seconds',
-    'Time that writers were stopped, of all writers together.',
+    'Time that writers were stopped, summed over all writers.',
     at('write.stall_ms', SECONDS),
   ),
   counter(
@@ -65,15 +65,15 @@ const WRITES: readonly Metric[] = [
     '1 after a failed sync: writes are refused until the database is opened again.',
     at('write.is_failed'),
   ),
-  histogram('sync', 'Syncs of the log to disk.', durations('write.sync_latency')),
+  histogram('sync', 'Duration of WAL syncs.', durations('write.sync_latency')),
   counter('hot_key_refusals', 'Writes refused by hotKeyWriteLimit.', at('write.hot_key_limited')),
 ];
 
 const TREE: readonly Metric[] = [
-  histogram('flush', 'Memtables written to tables.', durations('flush.latency', true)),
+  histogram('flush', 'Duration of memtable flushes.', durations('flush.latency', true)),
   counter('flush_failures', 'Flushes that failed; they are tried again.', at('flush.failed')),
   gauge('flush_pending', 'Memtables that wait for their flush.', at('flush.pending')),
-  histogram('compaction', 'Compactions.', durations('compaction.latency', true)),
+  histogram('compaction', 'Duration of compactions.', durations('compaction.latency', true)),
   counter('compaction_failures', 'Compactions that failed.', at('compaction.failed')),
   counter(
     'compaction_read_bytes',
@@ -82,12 +82,12 @@ const TREE: readonly Metric[] = [
   ),
   counter(
     'compaction_written_bytes',
-    'Table bytes that they wrote.',
+    'Table bytes that compactions wrote.',
     at('compaction.bytes_written'),
   ),
   counter(
     'compaction_dropped_entries',
-    'Entries that compactions left out.',
+    'Entries that compactions dropped.',
     by('reason', {
       shadowed: 'compaction.dropped_shadowed',
       covered: 'compaction.dropped_covered',
@@ -98,14 +98,14 @@ const TREE: readonly Metric[] = [
   gauge('compaction_backlog', 'Levels that are due for a compaction.', at('compaction.backlog')),
   gauge(
     'compaction_max_score',
-    'How full the fullest level is: from 1 on it is due.',
+    'Highest compaction score of any level. At 1 or more, a compaction is due.',
     at('compaction.max_score'),
   ),
-  gauge('lsm_level_tables', 'Tables.', each('lsm.levels', 'level', 'tables')),
-  gauge('lsm_level_size_bytes', 'Size of the tables.', each('lsm.levels', 'level', 'size_bytes')),
+  gauge('lsm_level_tables', 'Tables in the level.', each('lsm.levels', 'level', 'tables')),
+  gauge('lsm_level_size_bytes', 'Size of the tables in the level.', each('lsm.levels', 'level', 'size_bytes')),
   gauge(
     'lsm_level_score',
-    'How full the level is: from 1 on it is due.',
+    'Compaction score of the level. At 1 or more, a compaction is due.',
     each('lsm.levels', 'level', 'score'),
   ),
   gauge(
@@ -118,29 +118,29 @@ const TREE: readonly Metric[] = [
     'Table bytes written into the level, flushes included.',
     each('lsm.levels', 'level', 'bytes_written'),
   ),
-  gauge('memtables', 'Memtables, the one that is written to included.', at('memtable.count')),
-  gauge('memtable_bytes', 'What is in them.', at('memtable.bytes')),
+  gauge('memtables', 'Memtables, including the active one.', at('memtable.count')),
+  gauge('memtable_bytes', 'Size of the data in the memtables.', at('memtable.bytes')),
 ];
 
 const FILES: readonly Metric[] = [
-  gauge('wal_bytes', 'Write-ahead logs.', at('wal.bytes')),
+  gauge('wal_bytes', 'Size of the WAL.', at('wal.bytes')),
   gauge(
     'wal_replay_estimate_seconds',
-    'What the next open would spend on them.',
+    'Estimated time to replay the WAL at the next open.',
     at('wal.replay_estimate_ms', SECONDS),
   ),
   gauge('value_log_bytes', 'Size of the value log.', at('value_log.bytes')),
-  gauge('value_log_garbage_bytes', 'What of it nobody refers to.', at('value_log.garbage_bytes')),
-  counter('value_log_reads', 'Values read from it.', at('value_log.reads')),
+  gauge('value_log_garbage_bytes', 'Size of the unreferenced values in the value log.', at('value_log.garbage_bytes')),
+  counter('value_log_reads', 'Values read from the value log.', at('value_log.reads')),
   counter(
     'value_log_moved_bytes',
-    'Live values that collections copied.',
+    'Bytes of live values that garbage collection rewrote.',
     at('value_log.gc.bytes_moved'),
   ),
-  gauge('disk_free_bytes', 'What the disk of the database has left.', at('disk.free_bytes')),
+  gauge('disk_free_bytes', 'Free space on the disk of the database.', at('disk.free_bytes')),
   gauge(
     'disk_reserve_bytes',
-    'What writes leave free of it: below, they are refused.',
+    'Reserved disk space. Writes are refused when less than this is free.',
     at('disk.reserve_bytes'),
   ),
 ];
@@ -148,7 +148,7 @@ const FILES: readonly Metric[] = [
 const READS: readonly Metric[] = [
   counter(
     'cache_hits',
-    'What a cache was asked for, and had; rows are asked for by point reads.',
+    'Cache hits. Only point reads use the row cache.',
     by('cache', {
       rows: 'cache.rows.hits',
       l0_blocks: 'cache.block.hitsL0',
@@ -157,7 +157,7 @@ const READS: readonly Metric[] = [
   ),
   counter(
     'cache_misses',
-    'What it did not have.',
+    'Cache misses.',
     by('cache', {
       rows: 'cache.rows.misses',
       l0_blocks: 'cache.block.missesL0',
@@ -166,7 +166,7 @@ const READS: readonly Metric[] = [
   ),
   counter(
     'cache_evictions',
-    'What was taken out of a cache for others.',
+    'Cache entries evicted to make room.',
     by('cache', { rows: 'cache.rows.evictions', blocks: 'cache.block.evictions' }),
   ),
   gauge(
@@ -181,7 +181,7 @@ const READS: readonly Metric[] = [
   gauge('snapshots', 'Open snapshots.', at('readers.snapshots')),
   gauge(
     'snapshot_oldest_timestamp_seconds',
-    'When the oldest open snapshot was made, seconds since 1970; 0: there is none.',
+    'Creation time of the oldest open snapshot in seconds since 1970, or 0.',
     orNone(at('readers.oldest_snapshot_ms', SECONDS), at('readers.snapshots')),
   ),
   gauge('scans', 'Open scans.', at('readers.scans')),
@@ -203,53 +203,53 @@ const REDIS: readonly Metric[] = [
   counter('redis_commands', 'Commands executed.', at('redis.commands_total')),
   histogram(
     'redis_command',
-    'Commands, on the thread: the wait for the disk is not in it.',
+    'Execution time of commands, excluding the wait for the commit.',
     durationsBy('command', 'redis.latency', COMMAND_BOUNDS),
   ),
   counter('redis_errors', 'Errors answered.', at('redis.errors_total')),
   counter('redis_slow_commands', 'Commands that went to the slow log.', at('redis.slow_commands')),
   gauge('redis_connections', 'Clients that are connected.', at('redis.connections_active')),
-  counter('redis_connections_accepted', 'Clients let in.', at('redis.connections_accepted')),
-  counter('redis_connections_refused', 'Clients turned away.', at('redis.connections_refused')),
-  counter('redis_received_bytes', 'From clients.', at('redis.bytes_in')),
-  counter('redis_sent_bytes', 'To clients.', at('redis.bytes_out')),
+  counter('redis_connections_accepted', 'Connections accepted.', at('redis.connections_accepted')),
+  counter('redis_connections_refused', 'Connections refused.', at('redis.connections_refused')),
+  counter('redis_received_bytes', 'Bytes received from clients.', at('redis.bytes_in')),
+  counter('redis_sent_bytes', 'Bytes sent to clients.', at('redis.bytes_out')),
   counter('redis_expired_keys', 'Keys that expired.', at('redis.expired_keys')),
   counter('redis_auth_failures', 'Wrong passwords.', at('redis.auth_failures')),
 ];
 
 const CLUSTER: readonly Metric[] = [
   gauge('raft_regions', 'Regions of which the node has a replica.', at('raft.regions')),
-  gauge('raft_leaders', 'Regions that it leads.', at('raft.leaders')),
+  gauge('raft_leaders', 'Regions that the node leads.', at('raft.leaders')),
   gauge(
     'raft_regions_without_leader',
-    'Regions of which it knows no leader.',
+    'Regions for which the node knows no leader.',
     at('raft.regions_without_leader'),
   ),
   gauge(
     'raft_regions_missing_member',
-    'Regions that it leads without hearing of each member.',
+    'Regions that the node leads and that have an unresponsive peer.',
     at('raft.regions_missing_member'),
   ),
   gauge(
     'raft_apply_lag_entries',
-    'Committed entries that are not applied yet, of the region with the most.',
+    'Largest number of committed but unapplied entries in any region.',
     largest('raft.by_region', 'committed_lag'),
   ),
-  gauge('raft_log_bytes', 'The raft log.', at('raft.log_bytes')),
+  gauge('raft_log_bytes', 'Size of the Raft log.', at('raft.log_bytes')),
   gauge(
     'raft_is_failed',
-    '1: the node has stopped for good, until it is started again.',
+    '1 if the node has failed and must be restarted.',
     at('raft.is_failed'),
   ),
-  histogram('raft_sync', 'Syncs of the raft log.', durations('raft.sync_latency')),
+  histogram('raft_sync', 'Duration of Raft log syncs.', durations('raft.sync_latency')),
   histogram(
     'request',
-    'Requests of clients and stores.',
+    'Duration of requests from clients and stores.',
     durationsBy('call', 'raft.request_latency'),
   ),
   counter(
     'request_failures',
-    'Requests answered with an error; callers ask again after most of them.',
+    'Requests answered with an error; callers retry most of them.',
     fields('code', 'raft.request_failures'),
   ),
   gauge(
@@ -257,27 +257,27 @@ const CLUSTER: readonly Metric[] = [
     'Connections that are open.',
     by('from', { clients: 'raft.client_connections', stores: 'raft.store_connections' }),
   ),
-  gauge('pd_is_leader', '1: this member leads the control plane.', at('pd.is_leader')),
+  gauge('pd_is_leader', '1 if this member is the PD leader.', at('pd.is_leader')),
   gauge('pd_regions', 'Regions of the cluster.', at('pd.regions')),
   gauge(
     'pd_stores_by_state',
-    'Stores of the cluster, as the leader sees them.',
+    'Stores of the cluster, as the PD leader sees them.',
     fields('state', 'pd.stores_by_state'),
   ),
   gauge(
     'pd_regions_without_leader',
-    'Regions as whose leader no store reports.',
+    'Regions for which no store reports being the leader.',
     at('pd.regions_without_leader'),
   ),
   gauge(
     'pd_regions_missing_member',
-    'Regions whose leaders do not hear of each member.',
+    'Regions whose leader reports an unresponsive peer.',
     at('pd.regions_missing_member'),
   ),
-  counter('pd_timestamps', 'Timestamps given out.', at('pd.timestamps')),
+  counter('pd_timestamps', 'Timestamps issued.', at('pd.timestamps')),
   counter(
     'pd_operators',
-    'Moves of replicas and leaders that have ended.',
+    'Scheduling operators that have finished.',
     by('outcome', { done: 'pd.operators_done', failed: 'pd.operators_failed' }),
   ),
 ];

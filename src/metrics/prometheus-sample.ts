@@ -1,13 +1,13 @@
 /**
- * How a figure of the stats object becomes samples of a metric: by its path, in base units, with labels. A figure that is not there, or
- * not known, gives none.
+ * Builders that turn fields of the stats object into the samples of a metric. Each selects a field by its dotted path, converts
+ * it to base units and attaches labels. A missing or unknown value produces no sample.
  */
 import { DURATION_BOUNDS_MS, type DurationFigures } from '../base/duration-histogram.js';
 
 export type Labels = Readonly<Record<string, string>>;
 
 export interface Sample {
-  /** Behind the name of the metric: `_bucket`, `_sum`, `_count`, or nothing. */
+  /** The suffix of the metric's name: `_bucket`, `_sum`, `_count` or ''. */
   readonly suffix: string;
   readonly labels: Labels;
   readonly value: number;
@@ -22,10 +22,10 @@ export interface Metric {
   readonly source: Source;
 }
 
-/** Of milliseconds. */
+/** The factor that converts milliseconds to seconds. */
 export const SECONDS = 0.001;
 
-/** The figure at the path; `unit` turns it into base units. A boolean is 0 or 1. */
+/** One sample with the value at `path`, multiplied by `unit`. A boolean becomes 0 or 1. */
 export function at(path: string, unit = 1, labels: Labels = {}): Source {
   const names = path.split('.');
   return (stats) => {
@@ -35,7 +35,7 @@ export function at(path: string, unit = 1, labels: Labels = {}): Source {
   };
 }
 
-/** 0 where the figure is not known, but the other one is: a metric that comes and goes is hard to ask for. */
+/** Like `source`, but reports 0 if it has no value while `other` has one. A series that comes and goes is hard to query. */
 export function orNone(source: Source, other: Source): Source {
   return (stats) => {
     const samples = source(stats);
@@ -44,13 +44,13 @@ export function orNone(source: Source, other: Source): Source {
   };
 }
 
-/** Several of them, told apart by one label. */
+/** One sample for each path, with its name in `paths` as the value of `label`. */
 export function by(label: string, paths: Readonly<Record<string, string>>): Source {
   const sources = Object.entries(paths).map(([value, path]) => at(path, 1, { [label]: value }));
   return (stats) => sources.flatMap((source) => source(stats));
 }
 
-/** Of an object whose fields are the values of the label. */
+/** One sample for each field of the object at `path`, with the field's name as the value of `label`. */
 export function fields(label: string, path: string): Source {
   const names = path.split('.');
   return (stats) =>
@@ -59,7 +59,7 @@ export function fields(label: string, path: string): Source {
     );
 }
 
-/** Of a text that is one of a few, or another: 1 for that which it is. */
+/** One sample for each known state: 1 if the string at `path` equals that state, and 0 otherwise. */
 export function states(label: string, path: string, known: readonly string[]): Source {
   const names = path.split('.');
   return (stats) => {
@@ -73,7 +73,7 @@ export function states(label: string, path: string, known: readonly string[]): S
   };
 }
 
-/** Of each item of a list, which another field of it names. */
+/** One sample for each item of the list at `path`. The item's `field` gives the value, and its field `label` gives the label. */
 export function each(path: string, label: string, field: string): Source {
   const names = path.split('.');
   return (stats) => {
@@ -87,7 +87,7 @@ export function each(path: string, label: string, field: string): Source {
   };
 }
 
-/** The largest of a list. */
+/** One sample with the maximum of `field` over the list at `path`. */
 export function largest(path: string, field: string): Source {
   const source = each(path, field, field);
   return (stats) => {
@@ -97,25 +97,25 @@ export function largest(path: string, field: string): Source {
   };
 }
 
-/** Of a DurationHistogram: its bounds, and which of them are told. */
+/** The bucket bounds of a DurationHistogram, and the range of them that is exported. */
 export interface Bounds {
   readonly all: readonly number[];
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** Of requests and syncs. */
+/** The bounds for requests and syncs. */
 const SHORT: Bounds = { all: DURATION_BOUNDS_MS, fromMs: 0.06, toMs: 17_000 };
-/** Of work in the background. */
+/** The bounds for background work. */
 const LONG: Bounds = { all: DURATION_BOUNDS_MS, fromMs: 4, toMs: 300_000 };
 
-/** DurationFigures as a histogram in seconds. */
+/** A histogram in seconds, from the duration histogram at `path`. */
 export function durations(path: string, isLong = false): Source {
   const names = path.split('.');
   return (stats) => histogram(valueAt(stats, names), {}, isLong ? LONG : SHORT);
 }
 
-/** The same of an object that has some by the values of a label. */
+/** One histogram for each field of the object at `path`, with the field's name as the value of `label`. */
 export function durationsBy(label: string, path: string, bounds: Bounds = SHORT): Source {
   const names = path.split('.');
   return (stats) =>
@@ -124,7 +124,7 @@ export function durationsBy(label: string, path: string, bounds: Bounds = SHORT)
     );
 }
 
-/** All buckets each time: a rate of one that comes later would miss its first observations. */
+/** Always emits every bucket, because `rate()` would miss the first observations of a bucket that appeared later. */
 function histogram(found: unknown, labels: Labels, { all, fromMs, toMs }: Bounds): Sample[] {
   const { count, total_ms: totalMs, buckets = {} } = (found ?? {}) as Partial<DurationFigures>;
   if (typeof count !== 'number' || typeof totalMs !== 'number') return [];
@@ -144,7 +144,7 @@ function histogram(found: unknown, labels: Labels, { all, fromMs, toMs }: Bounds
   ];
 }
 
-/** Without the noise of binary fractions: 0.016 ms are 0.000016 s. */
+/** Converts a value and rounds off floating-point noise, so that 0.016 ms becomes exactly 0.000016 s. */
 function inUnit(value: number, unit: number): number {
   return Number((value * unit).toPrecision(15));
 }

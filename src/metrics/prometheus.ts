@@ -1,16 +1,16 @@
-/** The stats object as Prometheus text: the metrics of prometheus-metrics.ts, and the names that were released before them. */
+/** Formats the stats object as Prometheus text: the metrics of prometheus-metrics.ts, and the legacy ones of released-metrics.ts. */
 import { METRICS } from './prometheus-metrics.js';
 import type { Labels, Metric, Sample } from './prometheus-sample.js';
 import { releasedText } from './released-metrics.js';
 
-/** `stats` may have `process`, for figures of the whole process. `withReleased`: the older names, too. */
+/** `stats` may have a `process` field with process-wide metrics. `withReleased` includes the legacy names. */
 export function prometheusText(stats: object, withReleased = true): string {
-  const told = METRICS.map((metric) => [metric, metric.source(stats)] as const).filter(
+  const reported = METRICS.map((metric) => [metric, metric.source(stats)] as const).filter(
     ([, samples]) => samples.length > 0,
   );
-  const text = told.map(([metric, samples]) => textOf(metric, samples)).join('');
+  const text = reported.map(([metric, samples]) => textOf(metric, samples)).join('');
   if (!withReleased) return text;
-  return text + releasedText(stats, new Set(told.map(([{ name }]) => name)));
+  return text + releasedText(stats, new Set(reported.map(([{ name }]) => name)));
 }
 
 function textOf({ name, type, help }: Metric, samples: readonly Sample[]): string {

@@ -1,9 +1,10 @@
 /**
- * The names of /metrics before there was a guide for them: one metric per figure of the stats object, named by its path
- * (`nokv_flush_completed`), the levels with a label. Booleans are 0 or 1; what is unknown or a text is left out.
+ * The legacy names of /metrics, which were released before the metrics followed Prometheus' conventions. Each numeric field of
+ * the stats object is one metric, named after its path (`nokv_flush_completed`); levels and regions get a label. Booleans become
+ * 0 or 1, and unknown values and strings are omitted.
  */
 
-/** Figures that only rise while the process lives; all others are gauges. */
+/** The fields that never decrease while the process runs. All others are gauges. */
 const COUNTERS: readonly RegExp[] = [
   /^flush_(completed|failed|wait_ms|build_ms|release_ms)$/,
   /^compaction_(runs|failed|total_ms|moves|bytes_\w+|dropped_\w+|by_reason_\w+)$/,
@@ -26,11 +27,11 @@ const COUNTERS: readonly RegExp[] = [
   /^redis_(slow_commands|expired_keys|auth_failures|commands_per_operation_\w+)$/,
 ];
 
-/** Figures that came later: they have no name but that of prometheus-metrics.ts. */
+/** Fields that were added later. They are exported only under their names in prometheus-metrics.ts. */
 const NEWER =
   /(^|_)(latency|disk|regions_without_leader|regions_missing_member|request_failures|stores_by_state)$/;
 
-/** `known`: names that have been told already. */
+/** Returns the legacy metrics as Prometheus text, except for the names in `known`, which have already been written. */
 export function releasedText(stats: object, known: ReadonlySet<string> = new Set()): string {
   const samples = new Map<string, string[]>();
   collect(samples, '', '', stats);

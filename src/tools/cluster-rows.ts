@@ -1,4 +1,4 @@
-/** The rows of a cluster as a RowStore. */
+/** The RowStore for a cluster. */
 import { TimeoutError } from '../base/errors.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { AsOf } from '../client/options.js';
@@ -12,7 +12,10 @@ import {
 import { WRITE_BYTES_MAX } from '../rpc/messages/calls.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from '../api/row-store.js';
 
-/** Commands that write many rows wait longer than a call does while the cluster is busy or has no leaders: two minutes by default. */
+/**
+ * Bulk writes are retried after a timeout that had no effect, so that they outlast a busy or leaderless cluster. With the default
+ * timeout, the attempts take two minutes.
+ */
 const ATTEMPTS = 12;
 
 export class ClusterRows implements RowStore {
@@ -20,13 +23,14 @@ export class ClusterRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #client: ClusterClient;
   readonly #past: AsOf;
-  /** Answers the reads after `holdMoment`. */
+  /** The read-only transaction that serves all reads once a snapshot is held. */
   #view: ClusterTransaction | undefined;
-  /** The last batch. */
+  /** The completion of the last batch. */
   #last: Promise<void>;
 
   /**
-   * Closes the client when it is closed itself. `run`: a random number from 1, which tells an import from others. `past`: what reads show.
+   * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
+   * state that reads see.
    */
   constructor(client: ClusterClient, run: number, past: AsOf = {}) {
     this.#client = client;
@@ -38,7 +42,7 @@ export class ClusterRows implements RowStore {
         const found = await client.getMany(keys, { columnFamily: NOTES_FAMILY });
         return found.filter((value) => value !== undefined);
       },
-      // A write is on disk when it is answered.
+      // There is nothing to flush, because an acknowledged write is already synced.
       flush: () => Promise.resolve(),
     };
     this.#last = Promise.resolve();
@@ -81,7 +85,7 @@ export class ClusterRows implements RowStore {
     return this.#client.del(key, options);
   }
 
-  /** One after the other: of two that are under way at once the later may be done first. */
+  /** Writes batches one at a time, because concurrent batches could be applied out of order. */
   batch(operations: readonly RowWrite[]): Promise<void> {
     const written = this.#last.then(() => this.#write(operations));
     this.#last = written.catch(() => undefined);

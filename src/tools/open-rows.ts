@@ -1,4 +1,4 @@
-/** Opens what the commands of rows read and write: the database of a workdir, or a cluster. */
+/** Opens the RowStore on which the data commands operate: the database in a workdir, or a cluster. */
 import { NokvError } from '../base/errors.js';
 import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
@@ -7,14 +7,14 @@ import type { RowStore } from '../api/row-store.js';
 import type { ClusterPlace } from '../client/connect-to.js';
 import { openWorkdir, type OwnOptions } from '../api/open-workdir.js';
 
-/** Where rows are, as the flags of a command say it. */
+/** The flags that select a workdir or a cluster. */
 export interface RowPlace extends ClusterPlace {
   readonly workdir: string | undefined;
-  /** Of a cluster: what there was at this wall time, milliseconds. */
+  /** For a cluster: reads the state at this wall time, in milliseconds. */
   readonly 'as-of'?: number | undefined;
 }
 
-/** To read only, also beside a running process. @throws what `open` and `connect` throw */
+/** Opens the store read-only, which also works while another process has it open. @throws the errors of `open` and `connect` */
 export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
   if (place.cluster !== undefined) return openCluster(place);
   const workdir = workdirOf(place);
@@ -27,7 +27,10 @@ export async function openRowsToRead(place: RowPlace): Promise<RowStore> {
   return new DbRows(await openDb(createNodeEnv(), workdir, { readOnly: true }));
 }
 
-/** `optionsFile` and `own` as in openWorkdir. @throws what that throws */
+/**
+ * Opens the store for writing. `optionsFile` and `own` are passed to `openWorkdir`. @throws the errors of `openWorkdir` and
+ * `connect`
+ */
 export async function openRowsToWrite(
   place: RowPlace,
   optionsFile: string | undefined,
@@ -38,13 +41,13 @@ export async function openRowsToWrite(
   }
   if (optionsFile !== undefined || own.amongFiles === true || own.createIfMissing === true) {
     throw new NokvError('NOKV_INVALID', 'Cannot open a cluster with options of a workdir', {
-      hint: 'Leave out --options, --create and --among-files, or give --workdir in the place of --cluster',
+      hint: 'Leave out --options, --create and --among-files, or give --workdir instead of --cluster',
     });
   }
   return openCluster(place);
 }
 
-/** The client is loaded when it is asked for. */
+/** Imports the client lazily, so that commands on a workdir do not load it. */
 async function openCluster(place: RowPlace): Promise<RowStore> {
   const [{ connectTo }, { ClusterRows }] = await Promise.all([
     import('../client/connect-to.js'),
@@ -55,7 +58,7 @@ async function openCluster(place: RowPlace): Promise<RowStore> {
   return new ClusterRows(await connectTo(place), run, asOf === undefined ? {} : { asOf });
 }
 
-/** For what only files can give. @throws NokvError NOKV_INVALID */
+/** Returns the workdir for a command that needs the database's files. @throws NokvError NOKV_INVALID if there is none */
 export function workdirOf({ workdir }: Pick<RowPlace, 'workdir'>): string {
   if (workdir !== undefined) return workdir;
   throw new NokvError('NOKV_INVALID', 'Cannot do this with a cluster: it needs a workdir', {

@@ -1,6 +1,6 @@
 /**
- * What `nokv shell` reads and writes: a database, or a cluster. A database that another process holds is opened to read only, and follows
- * that process.
+ * The store behind `nokv shell`: a database or a cluster. If another process has the database open, the shell opens it read-only
+ * and refreshes it before each read.
  */
 import { ChangedError, LockedError, ModeError } from '../base/errors.js';
 import { type Db, openDb } from '../engine/db.js';
@@ -16,7 +16,7 @@ export interface ShellPlace extends RowPlace {
   readonly columnFamily: FamilyName;
   readonly isReadOnly: boolean;
   readonly optionsFile: string | undefined;
-  /** Of a database that is opened for writing. */
+  /** The options for a database that is opened for writing. */
   readonly own: OwnOptions;
 }
 
@@ -25,7 +25,7 @@ export interface Refusal {
   readonly hint: string;
 }
 
-/** What databases and clusters have in common. */
+/** The transaction methods that databases and clusters have in common. */
 interface TransactionRows {
   get(
     key: Uint8Array,
@@ -42,11 +42,14 @@ interface TransactionRows {
   rollback(): void;
 }
 
-/** Of a look for keys that complete what is typed. */
+/** The time limit of a search for tab-completion candidates. */
 const CANDIDATES_MS = 100;
 const REFRESHES_MAX = 5;
 
-/** @throws what opening throws, but for a database that is in use */
+/**
+ * Opens the store. It falls back to read-only access if the database is in use or belongs to a cluster node.
+ * @throws the other errors of `open` and `connect`
+ */
 export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> {
   if (place.cluster !== undefined) {
     const { connectTo } = await import('../client/connect-to.js');
@@ -73,7 +76,7 @@ export async function openShellStore(place: ShellPlace): Promise<ShellRowStore> 
 }
 
 const READ_ONLY: Refusal = {
-  reason: 'this shell only reads',
+  reason: 'this shell is read-only',
   hint: 'Start it without --read-only',
 };
 
@@ -106,7 +109,7 @@ async function followed(
   return new ShellRowStore({ rows: new DbRows(db), begin, follow, name: workdir, refusal }, place);
 }
 
-/** Moves on to what was written since; while files change under it, to what it can see. */
+/** Catches up with the writing process, and tries again if the files change during the refresh. */
 function refresh(db: Db): void {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -121,7 +124,7 @@ function refresh(db: Db): void {
 interface Opened {
   readonly rows: RowStore;
   readonly begin: () => TransactionRows;
-  /** Of a database that somebody else writes. */
+  /** Catches up with the writer of a database that was opened read-only. */
   readonly follow?: () => void;
   readonly name: string;
   readonly refusal: Refusal | undefined;
@@ -178,7 +181,7 @@ class ShellRowStore {
   }
 }
 
-/** Rows of a page. */
+/** The number of rows per page of a scan. */
 const PAGE_ROWS = 256;
 
 class ShellRowTransaction {

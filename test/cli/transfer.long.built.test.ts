@@ -238,7 +238,7 @@ describe('import and export', () => {
     expect(messageOf(gzipSync(rows))).toContain('it is compressed with gzip');
     expect(messageOf(`[${rows.trim().replace('\r\n', ',')}]`)).toContain('it begins an array');
     expect(messageOf(`[\n${rows}]`)).toContain('it begins an array');
-    expect(messageOf('{\n"key":"a"\n}')).toContain('its row goes over several lines');
+    expect(messageOf('{\n"key":"a"\n}')).toContain('its row spans several lines');
   });
 
   it('begin no database among the files of something else, unless told to', () => {
@@ -266,13 +266,13 @@ describe('import and export', () => {
     const refused = nokv(args);
     expect(refused.status).toBe(2);
     expect(refused.stderr).toMatch(
-      /^Error: Cannot import line 2 of .*bad\.jsonl: it is no JSON .* \[NOKV_INVALID\]\n {2}hint: .*--skip-bad\n$/,
+      /^Error: Cannot import line 2 of .*bad\.jsonl: it is not valid JSON .* \[NOKV_INVALID\]\n {2}hint: .*--skip-bad\n$/,
     );
     expect(nokv(['export', '--workdir', path('bad')]).stdout).toBe(lineOf(1));
     const skipped = nokv([...args, '--skip-bad']);
     expect(skipped.status).toBe(0);
     expect(skipped.stderr).toContain('resuming after line 1');
-    expect(skipped.stderr).toContain('left out line 2: it is no JSON');
+    expect(skipped.stderr).toContain('left out line 2: it is not valid JSON');
     expect(skipped.stdout).toContain('1 bad line left out');
     expect(nokv(['export', '--workdir', path('bad')]).stdout).toBe(lineOf(1) + lineOf(2));
   });

@@ -82,7 +82,7 @@ describe('regions of a topology', () => {
         ['d', ''],
       ],
       'regions[1].start_key',
-      'no region has the keys from "c" to before "d"',
+      'no region covers the keys from "c" to before "d"',
     ],
     [
       [
@@ -90,7 +90,7 @@ describe('regions of a topology', () => {
         ['a', 'b'],
       ],
       'regions[1].start_key',
-      'no region has the keys before "a"',
+      'no region covers the keys before "a"',
     ],
     [
       [
@@ -98,7 +98,7 @@ describe('regions of a topology', () => {
         ['', 'k'],
       ],
       'regions[0].end_key',
-      'no region has the keys from "x" on',
+      'no region covers the keys from "x" on',
     ],
     [
       [
@@ -106,7 +106,7 @@ describe('regions of a topology', () => {
         ['b', ''],
       ],
       'regions[1]',
-      'it has keys of regions[0], too: those from "b" on',
+      'it overlaps regions[0] in the keys from "b" on',
     ],
     [
       [
@@ -114,7 +114,7 @@ describe('regions of a topology', () => {
         ['b', 'c'],
       ],
       'regions[1]',
-      'it has keys of regions[0], too: those from "b" on',
+      'it overlaps regions[0] in the keys from "b" on',
     ],
     [
       [
@@ -122,7 +122,7 @@ describe('regions of a topology', () => {
         ['', 'd'],
       ],
       'regions[1]',
-      'it has keys of regions[0], too: the first ones',
+      'it overlaps regions[0] in the first keys',
     ],
     [
       [
@@ -130,7 +130,7 @@ describe('regions of a topology', () => {
         ['c', 'c'],
       ],
       'regions[1].end_key',
-      'it is not behind start_key',
+      'it must be greater than start_key',
     ],
     [
       [
@@ -138,7 +138,7 @@ describe('regions of a topology', () => {
         ['c', 'B'],
       ],
       'regions[1].end_key',
-      'it is not behind start_key',
+      'it must be greater than start_key',
     ],
     [
       [
@@ -146,7 +146,7 @@ describe('regions of a topology', () => {
         ['c', '', 1],
       ],
       'regions[1].id',
-      '1 is there twice',
+      '1 is used twice',
     ],
     [
       [
@@ -159,7 +159,7 @@ describe('regions of a topology', () => {
     [
       [['', 'c\\d']],
       'regions[0]',
-      'the one region covers all keys: leave out start_key and end_key',
+      'a single region must cover all keys: leave out start_key and end_key',
     ],
     [
       [
@@ -167,7 +167,7 @@ describe('regions of a topology', () => {
         ['c\\d', ''],
       ],
       'regions[0].end_key',
-      'a backslash begins none of \\n \\r \\t \\0 \\\\ \\xNN',
+      'a backslash must begin one of \\n \\r \\t \\0 \\\\ \\xNN',
     ],
     [
       [
@@ -177,7 +177,7 @@ describe('regions of a topology', () => {
       'regions[0].end_key',
       'it has more than 65535 bytes',
     ],
-    [[['', '', 2]], 'regions[0].id', 'the one region has the id 1'],
+    [[['', '', 2]], 'regions[0].id', 'a single region must have the id 1'],
   ] as [[string, string, number?][], string, string][])(
     '%j is refused at %s: %s',
     (ranges, place, reason) => {
@@ -196,12 +196,12 @@ describe('regions of a topology', () => {
     [
       { id: 2, start_key: 'c', peers: [...peers, ...peers] },
       'regions[1].peers[1].store_id',
-      '1 is there twice',
+      '1 is used twice',
     ],
     [
       { id: 2, start_key: 'c', peers, leader_store_id: 2 },
       'regions[1].leader_store_id',
-      'store 2 is no member',
+      'store 2 is not among the peers',
     ],
     [
       { id: 2, startkey: 'c', peers },
@@ -246,18 +246,18 @@ describe('the control plane of a topology', () => {
     [{}, 'pd', '"addr" is missing'],
     [{ members: [1, 2].map(member) }, 'pd.members', 'it has 2, not one or three'],
     [{ members: [] }, 'pd.members', 'it has 0, not one or three'],
-    [{ members: [1, 1, 2].map(member) }, 'pd.members[1].id', '1 is there twice'],
+    [{ members: [1, 1, 2].map(member) }, 'pd.members[1].id', '1 is used twice'],
     [{ members: [{ id: 1 }] }, 'pd.members[0]', '"addr" is missing'],
-    [{ members: {} }, 'pd.members', 'it is no list'],
-    [{ ...pd, members: [member(1)] }, 'pd.addr', 'it belongs to each of the members'],
-    [{ work_dir: 'x', members: [member(1)] }, 'pd.work_dir', 'it belongs to each of the members'],
+    [{ members: {} }, 'pd.members', 'it must be a list'],
+    [{ ...pd, members: [member(1)] }, 'pd.addr', 'with "members", set it on each member'],
+    [{ work_dir: 'x', members: [member(1)] }, 'pd.work_dir', 'with "members", set it on each member'],
     [
       { members: [member(1), { id: 2, addr: '127.0.0.1:20271' }, member(3)] },
       'pd.members[1].addr',
-      '127.0.0.1:20271 is that of pd.members[0].addr, too',
+      '127.0.0.1:20271 is also used by pd.members[0].addr',
     ],
-    [{ addr: '127.0.0.1:20171' }, 'pd.addr', '127.0.0.1:20171 is that of stores[0].addr, too'],
-    [{ addr: 'nowhere' }, 'pd.addr', '"nowhere" is no address like 127.0.0.1:20170'],
+    [{ addr: '127.0.0.1:20171' }, 'pd.addr', '127.0.0.1:20171 is also used by stores[0].addr'],
+    [{ addr: 'nowhere' }, 'pd.addr', '"nowhere" is not an address like 127.0.0.1:20170'],
   ])('%j is refused at %s: %s', (value, place, reason) => {
     expect(refusalOf({ pd: value })).toBe(at(place, reason));
   });
@@ -279,17 +279,17 @@ describe('stores of a topology', () => {
 
   it.each([
     [{ stores: [] }, 'stores', 'it is empty'],
-    [{ stores: [stores[0], stores[0]] }, 'stores[1].store_id', '1 is there twice'],
+    [{ stores: [stores[0], stores[0]] }, 'stores[1].store_id', '1 is used twice'],
     [{ stores: [{ store_id: 2 ** 40, addr: 'a:1' }] }, 'stores[0].store_id', 'it is too large'],
     [{ stores: [{ store_id: 0, addr: 'a:1' }] }, 'stores[0].store_id', 'it must be greater than 0'],
     [
       { stores: [stores[0], { ...stores[0], store_id: 2 }] },
       'stores[1].addr',
-      '127.0.0.1:20171 is that of stores[0].addr, too',
+      '127.0.0.1:20171 is also used by stores[0].addr',
     ],
-    [{ cluster_id: 'a b' }, 'cluster_id', 'it is not 1 to 64 letters without spaces'],
-    [{ regions: null }, 'regions', 'it is no list'],
-    [{ pd: [] }, 'pd', 'it is no object'],
+    [{ cluster_id: 'a b' }, 'cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces'],
+    [{ regions: null }, 'regions', 'it must be a list'],
+    [{ pd: [] }, 'pd', 'it must be an object'],
   ])('%j is refused at %s: %s', (fields, place, reason) => {
     expect(refusalOf(fields)).toBe(at(place, reason));
   });

@@ -1,11 +1,11 @@
-/** Is the raft log of a workdir sound? Of one without a raft log it is. Also beside the process that writes it. */
+/** Checks the Raft log of a workdir for corruption, also while a node is writing it. A workdir without a Raft log passes. */
 import type { Env } from '../../base/env.js';
 import { CorruptionError, FormatError, IoError } from '../../base/errors.js';
 import type { Finding } from '../../engine/inspect/findings.js';
 import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 
-/** Segments that go meanwhile make a look worthless. */
+/** A running node may delete segments during the check, which is then repeated up to this many times. */
 const ATTEMPTS = 5;
 
 /** @throws IoError */

@@ -1,4 +1,4 @@
-/** Everything that a workdir stores of one key, for `nokv find`. Reads only, also beside the process that writes. */
+/** Collects everything that a workdir stores about one key, for `nokv find`. It only reads, and works while a process is writing. */
 import { NokvError } from '../../base/errors.js';
 import { isInUse, mustHoldFiles } from '../../engine/inspect/check-workdir.js';
 import type { Finding } from '../../engine/inspect/findings.js';
@@ -16,20 +16,20 @@ import { TIMESTAMP_MIN, wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { keyInCluster, KeyInCluster } from './key-in-cluster.js';
 import { createNodeEnv } from '../../env/node-env.js';
 
-/** docs/operations/find.md lists the fields. */
+/** The result of `nokv find`. docs/operations/find.md lists the fields. */
 export interface FoundKey {
   readonly key: Uint8Array;
   readonly families: readonly (Omit<KeyHistory, 'versions'> & {
     readonly versions: readonly FoundVersion[];
   })[];
-  /** Of the directory of a node. */
+  /** The key's region, locks and Raft log entries, or null unless the workdir belongs to a cluster node. */
   readonly cluster: KeyInCluster | null;
   readonly not_searched: readonly string[];
   readonly findings: readonly Finding[];
 }
 
 export interface FoundVersion extends StoredVersion {
-  /** Wall milliseconds; null: only a cluster notes it. */
+  /** The wall time of the write in milliseconds. It is null unless the version is a cluster timestamp. */
   readonly written_at_ms: number | null;
 }
 
@@ -39,7 +39,10 @@ const FAMILIES: Readonly<Record<FamilyName, number>> = {
   write: FAMILY_WRITE,
 };
 
-/** `family` undefined: all. @throws NokvError NOKV_NOT_FOUND without a database, ChangedError, IoError */
+/**
+ * Searches one column family, or all if `family` is undefined.
+ * @throws NokvError NOKV_NOT_FOUND if there is no database; ChangedError, IoError
+ */
 export async function findKey(
   workdir: string,
   key: Uint8Array,
@@ -55,8 +58,8 @@ export async function findKey(
       const families = family === undefined ? Object.values(FAMILIES) : [FAMILIES[family]];
       const found = families.flatMap((one) => finder.find(one, key, versionsMax) ?? []);
       const notSearched = strays(inspection);
-      const cluster = await askCluster(inspection, notSearched, (ask) =>
-        ask(env, workdir, finder, families, key, versionsMax),
+      const cluster = await inspectCluster(inspection, notSearched, (inspect) =>
+        inspect(env, workdir, finder, families, key, versionsMax),
       );
       return {
         key,
@@ -78,16 +81,16 @@ function withTime(one: StoredVersion): FoundVersion {
   return { ...one, written_at_ms: hasTime ? wallMsOf(one.version) : null };
 }
 
-async function askCluster(
+async function inspectCluster(
   { fs, workdir, findings }: Inspection,
   notSearched: string[],
-  ask: (call: typeof keyInCluster) => Promise<KeyInCluster>,
+  inspect: (call: typeof keyInCluster) => Promise<KeyInCluster>,
 ): Promise<KeyInCluster | undefined> {
   let isMember = false;
   findings.attempt(() => (isMember = MEMBER_MODES.includes(readMode(fs, workdir).mode)));
   if (!isMember) return undefined;
   try {
-    return await ask((await import('./key-in-cluster.js')).keyInCluster);
+    return await inspect((await import('./key-in-cluster.js')).keyInCluster);
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     notSearched.push(`region, locks and raft log: ${error.message}`);
@@ -95,7 +98,10 @@ async function askCluster(
   }
 }
 
-/** Old files that the next open removes. Where the manifest is damaged, they are searched. */
+/**
+ * Lists the obsolete files, which are not searched and which the next open removes. With a corrupt manifest, all files are
+ * searched.
+ */
 function strays(inspection: Inspection): string[] {
   if (isManifestCut(inspection)) return [];
   const { files, version, manifest } = inspection;

@@ -1,6 +1,6 @@
 /**
- * What a node of a cluster knows of a key beside its rows: the region that has it, the transaction that holds it, and the entries of the
- * raft log that write it. What cannot be read is named, and the rest is told.
+ * The cluster part of `nokv find`: the region that contains a key, the transaction that has locked it, and the Raft log entries
+ * that write it. If these cannot be read, find-key.ts reports that and still shows the key's rows.
  */
 import { equalBytes } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
@@ -23,25 +23,25 @@ import { readRegions, type StoredRegion } from './stored-regions.js';
 export interface KeyInCluster {
   readonly cluster_id: string;
   readonly store_id: number;
-  /** null: the key belongs to a region that has no replica here. */
+  /** The key's region, or null if this store has no replica of it. */
   readonly region: { readonly id: number; readonly applied_index: number } | null;
-  /** At most one a column family. */
+  /** The locks on the key, at most one per column family. */
   readonly locks: readonly KeyLock[];
-  /** The newest ones, oldest first; those behind the applied index are not in the rows yet. */
+  /** The latest logged changes, oldest first. Those after the applied index are not reflected in the rows yet. */
   readonly raft_log: readonly LoggedChange[];
 }
 
 export interface KeyLock {
   readonly family: string;
-  /** Its name: the timestamp with which the transaction began. */
+  /** The startTs, which identifies the transaction. */
   readonly start: number;
   readonly kind: 'put' | 'delete';
   readonly primary_family: string;
-  /** The row whose outcome decides. */
+  /** The primary key, whose commit record decides the transaction. */
   readonly primary_key: Uint8Array;
-  /** From then on others may end the transaction, wall milliseconds. */
+  /** The wall time in milliseconds at which the lock expires, after which other clients may roll the transaction back. */
   readonly overdue_at_ms: number;
-  /** elsewhere: the region of the primary row has no replica here. */
+  /** The transaction's status. `elsewhere` means that this store has no replica of the primary key's region. */
   readonly outcome: 'committed' | 'rolled back' | 'undecided' | 'elsewhere';
 }
 
@@ -52,15 +52,15 @@ export interface LoggedChange {
   readonly index: number;
   readonly term: number;
   readonly file: string;
-  /** Of its record. */
+  /** The offset of the entry's record in `file`. */
   readonly offset: number;
   readonly is_applied: boolean;
 }
 
-/** Segments that go meanwhile make a look worthless. */
+/** A running node may delete files during a read, which is then repeated up to this many times. */
 const ATTEMPTS = 5;
 
-/** `families` are those of rows. @throws NokvError when the regions cannot be read */
+/** `families` are column families of user rows. @throws NokvError if the regions cannot be read */
 export async function keyInCluster(
   env: Env,
   workdir: string,
@@ -69,7 +69,7 @@ export async function keyInCluster(
   key: Uint8Array,
   changesMax: number,
 ): Promise<KeyInCluster> {
-  const { clusterId, storeId, regions } = await patiently(() => readRegions(workdir));
+  const { clusterId, storeId, regions } = await withRetries(() => readRegions(workdir));
   const regionOf = (some: Uint8Array): StoredRegion | undefined =>
     regions.find(({ row }) => row.state === 'live' && holds(row, some));
   const region = regionOf(key);
@@ -81,7 +81,7 @@ export async function keyInCluster(
     return [lockJson(family, lock, isHere ? outcomeOf(finder, lock, workdir) : 'elsewhere')];
   });
   const changes =
-    region === undefined ? [] : await patiently(() => loggedChanges(env, workdir, region, key));
+    region === undefined ? [] : await withRetries(() => loggedChanges(env, workdir, region, key));
   return {
     cluster_id: clusterId,
     store_id: storeId,
@@ -116,14 +116,14 @@ function outcomeOf(finder: KeyFinder, lock: LockRow, workdir: string): KeyLock['
   return decodeOutcome(found, workdir).version === 0 ? 'rolled back' : 'committed';
 }
 
-/** Changes of the key by entries that the region still has in its log. */
+/** Returns the changes to the key in the entries that the region's Raft log still holds. */
 function loggedChanges(
   env: Env,
   workdir: string,
   { row }: StoredRegion,
   key: Uint8Array,
 ): LoggedChange[] {
-  // A later record with the index of an entry takes its place.
+  // A later record with the same index replaces the earlier entry.
   const byIndex = new Map<number, LoggedChange[]>();
   const { regions } = replayRaftLog(env.fs, env.fs.join(workdir, RAFT_DIRECTORY), {
     bootId: env.host.bootId,
@@ -171,11 +171,11 @@ function changesIn({ type, index, data }: Entry, key: Uint8Array): Change[] {
   });
 }
 
-/** Beside a node that writes, files may go between two looks. */
-async function patiently<T>(look: () => T | Promise<T>): Promise<T> {
+/** Retries a read, because a running node may delete files while they are being read. */
+async function withRetries<T>(read: () => T | Promise<T>): Promise<T> {
   for (let attempt = 1; ; attempt++) {
     try {
-      return await look();
+      return await read();
     } catch (error) {
       if (!(error instanceof NokvError) || attempt === ATTEMPTS) throw error;
     }

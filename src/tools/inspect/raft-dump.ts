@@ -1,4 +1,4 @@
-/** The records of a raft log as plain data, for people. Reads only, also beside the process that writes. */
+/** Dumps the records of a Raft log as plain data. It only reads, and works while a node is writing the log. */
 import { createNodeEnv } from '../../env/node-env.js';
 import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { type LogPart, PART_NAMES } from '../../raft/log/log-record.js';
@@ -10,11 +10,11 @@ export interface DumpedPart {
   readonly term: number | null;
   readonly vote: number | null;
   readonly committed: number | null;
-  /** First and last index of its entries; null without entries. */
+  /** The first and last index of the part's entries, or null if it has none. */
   readonly first_index: number | null;
   readonly last_index: number | null;
   readonly entry_bytes: number;
-  /** Of truncate, reset and state: after which entry the log begins. */
+  /** For truncate, reset and state parts: the index after which the log begins. */
   readonly begins_behind: number | null;
 }
 

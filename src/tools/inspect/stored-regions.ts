@@ -1,4 +1,4 @@
-/** The regions of a workdir, read without writing a byte: of a node that is stopped, has crashed, or runs. */
+/** Reads the region metadata in a node's workdir without modifying it. The node may be stopped, crashed or running. */
 import { NokvError } from '../../base/errors.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
@@ -10,7 +10,7 @@ import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/sto
 
 export interface StoredRegion {
   readonly row: RegionRow;
-  /** undefined: the raft log knows nothing of it. */
+  /** The region's Raft log, or undefined if the log has no record of the region. */
   readonly log: ReplayedRegion | undefined;
 }
 
@@ -20,7 +20,7 @@ export interface StoredRegions {
   readonly regions: readonly StoredRegion[];
 }
 
-/** @throws ModeError when the workdir is not one of a cluster; NokvError NOKV_NOT_FOUND, CorruptionError, IoError */
+/** @throws ModeError if the workdir does not belong to a cluster; NokvError NOKV_NOT_FOUND, CorruptionError, IoError */
 export async function readRegions(workdir: string): Promise<StoredRegions> {
   const env = createNodeEnv({ keepAccessTimes: true });
   const { db, reader } = await openClusterDb(env, workdir, { readOnly: true });
@@ -29,7 +29,7 @@ export async function readRegions(workdir: string): Promise<StoredRegions> {
     if (bytes === undefined) {
       throw new NokvError(
         'NOKV_NOT_FOUND',
-        'Cannot read regions: the first start is not finished',
+        'Cannot read regions: the store has not finished bootstrapping',
         {
           details: { workdir },
         },

@@ -1,4 +1,7 @@
-/** The facts about a workdir for `nokv doctor`: what check and space find, and who has it open. Only reads. */
+/**
+ * Collects the facts about a workdir for `nokv doctor`: its integrity, its use of space, and the process that has it open. It
+ * only reads.
+ */
 import type { Fs } from '../../base/env.js';
 import type { WorkdirSurvey } from '../../base/survey.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
@@ -19,7 +22,7 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { checkWorkdir } from './workdir.js';
 
 export interface SurveyOptions extends CheckOptions {
-  /** Do not read the rows of tables, the value log and the raft log. */
+  /** Skips reading the contents of the tables, the value log and the Raft log. */
   readonly isQuick?: boolean;
 }
 
@@ -30,7 +33,7 @@ const LOCKED_STATES = {
   copied: 'copied',
 } as const;
 
-/** `path` is absolute. @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
+/** `path` must be absolute. @throws NokvError NOKV_NOT_FOUND, ChangedError, IoError */
 export async function surveyWorkdir(
   path: string,
   options: SurveyOptions = {},
@@ -77,7 +80,7 @@ function unlockedState({ manifest, version }: Inspection): WorkdirSurvey['state'
   return version.isCleanClose ? 'stopped' : 'crashed';
 }
 
-/** A mode file that cannot be read becomes a finding. Only nodes and migrations write one. */
+/** Derives the role from the mode file, which only nodes and migrations write. An unreadable mode file becomes a finding. */
 function roleOf({ fs, workdir, findings }: Inspection): WorkdirSurvey['role'] {
   try {
     const { mode } = readMode(fs, workdir);

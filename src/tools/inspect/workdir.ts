@@ -1,7 +1,6 @@
 /**
- * Looking into a workdir from the command line: composes a real environment around the inspectors of the
- * engine. Everything here opens read-only, leaves access times alone where the system can, and closes
- * what it opened.
+ * The entry points through which commands inspect a workdir. They run the engine's inspectors in the real environment. Except for
+ * `collectValueLog`, they open files read-only and preserve access times where the system allows it.
  */
 import { aborted } from '../../base/aborted.js';
 import type { Env } from '../../base/env.js';
@@ -58,21 +57,21 @@ function inspectorEnv(): Env {
   return createNodeEnv({ keepAccessTimes: true });
 }
 
-/** Opens, asks, closes. */
+/** Opens an inspection of the workdir, calls `read` with it, and closes it. */
 function inspect<T>(
   workdir: string,
   scope: InspectionScope,
-  ask: (inspection: Inspection) => T,
+  read: (inspection: Inspection) => T,
 ): T {
   const inspection = openInspection(inspectorEnv(), workdir, scope);
   try {
-    return ask(inspection);
+    return read(inspection);
   } finally {
     inspection.close();
   }
 }
 
-/** The stats object, and what is wrong with the directory. @throws NokvError NOKV_NOT_FOUND */
+/** Returns the stats object and the problems found in the workdir. @throws NokvError NOKV_NOT_FOUND */
 export function readStats(workdir: string): { stats: WorkdirStats; findings: readonly Finding[] } {
   return inspect(workdir, {}, (inspection) => ({
     stats: workdirStats(inspection),
@@ -80,51 +79,51 @@ export function readStats(workdir: string): { stats: WorkdirStats; findings: rea
   }));
 }
 
-/** What the manifest says. @throws NokvError NOKV_NOT_FOUND */
+/** Returns the state that the manifest describes. @throws NokvError NOKV_NOT_FOUND */
 export function readManifestState(workdir: string): ManifestReport {
   return inspect(workdir, {}, manifestReport);
 }
 
-/** Every edit of the manifest. @throws NokvError NOKV_NOT_FOUND */
+/** Returns every edit in the manifest. @throws NokvError NOKV_NOT_FOUND */
 export function dumpManifest(workdir: string): ManifestDump {
   return inspect(workdir, { tables: false, logs: false, valueLog: false }, dumpManifestOf);
 }
 
-/** Is the manifest sound, and are the files that it names there? @throws NokvError NOKV_NOT_FOUND */
+/** Checks that the manifest is intact and that the files it names exist. @throws NokvError NOKV_NOT_FOUND */
 export function checkManifest(workdir: string): ManifestCheck {
   return inspect(workdir, {}, checkManifestOf);
 }
 
-/** Every segment of the value log, and what a collection at this ratio would do. @throws NokvError NOKV_NOT_FOUND */
+/** Describes each value log segment, and what garbage collection at `ratio` would do with it. @throws NokvError NOKV_NOT_FOUND */
 export function readValueLog(workdir: string, ratio: number): ValueLogReport {
   return inspect(workdir, { tables: false }, (inspection) => valueLogReport(inspection, ratio));
 }
 
-/** Where the bytes are. @throws NokvError NOKV_NOT_FOUND */
+/** Returns a breakdown of the workdir's disk usage. @throws NokvError NOKV_NOT_FOUND */
 export function readSpace(workdir: string): SpaceReport {
   const ratio = resolveOptions({}).valueLogGcRatio;
   return inspect(workdir, {}, (inspection) => spaceReport(inspection, ratio));
 }
 
-/** What every table of a workdir says of itself. @throws NokvError NOKV_NOT_FOUND */
+/** Returns the properties of every table in a workdir. @throws NokvError NOKV_NOT_FOUND */
 export function readTables(workdir: string): TablesReport {
   return inspect(workdir, { logs: false, valueLog: false }, tablesReport);
 }
 
-/** The same of one file. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
+/** Returns the properties of one table file. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
 export function readTableFile(path: string): TablesReport {
   return inspectTableFile(inspectorEnv(), path);
 }
 
 export interface DumpBounds {
   readonly family: FamilyName;
-  /** User keys: the first one, and the first one not wanted. */
+  /** The range of user keys: `from` is inclusive, and `to` is exclusive. */
   readonly from: Uint8Array | undefined;
   readonly to: Uint8Array | undefined;
   readonly isKeyOnly: boolean;
 }
 
-/** The entries of a table file; the caller closes the dump. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
+/** Returns the entries of a table file. The caller must close the dump. @throws NokvError NOKV_NOT_FOUND, CorruptionError */
 export function dumpTable(path: string, bounds: DumpBounds): TableDump {
   const { from, to, family, isKeyOnly } = bounds;
   const byte = FAMILY_BYTES[family];
@@ -135,31 +134,32 @@ export function dumpTable(path: string, bounds: DumpBounds): TableDump {
   return dumpTableFile(inspectorEnv(), path, range, isKeyOnly);
 }
 
-/** Are the logs of a workdir sound? @throws NokvError NOKV_NOT_FOUND */
+/** Checks the WAL segments of a workdir. @throws NokvError NOKV_NOT_FOUND */
 export function checkLogs(workdir: string): WalCheck {
   return inspect(workdir, { tables: false, valueLog: false }, walCheck);
 }
 
-/** The same of one segment. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID */
+/** Checks one WAL segment. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID */
 export function checkLogFile(path: string): WalCheck {
   return checkWalFile(inspectorEnv(), path);
 }
 
-/** Every record of the logs of a workdir. @throws NokvError NOKV_NOT_FOUND */
+/** Returns every record in the WAL segments of a workdir. @throws NokvError NOKV_NOT_FOUND */
 export function dumpLogs(workdir: string, isKeyOnly: boolean): WalDump {
   const scope = { tables: false, valueLog: false };
   return inspect(workdir, scope, (inspection) => dumpWals(inspection, isKeyOnly));
 }
 
-/** The same of one segment. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID */
+/** Returns every record in one WAL segment. @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID */
 export function dumpLogFile(path: string, isKeyOnly: boolean): WalDump {
   return dumpWalFile(inspectorEnv(), path, isKeyOnly);
 }
 
 /**
- * Opens for writing, with the options of a file if one is named, and collects the value-log segments with at
- * least this share of garbage; a signal ends it between two steps, with its reason.
- * @throws NokvError NOKV_NOT_FOUND, LockedError; what loadOptions throws
+ * Opens the database for writing, with the options from `optionsFile` if it is given, and garbage-collects the value log segments
+ * whose share of garbage is at least `ratio`. Aborting the signal stops it between two steps, and it rejects with the signal's
+ * reason.
+ * @throws NokvError NOKV_NOT_FOUND, LockedError; the errors of `loadOptions`
  */
 export async function collectValueLog(
   workdir: string,
@@ -167,7 +167,7 @@ export async function collectValueLog(
   optionsFile: string | undefined,
   signal: AbortSignal,
 ): Promise<Collection> {
-  // The inspectors start without the code that writes.
+  // The import is lazy, so that the read-only commands start without loading the write path.
   const { openWorkdir } = await import('../../api/open-workdir.js');
   const db = await openWorkdir(workdir, optionsFile, { createIfMissing: false });
   try {
@@ -187,9 +187,9 @@ export async function collectValueLog(
   }
 }
 
-/** What collectValueLog would do, without doing it. @throws NokvError NOKV_NOT_FOUND */
+/** Returns what `collectValueLog` would do, without doing it. @throws NokvError NOKV_NOT_FOUND */
 export function planCollection(workdir: string, ratio: number): Collection {
-  // The tables are looked for, too: without one of them the collection itself would be refused.
+  // The tables are inspected too, because a missing table would make the real collection fail.
   return inspect(workdir, {}, (inspection) => {
     const segments = segmentReports(inspection, ratio);
     const bytes = sumBytes(segments);
@@ -217,7 +217,7 @@ export interface Collection {
   })[];
   readonly bytes_before: number;
   readonly bytes_after: number;
-  /** Of a dry run: what a look into the workdir met. A collection itself is refused where something is wrong. */
+  /** The problems that a dry run has found. A real collection refuses to run on a workdir with problems. */
   readonly findings: readonly Finding[];
 }
 
@@ -239,7 +239,7 @@ const FAMILY_BYTES: Readonly<Record<FamilyName, number>> = {
   write: FAMILY_WRITE,
 };
 
-/** Every checksum of every file, those of a raft log included. @throws NokvError NOKV_NOT_FOUND */
+/** Verifies the checksums of all files, including the Raft log. @throws NokvError NOKV_NOT_FOUND */
 export async function checkWorkdir(
   workdir: string,
   options: CheckOptions = {},

@@ -1,10 +1,13 @@
-/** The data of a running Redis, as the bytes of an RDB file. It is asked for a snapshot, as by a replica, or else scanned. */
+/**
+ * Downloads the data of a running Redis server as an RDB stream. It requests a snapshot as a replica would, and falls back to
+ * SCAN.
+ */
 import type { Env } from '../../base/env.js';
 import { RedisConnection, type RedisServer } from './redis-connection.js';
 import { scanAsRdb } from './scan-as-rdb.js';
 
 export interface DownloadOptions {
-  /** Does not ask for a snapshot. */
+  /** Uses SCAN without first requesting a snapshot. */
   readonly isScan: boolean;
   readonly signal: AbortSignal;
   readonly onNote: (text: string) => void;
@@ -13,11 +16,14 @@ export interface DownloadOptions {
 export interface Download {
   readonly method: 'snapshot' | 'scan';
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** undefined: not known beforehand. */
+  /** The size of the stream, or undefined if it is not known in advance. */
   readonly bytes: number | undefined;
 }
 
-/** Calls `use` while the connection is open. @throws what RedisConnection throws */
+/**
+ * Starts a download and calls `use` with it. The connection stays open until `use` has finished. @throws the errors of
+ * RedisConnection
+ */
 export async function download<T>(
   env: Env,
   server: RedisServer,
@@ -31,7 +37,7 @@ export async function download<T>(
     if (Buffer.isBuffer(info) && info.includes('cluster_enabled:1')) {
       onNote('the source is one node of a Redis Cluster: import from each of its masters');
     }
-    const snapshot = isScan ? undefined : await askForSnapshot(redis, onNote);
+    const snapshot = isScan ? undefined : await requestSnapshot(redis, onNote);
     return await use(
       snapshot ?? {
         method: 'scan',
@@ -44,15 +50,16 @@ export async function download<T>(
   }
 }
 
-/** undefined: it is refused. */
-async function askForSnapshot(
+/** Requests a snapshot with SYNC. Returns undefined if the server refuses. */
+async function requestSnapshot(
   redis: RedisConnection,
   onNote: DownloadOptions['onNote'],
 ): Promise<Download | undefined> {
-  // Both are wishes that an older server refuses: it need not write a file, nor keep later changes for us.
+  // These options spare the server from writing a file and from buffering later changes. An older server refuses them, which is
+  // harmless.
   await redis.call(['REPLCONF', 'capa', 'eof']);
   await redis.call(['REPLCONF', 'rdb-only', '1']);
-  // Valkey gives its own format only to a replica that says it can read it.
+  // Valkey sends its own RDB format only to a replica that announces support for it.
   await redis.call(['REPLCONF', 'version', '9.0.0']);
   redis.send([['SYNC']]);
   let line = await redis.line();

@@ -1,6 +1,6 @@
 /**
- * Imports an RDB file in two passes. The survey reads all of it and writes nothing, so a damaged file changes nothing. The
- * second pass writes the keys. Page: docs/guides/redis-import.md.
+ * Imports an RDB file in two passes. The first, the survey, reads the whole file and writes nothing, so a corrupt file changes
+ * nothing. The second pass writes the keys. See docs/guides/redis-import.md.
  */
 import { NokvError } from '../../base/errors.js';
 import { KEY_BYTES_MAX, KIB, MIB } from '../../base/limits.js';
@@ -12,21 +12,21 @@ import { itemBytes } from '../../redis/rdb/items.js';
 import { type KeyStart, RdbFileReader, type RdbRecord } from '../../redis/rdb/read-file.js';
 import { KeyWriter, type OutcomeCounts } from './key-writer.js';
 
-/** One write of a cluster, less room for the keys and pages that go with an element. */
+/** The limit of one cluster write, minus room for the keys and index pages that are written with an element. */
 const CLUSTER_ITEM_BYTES_MAX = 16 * MIB - 512 * KIB;
 
 export interface RdbSource {
-  /** For messages. */
+  /** The name of the source in messages. */
   readonly name: string;
-  /** From the first byte on, at each call. */
+  /** Returns the content. Every call starts again at the first byte. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
 export interface PassOptions {
-  /** undefined: all databases. */
+  /** The only database to import, or undefined for all. */
   readonly onlyDb: number | undefined;
   readonly signal: AbortSignal;
-  /** Bytes and keys that are read. */
+  /** Called with the numbers of bytes and keys that have been read. */
   readonly onProgress: (bytes: number, keys: number) => void;
 }
 
@@ -34,13 +34,13 @@ export interface SurveyOptions extends PassOptions {
   readonly isForCluster: boolean;
   /** Called once for each key that cannot be stored. It may throw. */
   readonly onUnsupported: (key: KeyStart, what: string) => void;
-  /** Called for functions and for the state of modules. */
+  /** Called for content other than keys: functions and module state. */
   readonly onExtra: (what: string) => void;
 }
 
 export interface Survey {
   readonly version: number;
-  /** The positions of the keys that cannot be stored, ascending, counted from 1. */
+  /** The ordinals of the keys that cannot be stored, in ascending order and counted from 1. */
   readonly unsupported: readonly number[];
 }
 
@@ -77,7 +77,7 @@ function problemOf(record: RdbRecord, isForCluster: boolean): string | undefined
   }
 }
 
-/** Writes all keys that the survey has not found unsupported. @throws what the backend throws */
+/** Writes all keys except those that the survey has found unsupported. @throws the errors of the backend */
 export async function writeRdb(
   backend: Backend,
   source: RdbSource,
@@ -91,20 +91,20 @@ export async function writeRdb(
       if (position === unsupported[skipped]) skipped += record.type === 'end' ? 1 : 0;
       else if (record.type === 'key') writer.begin(record);
       else if (record.type === 'end') writer.end();
-      else if (record.type === 'unsupported') throw new RdbError('it has changed meanwhile');
+      else if (record.type === 'unsupported') throw new RdbError('the file changed during the import');
       else if (record.type !== 'extra') writer.add(record);
       return writer.isFull ? writer.write() : undefined;
     });
     await writer.finish();
   } catch (error) {
-    // If this fails too, the temporary key expires.
+    // If the cleanup fails too, the temporary key expires by itself.
     await writer.abandon().catch(() => undefined);
     throw error;
   }
   return writer.counts;
 }
 
-/** Calls `visit` with each record, the last key, and the position of that key. Returns the version of the file. */
+/** Calls `visit` with each record, the key to which it belongs, and that key's ordinal. Returns the RDB version of the file. */
 async function readPass(
   source: RdbSource,
   { onlyDb, signal, onProgress }: PassOptions,

@@ -1,8 +1,8 @@
 /**
  * Writes imported keys to a backend, in batches of bounded size.
  *
- * A key appears whole or not at all. A value that is too large for one batch grows under a temporary name, and gets its own
- * name with its last portion. The temporary key expires, and a repeated import uses the same name again.
+ * Each key appears atomically. A value that is too large for one batch is built under a temporary key, which is renamed together
+ * with the last portion. The temporary key has a TTL, and a repeated import reuses its name.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -16,13 +16,13 @@ import { type Item, itemBytes } from '../../redis/rdb/items.js';
 import type { KeyStart } from '../../redis/rdb/read-file.js';
 import { storeItems } from '../../redis/rdb/store-items.js';
 
-/** A batch has up to 4,096 items. With all their rows, that fits one write of a cluster. */
+/** These weights limit a batch to 4,096 items, whose rows fit into one cluster write. */
 const BATCH_WEIGHT = 2 * MIB;
 const ITEM_WEIGHT = 512;
 const TEMPORARY_PREFIX = 'nokv:importing:';
 const TEMPORARY_MS = 3_600_000;
 
-/** What became of a key. */
+/** The result of importing one key. */
 type Outcome = 'added' | 'replaced' | 'kept' | 'expired';
 export type OutcomeCounts = Record<Outcome, number>;
 
@@ -34,7 +34,7 @@ interface Portion {
   weight: number;
 }
 
-/** Call `begin`, `add` and `end` for each key, `write` whenever `isFull`, and `finish` at last. */
+/** The caller calls `begin`, `add` and `end` for each key, `write` whenever `isFull` is true, and `finish` at the end. */
 export class KeyWriter {
   readonly counts: OutcomeCounts = { added: 0, replaced: 0, kept: 0, expired: 0 };
   readonly #backend: Backend;
@@ -43,10 +43,10 @@ export class KeyWriter {
   #batch: Portion[] = [];
   #batchWeight = 0;
   #portion: Portion | undefined;
-  /** The temporary key, and its row as the last batch has left it. */
+  /** The temporary key, with the head that the last batch has written. A different head shows that another client has changed it. */
   #temporary: { readonly start: KeyStart; readonly head: Uint8Array } | undefined;
-  /** A large key whose first portion has shown that it is not written. */
-  #passed: KeyStart | undefined;
+  /** A large key whose outcome is already decided, so that its remaining portions are skipped. */
+  #finished: KeyStart | undefined;
 
   constructor(backend: Backend, keepsExisting: boolean) {
     this.#backend = backend;
@@ -72,7 +72,7 @@ export class KeyWriter {
     portion.weight += weight;
   }
 
-  /** As in Redis, an empty collection makes no key. */
+  /** Ends the current key. As in Redis, an empty collection creates no key. */
   end(): void {
     const portion = this.#portion as Portion;
     portion.isLast = true;
@@ -98,7 +98,7 @@ export class KeyWriter {
     await this.#backend.update([], (view) => keyspaceOf(view, start).delete(temporaryName(start)));
   }
 
-  /** A portion of a large key is a batch by itself. */
+  /** Adds a portion to the open batch. A portion of a large key gets a batch of its own. */
   #enqueue(portion: Portion): void {
     if (!isWhole(portion) || this.#batchWeight + portion.weight > BATCH_WEIGHT) this.#closeBatch();
     this.#batch.push(portion);
@@ -129,21 +129,21 @@ export class KeyWriter {
 
   async #writePortion(portion: Portion): Promise<void> {
     const { start } = portion;
-    if (start === this.#passed) return;
+    if (start === this.#finished) return;
     const rows = [start.key, temporaryName(start)].map((key) => rowKeyOf(start.db, key));
     const result = await this.#backend.update(rows, (view) =>
       this.#grow(keyspaceOf(view, start), portion),
     );
     if (typeof result === 'string') {
       this.counts[result]++;
-      this.#passed = start;
+      this.#finished = start;
       this.#temporary = undefined;
     } else {
       this.#temporary = { start, head: result };
     }
   }
 
-  /** Returns the row of the temporary key, or the outcome when the key is done. */
+  /** Adds a portion to the temporary key. Returns that key's new head, or the outcome if the key is finished. */
   #grow(keyspace: Keyspace, { start, items, isFirst, isLast }: Portion): Uint8Array | Outcome {
     const name = temporaryName(start);
     const head = (): Uint8Array =>
@@ -191,7 +191,7 @@ function temporaryName({ key }: KeyStart): Buffer {
 function disturbed(name: Buffer): NokvError {
   return new NokvError(
     'NOKV_CONFLICT',
-    `Cannot import: somebody has changed the temporary key ${String(name)}`,
+    `Cannot import: another client has changed the temporary key ${String(name)}`,
     {
       hint: 'Run the import again. Do not flush the database or import the same key meanwhile',
     },

@@ -1,4 +1,4 @@
-/** The two ends of `nokv redis import`, as its flags name them. */
+/** Opens the source and the target of `nokv redis import` according to its flags. */
 import { NokvError } from '../../base/errors.js';
 import { readInputFile } from '../../env/input-file.js';
 import { createNodeEnv } from '../../env/node-env.js';
@@ -24,7 +24,7 @@ export interface SourceFlags {
   readonly 'source-tls-key': string | undefined;
 }
 
-/** @throws what `open` and `connect` throw */
+/** Opens the target database or cluster. @throws the errors of `open` and `connect` */
 export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
   const env = createNodeEnv();
   if (flags.cluster === undefined) {
@@ -40,7 +40,7 @@ export async function openTarget(flags: TargetFlags): Promise<RedisStore> {
   });
 }
 
-/** As `download`. A password in the URL wins over the flag. */
+/** Calls `download` with the TLS files and the password from the flags. A password in the URL takes precedence. */
 export function downloadFrom<T>(
   url: RedisUrl,
   flags: SourceFlags,

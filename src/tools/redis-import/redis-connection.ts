@@ -1,4 +1,4 @@
-/** A connection to a Redis server, in RESP2. It also gives raw bytes, because a snapshot is not a reply. One reader at a time. */
+/** A minimal RESP2 client. It can also read raw bytes, because a snapshot is not a RESP reply. It supports one reader at a time. */
 import { unlessAborted } from '../../base/aborted.js';
 import { assert } from '../../base/assert.js';
 import { bufferOver } from '../../base/bytes.js';
@@ -9,12 +9,12 @@ import { RedisError } from '../../redis/protocol/reply.js';
 import type { RedisUrl } from './redis-url.js';
 
 const CONNECT_MS = 10_000;
-/** While Redis prepares a snapshot, it sends an empty line every second. */
+/** The read timeout. While Redis prepares a snapshot, it sends an empty line every second. */
 const SILENCE_MS = 120_000;
 const UNREAD_BYTES_MAX = 4 * MIB;
 const LINE_BYTES_MAX = 64 * KIB;
 const BULK_BYTES_MAX = 4095 * MIB;
-/** The reply of SCAN is the deepest. */
+/** The limit on nested arrays. The reply of SCAN is the deepest one that is needed. */
 const DEPTH_MAX = 2;
 const LINE_FEED = 0x0a;
 
@@ -25,7 +25,7 @@ export interface RedisServer extends RedisUrl {
   readonly tls: DialTls | undefined;
 }
 
-/** Reads reject with NOKV_IO when the connection ends, NOKV_TIMEOUT, NOKV_REFUSED, or the reason of the signal. */
+/** Reads reject with NOKV_IO if the connection ends, and otherwise with NOKV_TIMEOUT, NOKV_REFUSED or the reason of the signal. */
 export class RedisConnection {
   readonly #env: Env;
   readonly #name: string;
@@ -42,7 +42,7 @@ export class RedisConnection {
     this.#signal = signal;
   }
 
-  /** Connects and logs in. Call `close` also when this fails. */
+  /** Connects and authenticates. The caller must call `close` even if this fails. */
   async open({ host, port, tls, user, password }: RedisServer): Promise<void> {
     const { net } = this.#env;
     assert(net?.dial !== undefined, 'redis import: there is no network');
@@ -62,7 +62,7 @@ export class RedisConnection {
       user === undefined ? (password === undefined ? [] : [password]) : [user, password ?? ''];
     const answer = await this.call(login.length === 0 ? ['PING'] : ['AUTH', ...login]);
     if (answer instanceof RedisError && !answer.text.startsWith('NOPERM')) {
-      // An error about an unknown command repeats the arguments.
+      // An unknown-command error repeats the arguments, which would reveal the password.
       const reason = answer.text.replace(/, with args.*/, '');
       throw this.refusal(
         reason,
@@ -71,7 +71,7 @@ export class RedisConnection {
     }
   }
 
-  /** What was received can still be read. */
+  /** Closes the connection. Data that has already been received can still be read. */
   close(): void {
     this.#isEnded = true;
     this.#connection?.destroy();
@@ -103,7 +103,7 @@ export class RedisConnection {
     return items;
   }
 
-  /** Without its end. Bytes that a terminal would act on are replaced. */
+  /** Reads a line without its line ending. Non-printable bytes are replaced, so that the line is safe to show in a terminal. */
   async line(): Promise<string> {
     let line = '';
     while (!line.endsWith('\n')) {
@@ -114,7 +114,7 @@ export class RedisConnection {
     return line.trimEnd().replace(/[^ -~]/g, '?');
   }
 
-  /** The next `length` bytes, as they come. */
+  /** Yields the next `length` bytes in chunks as they arrive. */
   async *chunks(length: number): AsyncGenerator<Buffer> {
     for (let left = length; left > 0;) {
       const next = this.#unread[0] ?? (await this.#arrival());

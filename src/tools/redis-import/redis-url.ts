@@ -4,18 +4,21 @@ import { NokvError } from '../../base/errors.js';
 const DEFAULT_PORT = 6379;
 
 export interface RedisUrl {
-  /** For messages: without user and password. */
+  /** The URL without user and password, for messages. */
   readonly name: string;
   readonly host: string;
   readonly port: number;
   readonly hasTls: boolean;
   readonly user: string | undefined;
   readonly password: string | undefined;
-  /** undefined: all. */
+  /** The only database to import, or undefined for all. */
   readonly db: number | undefined;
 }
 
-/** undefined: the text is no URL, but a path. @throws NokvError NOKV_INVALID, which does not repeat the text */
+/**
+ * Parses a URL. Returns undefined if the text is not a URL, and so is a path.
+ * @throws NokvError NOKV_INVALID, whose message omits the text because it may contain a password
+ */
 export function parseRedisUrl(text: string): RedisUrl | undefined {
   if (!/^[a-z][a-z+]+:\/\//i.test(text)) return undefined;
   const url = URL.canParse(text) ? new URL(text) : undefined;

@@ -1,6 +1,6 @@
 /**
- * Reads a server with SCAN, DUMP and PTTL, and gives the keys as an RDB file. A key may come twice. The checksum of each
- * payload is checked here, and the file has none.
+ * Reads a server with SCAN, DUMP and PTTL, and produces its keys as an RDB stream. A key may appear twice, as SCAN allows. The
+ * checksum of each DUMP payload is verified here, and the stream itself has no checksum.
  */
 import type { Clock } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
@@ -12,7 +12,7 @@ import type { Answer, RedisConnection } from './redis-connection.js';
 
 const SCAN_COUNT = '256';
 const CHUNK_BYTES = MIB;
-/** Without INFO, databases are tried up to here. */
+/** If INFO is not allowed, up to this many database numbers are tried. */
 const DATABASES_TRIED = 1024;
 const TTL_NONE = -1;
 
@@ -22,7 +22,7 @@ interface DumpedKey {
   readonly ttlMs: number;
 }
 
-/** `onlyDb` undefined: all databases. */
+/** Scans the database `onlyDb`, or all databases if it is undefined. */
 export async function* scanAsRdb(
   redis: RedisConnection,
   clock: Clock,
@@ -64,7 +64,7 @@ function beginFile(version: number): RdbOutput {
   return output;
 }
 
-/** Selects one database after another. */
+/** Selects each database in turn and yields its number. */
 async function* selectEach(
   redis: RedisConnection,
   onlyDb: number | undefined,
@@ -83,7 +83,7 @@ async function* selectEach(
   }
 }
 
-/** In ascending order, and always with 0. undefined: INFO is refused. */
+/** Returns database 0 and all non-empty databases in ascending order, or undefined if the server refuses INFO. */
 async function databasesInUse(redis: RedisConnection): Promise<number[] | undefined> {
   const info = await redis.call(['INFO', 'keyspace']);
   if (!Buffer.isBuffer(info)) return undefined;
@@ -102,7 +102,7 @@ async function* dumpAll(redis: RedisConnection): AsyncGenerator<DumpedKey> {
       const dump = granted(redis, await redis.answer());
       const ttlMs = granted(redis, await redis.answer());
       if (typeof ttlMs !== 'number') throw redis.notRedis();
-      // The key is gone since the SCAN.
+      // The key has been deleted or has expired since the SCAN.
       if (dump === null || ttlMs < TTL_NONE) continue;
       const payload = isBulk(dump) ? openPayload(dump) : undefined;
       if (payload === undefined)

@@ -1,6 +1,6 @@
 /**
- * JSON Lines into external tables: rows in the order of their keys, as they come. Memory is that of the table writer.
- * A line that is no row, or out of order, ends it with the line's number.
+ * Builds external tables from JSON Lines whose rows are sorted by key. It streams the input, so it needs only the memory of the
+ * table writer. An invalid or out-of-order line ends it with an error that names the line.
  */
 import { NokvError } from '../../base/errors.js';
 import { textChunks } from '../../base/text.js';
@@ -10,19 +10,20 @@ import { LineReader } from './line-reader.js';
 import { parseLine } from './parse-line.js';
 
 export interface BuildOptions {
-  /** Names the source in errors. */
+  /** The name of the source in error messages. */
   readonly source: string;
   readonly columnFamily: FamilyName;
-  /** Wall milliseconds: rows that have expired by then are counted and left out. */
+  /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
   readonly nowMs: () => number;
   readonly signal?: AbortSignal;
-  /** Called now and then with the bytes of the source that were taken. */
+  /** Called periodically with the number of source bytes that have been read. */
   readonly onProgress?: (bytes: number) => void;
 }
 
 /**
- * Adds every row of the input to the writer, which the caller finishes. Resolves to how many were left out because their time
- * was over. @throws NokvError NOKV_INVALID naming a line
+ * Adds every row of the input to the writer, which the caller must finish. Resolves to the number of expired rows that were
+ * skipped.
+ * @throws NokvError NOKV_INVALID, which names the line
  */
 export async function buildTables(
   input: AsyncIterable<Uint8Array>,
@@ -42,7 +43,7 @@ export async function buildTables(
       options.onProgress?.(reader.offset);
     }
   } catch (error) {
-    // A source that was torn down for the signal says so less clearly than its reason.
+    // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
     options.signal?.throwIfAborted();
     throw error;
   }
@@ -50,7 +51,7 @@ export async function buildTables(
   return expired;
 }
 
-/** False when its row has expired. */
+/** Adds the row of the current line to the writer. Returns false if the row has expired. */
 function takeLine(
   reader: LineReader,
   writer: TableWriter,

@@ -1,4 +1,4 @@
-/** The rows of a database that this process has opened, as a RowStore. */
+/** The RowStore for a database that this process has opened. */
 import type { Db } from '../../engine/db.js';
 import type { DbIterator } from '../../engine/read/db-iterator.js';
 import {
@@ -11,10 +11,10 @@ import {
 } from '../../engine/requests.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from '../../api/row-store.js';
 
-/** A page ends with the row that reaches one of them. */
+/** A page ends with the row that reaches either limit. */
 const PAGE_ROWS = 256;
 const PAGE_BYTES = 256 * 1024;
-/** "As of now" of an entry reader. */
+/** The time argument that makes an entry reader use the current time. */
 const NOW = 0;
 const EMPTY = new Uint8Array(0);
 
@@ -22,7 +22,7 @@ export class DbRows implements RowStore {
   readonly notes: ImportNotes;
   readonly #db: Db;
 
-  /** Closes the database when it is closed itself. */
+  /** Takes ownership of `db`, and closes it in `close`. */
   constructor(db: Db) {
     this.#db = db;
     this.notes = {

@@ -1,54 +1,53 @@
 /**
- * How far an import came, as it is kept in the database it fills. Every batch of an import holds, beside its
- * rows, the position behind them; so a killed import goes on exactly where the database says it is.
+ * The checkpoint of an import, which is stored in the target database. Every batch contains the source position after its rows,
+ * so an interrupted import resumes exactly where the database says it stopped.
  *
- * Batches are in flight together, and the failure of one does not stop the next. So there are
- * POSITION_SLOTS keys, and batch n writes to key n mod POSITION_SLOTS:
+ * Several batches are in flight at once, and a later one may succeed although an earlier one fails. So there are POSITION_SLOTS
+ * checkpoint keys, and batch n writes to key n mod POSITION_SLOTS. The import resumes correctly for these reasons:
  *
- *   1. a run begins at a position b that is known to be in the database, and writes it to every key;
- *   2. batch n > b is handed over only after batch n - POSITION_SLOTS, when that is above b, is in the database;
- *   3. so a key that holds n says that n, n - POSITION_SLOTS, ... down to b are in the database; of the batches that share it,
- *      none up to n is missing;
- *   4. every key holds a position, the lowest one m or a higher one: so no batch up to m is missing, whoever shares its key;
- *   5. and the import goes on behind the last ordinal that follows from m without a gap.
+ * 1. A run starts at a position b that is known to be in the database, and writes b to every key.
+ * 2. A batch n > b is submitted only after batch n - POSITION_SLOTS has been committed, if that one is above b.
+ * 3. So a key that holds n proves that the batches n, n - POSITION_SLOTS, and so on down to b have been committed.
+ * 4. Let m be the lowest position in any key. Every key holds m or more, so by step 3 no batch up to m is missing.
+ * 5. The import resumes after the last ordinal that follows m without a gap.
  *
- * Former versions wrote b to its own key and removed the others. When all keys are there in spite of it, each was written by
- * a batch, or is b, and the proof holds. When one is missing, no batch that shares it is in the database, and the lowest
- * position found may lie behind that batch: b, replaced by b + POSITION_SLOTS, is not to be known any more. Only position 0 is
- * sure to be a b. Without it such an import begins again at the first byte: rows are written twice then, and none is left out.
+ * Earlier releases wrote b only to its own key and deleted the others. If all keys exist anyway, each holds b or was written by a
+ * batch, and the proof holds. If a key is missing, none of its batches has been committed, and the lowest position found may lie
+ * beyond such a batch, because b may have been overwritten by b + POSITION_SLOTS. Only position 0 is certain to be a b. Without
+ * it, the import restarts at the first byte, which writes some rows twice but omits none.
  *
- * On a cluster others may import a source of the same name meanwhile. Positions of different runs say nothing together: such an import
- * begins again at the first byte, too.
+ * On a cluster, another process may import a source of the same name concurrently. Positions from different runs cannot be
+ * combined, so such an import also restarts at the first byte.
  *
- * Kept in the system family, on a cluster in that of notes, as JSON. "run" stands there on a cluster only:
+ * The positions are stored as JSON in the system family, or in the internal family on a cluster. Only a cluster stores "run":
  *
  *   import/COLUMN FAMILY/SLOT/SOURCE   {"format":1,"ordinal":7,"offset":..,"line":..,"rows":..,"bad":..,"expired":..,"crc":..,"run":..}
  *
- * The checksum of all bytes before the offset identifies the source: a file that was moved, or comes
- * through a pipe, is the same; one that was changed before the offset is not.
+ * The checksum of all bytes before the offset identifies the source. A file that was moved or comes through a pipe still matches,
+ * and one that was changed before the offset does not.
  */
 import { NokvError } from '../../base/errors.js';
 import type { FamilyName } from '../../engine/options.js';
 import type { ImportNotes, RowWrite } from '../../api/row-store.js';
 
-/** Batches in flight at most. */
+/** The number of checkpoint keys, which is also the maximum number of batches in flight. */
 export const POSITION_SLOTS = 4;
 const FORMAT = 1;
-/** Of all keys of positions. */
+/** The prefix of all checkpoint keys. */
 export const IMPORT_PREFIX = 'import/';
 
 export interface ImportPosition {
-  /** Number of the batch that wrote it, from 0. */
+  /** The number of the batch that wrote this position, counted from 0. */
   readonly ordinal: number;
-  /** Bytes of the source that are in the database. */
+  /** The number of source bytes that have been imported. */
   readonly offset: number;
-  /** Lines of the source in those bytes. */
+  /** The number of lines in those bytes. */
   readonly line: number;
-  /** Rows written, over all runs of this import. */
+  /** The number of rows written, over all runs of this import. */
   readonly rows: number;
-  /** Bad lines left out, over all runs of this import. */
+  /** The number of invalid lines skipped, over all runs of this import. */
   readonly bad: number;
-  /** Rows left out because their time was over, over all runs of this import. */
+  /** The number of expired rows skipped, over all runs of this import. */
   readonly expired: number;
   /** CRC-32 of the bytes before `offset`. */
   readonly crc: number;
@@ -77,7 +76,10 @@ export class ImportPositionStore {
     );
   }
 
-  /** Up to where the source is in the database; undefined when no import of it was cut. @throws NokvError NOKV_FORMAT */
+  /**
+   * Returns the position at which to resume, or undefined if no import of this source was interrupted. @throws NokvError
+   * NOKV_FORMAT
+   */
   async load(): Promise<ImportPosition | undefined> {
     const notes = (await this.#notes.read(this.#keys)).map(decodeNote);
     const found = notes.map(({ position }) => position).sort((a, b) => a.ordinal - b.ordinal);
@@ -91,22 +93,22 @@ export class ImportPositionStore {
     return last;
   }
 
-  /** Takes what was written out of the log, so that the next open need not. */
+  /** Flushes the memtables, so that the next open need not replay the imported rows from the WAL. */
   flush(): Promise<void> {
     return this.#notes.flush();
   }
 
-  /** The operation that a batch carries to say how far it comes. */
+  /** Returns the operation with which a batch records its position. */
   put(position: ImportPosition): RowWrite {
     return this.#putAt(this.#keys[position.ordinal % POSITION_SLOTS] as string, position);
   }
 
-  /** The operations that make this the only position: in every slot, so that none is empty. */
+  /** Returns the operations that write this position to every slot, at the start of a run. */
   reset(position: ImportPosition): RowWrite[] {
     return this.#keys.map((key) => this.#putAt(key, position));
   }
 
-  /** The operations that forget the import. */
+  /** Returns the operations that delete the checkpoint. */
   clear(): RowWrite[] {
     const { columnFamily } = this.#notes;
     return this.#keys.map((key) => ({ type: 'del', key, columnFamily }));
@@ -141,7 +143,7 @@ function decodeNote(value: Uint8Array): { position: ImportPosition; run: number 
     line: count('line'),
     rows: count('rows'),
     bad: count('bad'),
-    // Former versions left none out.
+    // Earlier releases did not skip expired rows, and did not write this field.
     expired: fields['expired'] === undefined ? 0 : count('expired'),
     crc: count('crc'),
   };

@@ -1,8 +1,9 @@
 /**
- * Import: JSON Lines into a store of rows, in atomic batches that each say how far they come
- * (import-position.ts), where the store keeps notes. Bounded memory: a chunk, the batch that is being read, and at most
- * POSITION_SLOTS in flight. A line that is no row ends the import behind the rows before it, or is
- * counted and left out.
+ * Imports JSON Lines into a RowStore in atomic batches. If the store supports it, each batch also records a checkpoint
+ * (import-position.ts), from which an interrupted import resumes.
+ *
+ * Memory is bounded by one input chunk, the batch being read, and at most POSITION_SLOTS batches in flight. An invalid line
+ * either ends the import after the rows before it have been written, or is counted and skipped.
  */
 import { assert } from '../../base/assert.js';
 import { crc32Of } from '../../base/crc32.js';
@@ -23,46 +24,46 @@ import { parseLine } from './parse-line.js';
 import type { ParsedRow } from './row-line.js';
 import type { RowStore, RowWrite } from '../../api/row-store.js';
 
-/** A batch is handed over as soon as its lines have this much, or it has this many rows. */
+/** A batch is submitted as soon as it reaches either limit. */
 const BATCH_BYTES_DEFAULT = MIB;
 const BATCH_ROWS = 16 * 1024;
-/** Batches in flight together, unless one alone has more. */
+/** The limit on the total size of the batches in flight. A single batch may exceed it. */
 const IN_FLIGHT_BYTES_MAX = 16 * MIB;
-/** Its key holds the path of the source. */
+/** The room reserved for a checkpoint, whose key contains the path of the source. */
 const POSITION_BYTES_MAX = 8 * 1024;
-/** An import of less leaves its rows in the log. */
+/** A smaller import does not flush, and leaves its rows in the WAL. */
 const FLUSH_BYTES_MIN = MIB;
 
 export interface ImportOptions {
-  /** Names the source: an import of this name that was cut is continued. */
+  /** The name of the source. An interrupted import of the same name is resumed. */
   readonly source: string;
   readonly columnFamily: FamilyName;
-  /** Default: that of the store. */
+  /** The durability of the writes. Default: that of the store. */
   readonly durability?: Durability;
-  /** Begin at the first byte, whatever was imported before. */
+  /** Starts at the first byte and ignores any checkpoint. */
   readonly isRestart: boolean;
-  /** Count lines that are no rows, and go on. */
+  /** Counts and skips invalid lines instead of failing. */
   readonly isSkippingBad: boolean;
-  /** Wall milliseconds: rows that have expired by then are counted and left out. */
+  /** Returns the wall time in milliseconds. Rows that have already expired are counted and skipped. */
   readonly nowMs: () => number;
-  /** Bytes of lines from which a batch is handed over. Default 1 MiB. */
+  /** The size of input lines at which a batch is submitted. Default: 1 MiB. */
   readonly batchBytes?: number;
-  /** Stops between two chunks, when everything read until then is in the store. */
+  /** Stops the import between two chunks, after everything read so far has been written. */
   readonly signal?: AbortSignal;
-  /** Awaited once, before the first byte is taken. */
+  /** Awaited once, before the first byte is read. */
   readonly onStart?: (from: ImportPosition) => Promise<void>;
-  /** Awaited before each batch is written. What it throws ends the import before that batch. */
+  /** Awaited before each batch is written. If it throws, the import ends without that batch. */
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
-  /** Called now and then with the place behind what was handed over. */
+  /** Called periodically with the position after the lines that have been read. */
   readonly onProgress?: (position: ImportPosition) => void;
-  /** Called for every line that is left out; `problem` ends a sentence. */
+  /** Called for every skipped line. `problem` is a clause that describes what is wrong with it. */
   readonly onBadLine?: (line: number, problem: string) => void;
 }
 
 type ImportStore = Pick<RowStore, 'batch' | 'batchBytesMax' | 'notes'>;
 
 export interface ImportResult {
-  /** Where this run began: START unless it continued another. */
+  /** The position at which this run began, which is START unless it resumed an earlier run. */
   readonly from: ImportPosition;
   /** The end of the source. */
   readonly to: ImportPosition;
@@ -70,10 +71,10 @@ export interface ImportResult {
 }
 
 /**
- * Imports every line of `input`, which begins at the first byte of the source in either case: what was
- * imported before is read again only to see that it is the same.
- * @throws NokvError NOKV_INVALID naming a bad line, NOKV_CONFLICT when the source changed since it was
- * cut, and whatever `batch` of the store throws
+ * Imports every line of `input`. The input must start at the first byte of the source even when the import resumes: the part that
+ * was imported before is read again to verify its checksum.
+ * @throws NokvError NOKV_INVALID, which names an invalid line; NOKV_CONFLICT if the source has changed since the interruption;
+ * the errors of the store's `batch`
  */
 export async function importLines(
   store: ImportStore,
@@ -90,7 +91,7 @@ export async function importLines(
     return await run.end();
   } catch (error) {
     await run.stop();
-    // A source that was torn down for the signal says so less clearly than its reason.
+    // If the signal has destroyed the input stream, the signal's reason is clearer than the stream's error.
     options.signal?.throwIfAborted();
     throw error;
   }
@@ -100,24 +101,24 @@ class ImportRun {
   readonly #store: ImportStore;
   readonly #options: ImportOptions;
   readonly #write: WriteOptions;
-  /** undefined: the store keeps no notes. */
+  /** The checkpoint, or undefined if the store cannot keep one. */
   readonly #positions: ImportPositionStore | undefined;
   #reader: LineReader;
   #from: ImportPosition;
-  /** Behind the last line that was taken or left out; `ordinal` is that of the last batch handed over. */
+  /** The position after the last line that was processed. Its `ordinal` is that of the last submitted batch. */
   #position: ImportPosition;
-  /** Bytes still to be compared with what was imported before, and the checksum of those that were. */
+  /** The number of already imported bytes that remain to be skipped, and the checksum of those skipped so far. */
   #skipBytes: number;
   #skipCrc: number;
   /** The batch that is being read. */
   #operations: RowWrite[];
   #operationBytes: number;
-  /** Lines taken or left out that no batch covers yet. */
+  /** The number of processed lines that no submitted batch covers yet. */
   #linesOpen: number;
   #rows: number;
   #bad: number;
   #expired: number;
-  /** Oldest first; none of these promises rejects. */
+  /** The batches in flight, oldest first. Their promises never reject. */
   #inFlight: { readonly bytes: number; readonly done: Promise<void> }[];
   #inFlightBytes: number;
   #failure: { readonly error: unknown } | undefined;
@@ -145,7 +146,7 @@ class ImportRun {
     this.#failure = undefined;
   }
 
-  /** Finds where to begin, and makes that the only position in the database. */
+  /** Determines the starting position, and writes it to all slots of the checkpoint. */
   async begin(): Promise<void> {
     const { isRestart, onStart } = this.#options;
     const positions = this.#positions;
@@ -167,24 +168,24 @@ class ImportRun {
     reader.push(this.#skipBytes === 0 ? chunk : this.#skip(chunk));
     const { batchBytesMax = Infinity } = this.#store;
     while (reader.next()) {
-      // A line has more bytes than its row.
+      // The length of a line is an upper bound for the size of its row.
       const lineBytes = reader.end - reader.start;
       if (this.#operationBytes > 0 && this.#operationBytes + lineBytes > batchBytesMax) {
-        await this.#handOver();
+        await this.#submit();
       }
       this.#takeLine();
       if (this.#operationBytes >= batchBytes || this.#operations.length >= BATCH_ROWS) {
-        await this.#handOver();
+        await this.#submit();
       }
     }
     this.#options.onProgress?.(this.#position);
   }
 
-  /** The source is at its end: writes the rest, waits for all of it, and forgets the position. */
+  /** Finishes at the end of the source: writes the last batch, waits for all batches, and deletes the checkpoint. */
   async end(): Promise<ImportResult> {
     if (this.#skipBytes > 0) throw this.#changed('it is shorter now');
     if (this.#reader.finish()) this.#takeLine();
-    await this.#handOver();
+    await this.#submit();
     await this.#settle();
     this.#throwIfFailed();
     await this.#forget();
@@ -195,27 +196,28 @@ class ImportRun {
   async #forget(): Promise<void> {
     const positions = this.#positions;
     if (positions === undefined) return;
-    // Closing would do it anyway. Done now, a kill during it still finds the position.
+    // Closing would flush anyway. Flushing first means that the checkpoint still exists if the process is killed during the
+    // flush.
     if (this.#position.offset - this.#from.offset >= FLUSH_BYTES_MIN) await positions.flush();
     await this.#store.batch(positions.clear(), this.#write);
   }
 
-  /** After a failure: writes the lines before it, and waits for what is in flight. Never rejects. */
+  /** After a failure, writes the lines that precede it and waits for the batches in flight. It never rejects. */
   async stop(): Promise<void> {
     try {
-      await this.#handOver();
+      await this.#submit();
     } catch {
-      // The database takes no more; what ended the import is reported.
+      // The store accepts no more writes. The caller reports the original error instead of this one.
     }
     await this.#settle();
   }
 
-  /** The part of a chunk that is not imported yet. @throws NokvError when the part before it changed */
+  /** Returns the part of a chunk that has not been imported yet. @throws NokvError if the imported part of the source has changed */
   #skip(chunk: Uint8Array): Uint8Array {
     const length = Math.min(this.#skipBytes, chunk.length);
     this.#skipCrc = crc32Of(chunk.subarray(0, length), this.#skipCrc);
     if (length === this.#skipBytes && this.#skipCrc !== this.#from.crc) {
-      throw this.#changed('what was imported before is not what it begins with now');
+      throw this.#changed('the part that was already imported has changed');
     }
     this.#skipBytes -= length;
     return chunk.subarray(length);
@@ -224,16 +226,16 @@ class ImportRun {
   #changed(what: string): NokvError {
     const { source } = this.#options;
     return new NokvError('NOKV_CONFLICT', `Cannot continue import of ${source}: ${what}`, {
-      hint: 'Import the source that was cut, or begin again with --restart',
+      hint: 'Import the same source as the interrupted run, or begin again with --restart',
       details: { source, offset: this.#from.offset, line: this.#from.line },
     });
   }
 
-  /** Adds the line of the reader to the batch. @throws NokvError NOKV_INVALID for one that is no row */
+  /** Adds the reader's current line to the batch. @throws NokvError NOKV_INVALID for an invalid line */
   #takeLine(): void {
     const reader = this.#reader;
     const row = parseLine(reader);
-    if (typeof row === 'object' && 'problem' in row) this.#leaveOut(row.problem);
+    if (typeof row === 'object' && 'problem' in row) this.#skipLine(row.problem);
     else if (typeof row === 'object') this.#takeRow(row);
     this.#linesOpen++;
     const { ordinal } = this.#position;
@@ -245,7 +247,7 @@ class ImportRun {
   #takeRow(row: ParsedRow): void {
     const { notes } = this.#store;
     if (row.isRedis !== true) this.#put(row, this.#options.columnFamily);
-    else if (notes === undefined) this.#leaveOut('this store cannot hold the empty key of Redis');
+    else if (notes === undefined) this.#skipLine('this store cannot hold the empty key of Redis');
     else this.#put({ ...row, key: REDIS_EMPTY_KEY }, notes.columnFamily);
   }
 
@@ -258,7 +260,7 @@ class ImportRun {
     const bytes = key.length + value.length;
     const { batchBytesMax = Infinity } = this.#store;
     if (bytes > batchBytesMax) {
-      this.#leaveOut(`its ${bytes} bytes exceed ${batchBytesMax}`);
+      this.#skipLine(`its ${bytes} bytes exceed ${batchBytesMax}`);
       return;
     }
     const put = { type: 'put' as const, key, value, columnFamily };
@@ -267,7 +269,7 @@ class ImportRun {
     this.#rows++;
   }
 
-  #leaveOut(problem: string): void {
+  #skipLine(problem: string): void {
     const { source, isSkippingBad, onBadLine } = this.#options;
     const { line } = this.#reader;
     if (!isSkippingBad) {
@@ -280,8 +282,8 @@ class ImportRun {
     onBadLine?.(line, problem);
   }
 
-  /** Hands over the batch that was read, as soon as there is room for it in flight. */
-  async #handOver(): Promise<void> {
+  /** Submits the batch that has been read, as soon as the limits on batches in flight allow it. */
+  async #submit(): Promise<void> {
     if (this.#linesOpen === 0) return;
     const bytes = this.#operationBytes;
     await this.#options.checkBatch?.(this.#operations).catch((error: unknown) => {
@@ -301,7 +303,7 @@ class ImportRun {
     this.#inFlightBytes += bytes;
   }
 
-  /** With its position: in one batch, or behind it when there is no room beside a large row. */
+  /** Writes a batch together with its position. If a large row leaves no room for the position, it follows in a second write. */
   async #writeBatch(operations: RowWrite[], bytes: number): Promise<void> {
     const { batchBytesMax = Infinity } = this.#store;
     const position = this.#positions?.put(this.#position);
@@ -311,7 +313,7 @@ class ImportRun {
     if (position !== undefined && isLarge) await this.#store.batch([position], this.#write);
   }
 
-  /** Fewer than POSITION_SLOTS in flight afterwards: the batch to come replaces the oldest position. */
+  /** Waits until fewer than POSITION_SLOTS batches are in flight, because the next batch overwrites the oldest position. */
   async #makeRoom(bytes: number): Promise<void> {
     for (let oldest = this.#inFlight[0]; oldest !== undefined; oldest = this.#inFlight[0]) {
       const isFull = this.#inFlight.length >= POSITION_SLOTS;

@@ -1,16 +1,16 @@
 /**
- * What may follow the beginning of a key, for those who type one: keys, cut behind their next separator, so that millions of them are a
- * few. It looks for each one by itself and reads no values.
+ * Finds tab-completion candidates for a key prefix. Keys are cut after their next separator, so that millions of keys collapse
+ * into a few candidates. Each candidate costs one seek, and no values are read.
  */
 import type { RowStore } from '../../api/row-store.js';
 
-/** As many as a person looks at. */
+/** More candidates than this would not be useful on a screen. */
 const CANDIDATES_MAX = 40;
 const SEPARATORS = new Set(new TextEncoder().encode(':/|#\0'));
 
 /**
- * In the order of keys. When there are more than a few, the last one is the last of all: what all of them begin with is then true of every
- * key. `isLate` ends it early, with what there is.
+ * Returns the candidates in key order. If there are too many, the list ends with the last candidate of all, so that the common
+ * prefix of the list is also that of all matching keys. If `isLate` returns true before the search ends, the result is empty.
  */
 export async function keyCandidates(
   rows: Pick<RowStore, 'scan'>,
@@ -24,15 +24,15 @@ export async function keyCandidates(
     if (key === undefined) return found;
     if (found.length === CANDIDATES_MAX) {
       const last = await oneKey(rows, { ...within(prefix), reverse: true });
-      return last === undefined ? found : [...found, cutBehind(last, prefix.length)];
+      return last === undefined ? found : [...found, cutAfterSeparator(last, prefix.length)];
     }
-    const candidate = cutBehind(key, prefix.length);
+    const candidate = cutAfterSeparator(key, prefix.length);
     found.push(candidate);
     const next = candidate.length === key.length ? withZero(key) : successor(candidate);
     if (next === undefined) return found;
     from = next;
   }
-  // Half of them would complete to something that others do not begin with.
+  // A partial list could have a common prefix that the remaining keys do not share.
   return [];
 }
 
@@ -48,7 +48,7 @@ async function oneKey(
   return undefined;
 }
 
-function cutBehind(key: Uint8Array, at: number): Uint8Array {
+function cutAfterSeparator(key: Uint8Array, at: number): Uint8Array {
   const found = key.subarray(at).findIndex((byte) => SEPARATORS.has(byte));
   return found < 0 ? key : key.slice(0, at + found + 1);
 }
@@ -59,7 +59,7 @@ function withZero(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** The first key behind all that begin with `prefix`; undefined: there is none. */
+/** Returns the least key that is greater than all keys with the prefix, or undefined if there is none. */
 function successor(prefix: Uint8Array): Uint8Array | undefined {
   const last = prefix.findLastIndex((byte) => byte !== 0xff);
   if (last < 0) return undefined;

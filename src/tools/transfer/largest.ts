@@ -1,24 +1,24 @@
 /**
- * Which prefixes and which keys take the most room. One pass over the rows in the order of their keys, in which rows of one prefix
- * follow each other: memory is that of the answer. Values are not read; their lengths stand beside the keys.
+ * Finds the key prefixes and the keys that take the most space. It makes one pass in key order, in which the rows of a prefix are
+ * adjacent, so it keeps little more than the result in memory. It does not read values, because their lengths are stored with the
+ * keys.
  *
- * Keys without a separator are grouped by the letters before their first digit ("row" of "row00042"), as long as there are few
- * such groups.
+ * Keys without a separator are grouped by the letters before their first digit ("row" for "row00042"), up to a limit of groups.
  */
 import type { Db } from '../../engine/db.js';
 import type { RowRange } from '../../api/row-store.js';
 
 export interface LargeKey {
   readonly key: Uint8Array;
-  /** Of the value. */
+  /** The size of the key's value. */
   readonly value_bytes: number;
 }
 
 export interface LargePrefix {
-  /** undefined: the keys without one. */
+  /** The prefix, or undefined for the group of keys that have none. */
   readonly prefix: Uint8Array | undefined;
   rows: number;
-  /** Keys and values. */
+  /** The total size of the keys and values. */
   bytes: number;
   largest_value_bytes: number;
 }
@@ -26,24 +26,24 @@ export interface LargePrefix {
 export interface Largest {
   readonly rows: number;
   readonly bytes: number;
-  /** Largest first. */
+  /** Both lists are sorted by size, largest first. */
   readonly prefixes: readonly LargePrefix[];
   readonly keys: readonly LargeKey[];
 }
 
 export interface LargestOptions {
-  /** Prefixes, and keys, in the answer. */
+  /** The number of prefixes, and of keys, to report. */
   readonly count: number;
-  /** Parts of a key that make its prefix. */
+  /** The number of key segments that form a prefix. */
   readonly depth: number;
-  /** Awaited now and then; what it throws ends the pass. */
+  /** Awaited periodically. If it throws, the pass ends. */
   readonly onProgress: (rows: number) => Promise<void>;
 }
 
-/** Groups of keys without a separator. */
+/** The limit on the groups of keys without a separator. */
 const WORDS_MAX = 1000;
 const WORD_BYTES_MAX = 100;
-/** Rows between two calls of onProgress. */
+/** The number of rows between two calls of `onProgress`. */
 const STEP_ROWS = 4096;
 
 /** @throws CorruptionError, IoError */
@@ -86,8 +86,8 @@ export async function findLargest(
 }
 
 /**
- * Length of the first `depth` parts of a key with the separator behind them, or 0 when it has not so many. A part is letters and
- * digits; separators before the first are part of it.
+ * Returns the length of the first `depth` segments of a key including the separator after them, or 0 if the key has fewer. A
+ * segment consists of letters and digits. Leading separators belong to the first segment.
  */
 function prefixLength(key: Uint8Array, depth: number): number {
   let parts = 0;
@@ -99,7 +99,7 @@ function prefixLength(key: Uint8Array, depth: number): number {
   return 0;
 }
 
-/** Bytes of letters beyond ASCII, too. */
+/** True for ASCII letters and digits, and for all non-ASCII bytes. */
 function isWordByte(byte: number): boolean {
   const letter = byte | 0x20;
   return (letter >= 0x61 && letter <= 0x7a) || isDigit(byte) || byte >= 0x80;
@@ -147,11 +147,11 @@ function add(sum: LargePrefix, key: Uint8Array, valueBytes: number): void {
   sum.largest_value_bytes = Math.max(sum.largest_value_bytes, valueBytes);
 }
 
-/** The largest of many; the earlier one of two that are equal. */
+/** Keeps the `count` largest items. Of two items with equal size, the earlier one wins. */
 class Top<T> {
   readonly #count: number;
   readonly #sizeOf: (item: T) => number;
-  /** Sorted, largest first; few. */
+  /** The items, largest first. They are few, so insertion sort is enough. */
   readonly #items: T[] = [];
 
   constructor(count: number, sizeOf: (item: T) => number) {

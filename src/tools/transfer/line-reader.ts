@@ -1,9 +1,8 @@
 /**
- * Lines out of chunks of bytes, with the place of each: line number, offset behind it and the checksum
- * of all bytes up to there. Memory: one chunk and one line.
+ * Splits chunks of bytes into lines, and tracks the position of each: its line number, its end offset, and the checksum of all
+ * bytes up to there. It holds one chunk and one line in memory.
  *
- * Lines end with 0x0A; a last line without one counts when `finish()` is called. A chunk is borrowed
- * until the next call of `push`.
+ * Lines end with 0x0A. A last line without one is returned by `finish`. A chunk is borrowed until the next call of `push`.
  */
 import { crc32 } from '../../base/crc32.js';
 import { NokvError } from '../../base/errors.js';
@@ -12,23 +11,23 @@ import { LINE_BYTES_MAX } from '../../base/limits.js';
 const LINE_END = 0x0a;
 
 export class LineReader {
-  /** Bytes of the last line: `bytes[start, end)`, without line end. Borrowed until the next call. */
+  /** The current line is `bytes[start, end)`, without its line ending. It is valid only until the next call. */
   bytes: Buffer;
   start: number;
   end: number;
-  /** Offset of the byte behind the last line and its line end. */
+  /** The offset after the current line and its line ending. */
   offset: number;
-  /** Number of the last line, from 1; 0 before the first. */
+  /** The number of the current line, counted from 1. It is 0 before the first line. */
   line: number;
   /** CRC-32 of every byte before `offset`. */
   crc: number;
   #chunk: Buffer;
   #at: number;
-  /** The beginning of a line whose end is in a chunk to come, in pieces. */
+  /** The pieces of a line whose end has not arrived yet. */
   #partial: Buffer[];
   #partialBytes: number;
 
-  /** Begins at a place that another reader reached. */
+  /** Starts at the given position, which an earlier reader may have reached. */
   constructor(offset: number, line: number, crc: number) {
     this.bytes = Buffer.alloc(0);
     this.start = 0;
@@ -42,13 +41,16 @@ export class LineReader {
     this.#partialBytes = 0;
   }
 
-  /** Hands over the next bytes. Requires that `next` returned false. */
+  /** Provides the next chunk. The last call of `next` must have returned false. */
   push(chunk: Uint8Array): void {
     this.#chunk = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
     this.#at = 0;
   }
 
-  /** Steps to the next whole line; false when more bytes are needed. @throws NokvError for an endless line */
+  /**
+   * Advances to the next complete line. Returns false if more bytes are needed. @throws NokvError if a line exceeds the size
+   * limit
+   */
   next(): boolean {
     const chunk = this.#chunk;
     const found = chunk.indexOf(LINE_END, this.#at);
@@ -68,20 +70,20 @@ export class LineReader {
     return true;
   }
 
-  /** After the last chunk: steps to a last line without line end; false when there is none. */
+  /** After the last chunk, advances to a final line without a line ending. Returns false if there is none. */
   finish(): boolean {
     if (this.#partialBytes === 0) return false;
     this.#takePartial(0);
     return true;
   }
 
-  /** A copy: the chunk is its owner's again after the next `push`. */
+  /** Copies a piece of an incomplete line, because the chunk is only borrowed until the next `push`. */
   #keep(piece: Buffer): void {
     this.#partial.push(Buffer.from(piece));
     this.#partialBytes += piece.length;
     if (this.#partialBytes <= LINE_BYTES_MAX) return;
     throw new NokvError('NOKV_INVALID', `Cannot import line ${this.line + 1}: it is too long`, {
-      hint: 'The file has no line ends, or is no JSON Lines; a line has at most 256 MiB',
+      hint: 'The file has no line ends, or is not in JSON Lines format; a line has at most 256 MiB',
       details: { line: this.line + 1, offset: this.offset, line_limit: LINE_BYTES_MAX },
     });
   }

@@ -1,16 +1,18 @@
 /**
- * A row as a line of JSON, both ways: what `nokv export` writes and `nokv import` reads. Page:
+ * Encodes and parses a row as a line of JSON, the format of `nokv export` and `nokv import`. See
  * docs/internals/formats/json-lines.md.
  *
  *   {"key":"user:42","value":"Ada"}
- *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are no UTF-8
+ *   {"key_base64":"AP8=","value_base64":"AAEC"}     for bytes that are not valid UTF-8
  *   {"key":"session:7","value":"x","expires_at":1766031554000}
  *   {"key":"","value":"x","redis":true}             the empty key of Redis database 0
  *
- * `encodeRow` writes the canonical form: key first, no spaces, JSON.stringify's escapes, base64 only where
- * it must be, and for large values that escapes would make longer than base64. Import takes any JSON object with
- * these fields; what was canonical comes back byte for byte. It also takes what `scan --json` prints, where `key` itself
- * may be base64: where there is base64 by that name, it counts, and what stands beside it must agree.
+ * `encodeRow` writes the canonical form: the key first, no spaces, and the escapes of JSON.stringify. It uses base64 only for
+ * invalid UTF-8 and for large values whose escaped text would be longer. A canonical line survives import and export byte for
+ * byte.
+ *
+ * The parser accepts any JSON object with these fields. It also accepts the output of `scan --json`, where `key` itself may hold
+ * base64. If a `_base64` field is present, it decides, and the other fields for the same name must agree with it.
  */
 import { isUtf8 } from 'node:buffer';
 import { assert } from '../../base/assert.js';
@@ -23,19 +25,19 @@ import type { Row } from '../../engine/iterators/row-batch.js';
 export interface ParsedRow {
   readonly key: string | Uint8Array;
   readonly value: string | Uint8Array;
-  /** Wall milliseconds at which it is gone; 0: never. */
+  /** The expiry time in milliseconds since 1970, or 0 if the row does not expire. */
   readonly expiresAt: number;
-  /** It is the empty key of Redis. */
+  /** Set if the row is the empty key of Redis. */
   readonly isRedis?: true;
 }
 
-/** A row to print; without `expiresAt`, or with 0, it never expires. */
+/** A row to encode. If `expiresAt` is absent or 0, the row does not expire. */
 export interface PrintedRow extends Row {
   readonly expiresAt?: number;
   readonly isRedis?: true;
 }
 
-/** What `nokv export --json` prints last: {"end":true,...}, without a field of a row. It is no row. */
+/** Stands for the last line of `nokv export --json`, {"end":true,...}, which has no row fields and is not a row. */
 export const TRAILER = 'trailer';
 
 const FIELDS: readonly string[] = [
@@ -48,11 +50,11 @@ const FIELDS: readonly string[] = [
   'value_utf8',
   'redis',
 ];
-/** In 1973: a time before it was given in seconds. */
+/** This is a time in 1973. A smaller value was most likely given in seconds by mistake. */
 const EXPIRES_AT_MIN = 100_000_000_000;
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const SHOWN_LENGTH = 40;
-/** A value up to here fits into a line whatever it holds: an escape makes six bytes of one. */
+/** A value up to this size always fits into a line, even if every byte becomes a six-byte escape. */
 const WEIGHED_ABOVE = 40 * MIB;
 /** Control characters that JSON.stringify writes in two bytes: \b \t \n \f \r. */
 const SHORT_ESCAPES: readonly number[] = [8, 9, 10, 12, 13];
@@ -62,18 +64,16 @@ assert(
   'row lines: a value that is not weighed fits a line',
 );
 
-/**
- * The row of a line, TRAILER, or what is wrong with the line as the end of a sentence.
- */
+/** Returns the row in a line, or TRAILER, or a clause that describes what is wrong with the line. */
 export function parseRow(line: string): ParsedRow | typeof TRAILER | { readonly problem: string } {
   let fields: unknown;
   try {
     fields = JSON.parse(line);
   } catch (error) {
-    return { problem: `it is no JSON (${jsonErrorReason(error)})` };
+    return { problem: `it is not valid JSON (${jsonErrorReason(error)})` };
   }
   if (typeof fields !== 'object' || fields === null || Array.isArray(fields)) {
-    return { problem: 'it is no JSON object' };
+    return { problem: 'it is not a JSON object' };
   }
   const given = fields as Readonly<Record<string, unknown>>;
   if (given['end'] === true && !FIELDS.some((name) => name in given)) return TRAILER;
@@ -88,9 +88,9 @@ export function parseRow(line: string): ParsedRow | typeof TRAILER | { readonly 
   if (typeof value === 'object' && 'problem' in value) return value;
   const expiresAt = given['expires_at'] ?? 0;
   if (!isExpiry(expiresAt)) {
-    return { problem: '"expires_at" is no time in milliseconds since 1970' };
+    return { problem: '"expires_at" is not a time in milliseconds since 1970' };
   }
-  if (isFieldTwice(line, given)) return { problem: 'it has a field twice' };
+  if (isFieldTwice(line, given)) return { problem: 'it has a duplicate field' };
   if (given['redis'] === undefined) return { key, value, expiresAt };
   return given['redis'] === true && key.length === 0
     ? { key, value, expiresAt, isRedis: true }
@@ -102,11 +102,11 @@ function isExpiry(time: unknown): time is number {
 }
 
 /**
- * Whether a field occurs twice, of which JSON.parse shows the last only. Requires that all are strings but expires_at and redis.
- * What is sure is found out first: a line is as long as it must be, or names no field twice.
+ * True if the line has a duplicate field, of which JSON.parse keeps only the last. All fields except expires_at and redis must be
+ * strings. Two cheap tests come first: a line of minimal length, or one in which no field name occurs twice, has no duplicate.
  */
 function isFieldTwice(line: string, given: Readonly<Record<string, unknown>>): boolean {
-  // Braces, and a comma less than there are fields.
+  // The two braces, minus one because there is one comma fewer than there are fields.
   let bareLength = 1;
   let quotes = 0;
   for (const name in given) {
@@ -116,7 +116,7 @@ function isFieldTwice(line: string, given: Readonly<Record<string, unknown>>): b
     quotes += isText ? 4 : 2;
   }
   if (line.length === bareLength) return false;
-  // A name may be spelled with escapes, all of which begin with these.
+  // A field name may be spelled with escapes, each of which contains "u00".
   const isSuspect =
     hasTwice(line, 'key') ||
     hasTwice(line, 'value') ||
@@ -130,7 +130,7 @@ function hasTwice(line: string, name: string): boolean {
   return line.indexOf(name, line.indexOf(name) + name.length) >= 0;
 }
 
-/** Quotes around strings, not those within. Requires JSON. */
+/** Counts the unescaped quotes in a line of valid JSON. */
 function quotesOf(line: string): number {
   let count = 0;
   for (let i = 0; i < line.length; i++) {
@@ -142,8 +142,8 @@ function quotesOf(line: string): number {
 }
 
 /**
- * The line of a row, without line end.
- * @throws NokvError NOKV_INVALID when it would be longer than import reads
+ * Returns the line for a row, without a line ending.
+ * @throws NokvError NOKV_INVALID if the line would be too long for import
  */
 export function encodeRow({ key, value, expiresAt = 0, isRedis }: PrintedRow): string {
   const keyField = isUtf8(key) ? `"key":${jsonText(key)}` : `"key_base64":"${base64(key)}"`;
@@ -153,7 +153,7 @@ export function encodeRow({ key, value, expiresAt = 0, isRedis }: PrintedRow): s
   return `{${keyField},${valueField}${expiry}${isRedis ? ',"redis":true' : ''}}`;
 }
 
-/** Whether a large value goes out as text: when it is some, and its escapes make it no longer than base64. */
+/** True if a large value is written as text: it must be valid UTF-8, and its escaped form must not be longer than base64. */
 function isTextOfLarge(key: Uint8Array, value: Uint8Array): boolean {
   const base64Bytes = Math.ceil(value.length / 3) * 4;
   const textBytes = isUtf8(value) ? jsonBytesUpTo(base64Bytes, value) : Infinity;
@@ -166,7 +166,7 @@ function isTextOfLarge(key: Uint8Array, value: Uint8Array): boolean {
   });
 }
 
-/** Bytes of the value in a JSON string; some number above `limit` as soon as it is more. */
+/** Returns the size of the value as a JSON string. It stops counting once the size exceeds `limit`. */
 function jsonBytesUpTo(limit: number, value: Uint8Array): number {
   let sum = value.length;
   for (let i = 0; i < value.length && sum <= limit; i++) {
@@ -177,7 +177,7 @@ function jsonBytesUpTo(limit: number, value: Uint8Array): number {
   return sum;
 }
 
-/** `text`, `encoded` and `utf8` are what the line has under the name by itself, with `_base64` and with `_utf8`. */
+/** Decodes the key or the value. `text`, `encoded` and `utf8` are the line's fields NAME, NAME_base64 and NAME_utf8. */
 function bytesOf(
   name: string,
   text: unknown,
@@ -189,21 +189,21 @@ function bytesOf(
     if ('problem' in bytes) return bytes;
     const isAgreed = text === undefined || text === encoded || isTextOf(text, bytes);
     if (isAgreed && (utf8 === undefined || isTextOf(utf8, bytes))) return bytes;
-    return { problem: `it has "${name}_base64" and, beside it, other bytes for "${name}"` };
+    return { problem: `"${name}_base64" and "${name}" hold different bytes` };
   }
   if (utf8 !== undefined) return { problem: `it has "${name}_utf8" without "${name}_base64"` };
   if (text === undefined) return { problem: `it has neither "${name}" nor "${name}_base64"` };
-  if (typeof text !== 'string') return { problem: `"${name}" is no string` };
+  if (typeof text !== 'string') return { problem: `"${name}" is not a string` };
   if (!LONE_SURROGATE.test(text)) return text;
   return { problem: `"${name}" has half a surrogate pair, which no UTF-8 can hold` };
 }
 
 function bytesOfBase64(name: string, encoded: unknown): Uint8Array | { readonly problem: string } {
-  if (typeof encoded !== 'string') return { problem: `"${name}_base64" is no string` };
+  if (typeof encoded !== 'string') return { problem: `"${name}_base64" is not a string` };
   const bytes = Buffer.from(encoded, 'base64');
-  // Node's decoder skips what it does not know; the way back shows it.
+  // Node's decoder skips invalid characters, so the bytes are encoded again and compared.
   if (bytes.toString('base64') === encoded) return bytes;
-  return { problem: `"${name}_base64" is no base64 with padding` };
+  return { problem: `"${name}_base64" is not padded base64` };
 }
 
 function isTextOf(text: unknown, bytes: Uint8Array): boolean {

@@ -295,7 +295,7 @@ describe('importLines', () => {
     await expect(importLines(new DbRows(db), chunksOf(textOf(bad)), OPTIONS)).rejects.toMatchObject(
       {
         code: 'NOKV_INVALID',
-        message: 'Cannot import line 21 of rows.jsonl: "key" is no string',
+        message: 'Cannot import line 21 of rows.jsonl: "key" is not a string',
         details: { line: 21, offset: textOf(lines.slice(0, 20)).length },
       },
     );
@@ -324,8 +324,8 @@ describe('importLines', () => {
     });
     expect(to).toMatchObject({ rows: 2, bad: 2, line: 4 });
     expect(named).toEqual([
-      [2, expect.stringMatching(/^it is no JSON/)],
-      [3, 'it is no UTF-8; give bytes as key_base64 and value_base64'],
+      [2, expect.stringMatching(/^it is not valid JSON/)],
+      [3, 'it is not valid UTF-8; give bytes as key_base64 and value_base64'],
     ]);
     expect(contentOf(db)).toEqual(['{"key":"a","value":"1"}', '{"key":"c","value":"\uFFFD"}']);
     await db.close();

@@ -134,15 +134,15 @@ describe('parseRow', () => {
   });
 
   it.each([
-    ['no JSON', '{"key":"a","value":"b"', /^it is no JSON \(/],
-    ['no object', '["key","value"]', /^it is no JSON object$/],
-    ['null', 'null', /^it is no JSON object$/],
+    ['no JSON', '{"key":"a","value":"b"', /^it is not valid JSON \(/],
+    ['no object', '["key","value"]', /^it is not a JSON object$/],
+    ['null', 'null', /^it is not a JSON object$/],
     ['no key', '{"value":"b"}', /^it has neither "key" nor "key_base64"$/],
     ['two keys', '{"key":"a","key_base64":"Yg==","value":"b"}', /^it has "key_base64" and, beside/],
     [
       'two values, one as text',
       '{"key":"a","value":"Yg==","value_base64":"Yg==","value_utf8":"c"}',
-      /^it has "value_base64" and, beside it, other bytes for "value"$/,
+      /^"value_base64" and "value" hold different bytes$/,
     ],
     [
       'a key that scan printed before it gave the bytes by name',
@@ -154,10 +154,10 @@ describe('parseRow', () => {
     [
       'two times',
       '{"expires_at":0,"key":"a","value":"b","expires_at":1766031554000}',
-      /^it has a field twice$/,
+      /^it has a duplicate field$/,
     ],
     ['no value', '{"key":"a"}', /^it has neither "value" nor/],
-    ['a number', '{"key":"a","value":1}', /^"value" is no string$/],
+    ['a number', '{"key":"a","value":1}', /^"value" is not a string$/],
     ['an unknown field', '{"key":"a","valeu":"b"}', /^it has an unknown field "valeu"$/],
     [
       'an end beside a row',
@@ -166,21 +166,21 @@ describe('parseRow', () => {
     ],
     ['an end beside a key', '{"end":true,"key_base64":"YQ=="}', /^it has an unknown field "end"$/],
     ['a long key', `{"key":"${'é'.repeat(32_768)}","value":""}`, /^its key has 65536 bytes/],
-    ['bad base64', '{"key_base64":"YQ=","value":"b"}', /^"key_base64" is no base64/],
+    ['bad base64', '{"key_base64":"YQ=","value":"b"}', /^"key_base64" is not padded base64/],
     ['base64 of another alphabet', '{"key_base64":"_-8=","value":""}', /^"key_base64" is no/],
-    ['a key given twice', '{"key":"a","key":"b","value":"c"}', /^it has a field twice$/],
-    ['a value given twice', '{"key":"a","value":"b","value":"c"}', /^it has a field twice$/],
-    ['the same twice', '{"value":"","key":"a","value":""}', /^it has a field twice$/],
-    ['another type first', '{"key":{"key":[1]},"key":"a","value":""}', /^it has a field twice$/],
+    ['a key given twice', '{"key":"a","key":"b","value":"c"}', /^it has a duplicate field$/],
+    ['a value given twice', '{"key":"a","value":"b","value":"c"}', /^it has a duplicate field$/],
+    ['the same twice', '{"value":"","key":"a","value":""}', /^it has a duplicate field$/],
+    ['another type first', '{"key":{"key":[1]},"key":"a","value":""}', /^it has a duplicate field$/],
     [
       'base64 given twice',
       '{"key_base64":"YQ==","value":"b","key_base64":"Yg=="}',
-      /^it has a field twice$/,
+      /^it has a duplicate field$/,
     ],
     [
       'a name spelled differently',
       String.raw`{"key":"a","value":"b","\u006bey":"c"}`,
-      /^it has a field twice$/,
+      /^it has a duplicate field$/,
     ],
     ['half a pair', String.raw`{"key":"a","value":"\ud83d"}`, /^"value" has half a surrogate/],
   ])('says what is wrong with %s', (_what, line, problem) => {
