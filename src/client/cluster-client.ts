@@ -73,7 +73,9 @@ export interface ClusterTransactionOptions extends Omit<ClusterBeginOptions, 're
 
 const names = (text: string): ReadonlySet<string> => new Set(text.split(' '));
 const READ_NAMES = names('columnFamily asOf staleMs');
-const SCAN_NAMES = names('columnFamily gte gt lte lt prefix reverse limit keysOnly reuse asOf staleMs');
+const SCAN_NAMES = names(
+  'columnFamily gte gt lte lt prefix reverse limit keysOnly reuse asOf staleMs',
+);
 const COUNT_RANGE_NAMES = names('columnFamily gte gt lte lt prefix asOf staleMs');
 const COUNT_NAMES = names('signal');
 const PUT_NAMES = names('durability ttlMs expiresAt columnFamily ifAbsent ifValue');
@@ -457,7 +459,12 @@ function beginOptionsOf(
   clusterDefault: Required<ClusterBeginOptions>['isolation'],
 ): Required<ClusterBeginOptions> {
   checkNames(given, BEGIN_NAMES);
-  const { readOnly = false, isolation = clusterDefault, timeoutMs = 0, detectConflicts = true } = given;
+  const {
+    readOnly = false,
+    isolation = clusterDefault,
+    timeoutMs = 0,
+    detectConflicts = true,
+  } = given;
   if (typeof readOnly !== 'boolean' || typeof detectConflicts !== 'boolean') {
     throw new TypeError('Cannot begin: readOnly and detectConflicts must be true or false');
   }

@@ -19,9 +19,13 @@ export function tlsOf(
 ): { tls?: TlsMaterial; peerTls?: ClientTls } {
   if (certFile === undefined && keyFile === undefined && caFile === undefined) return {};
   if (certFile === undefined || keyFile === undefined || caFile === undefined) {
-    throw new NokvError('NOKV_INVALID', 'Cannot use TLS: the certificate, the key or the CA is missing', {
-      hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
-    });
+    throw new NokvError(
+      'NOKV_INVALID',
+      'Cannot use TLS: the certificate, the key or the CA is missing',
+      {
+        hint: 'Give --tls-cert, --tls-key and --tls-ca together: stores call each other, and need all three',
+      },
+    );
   }
   const [cert, key, ca] = [certFile, keyFile, caFile].map((file) => readInputFile(fs, file));
   const material = { cert, key, ca } as Required<TlsMaterial> & { ca: Uint8Array };

@@ -16,7 +16,11 @@ export const REGIONS_MAX = 10_000;
 export function checkTopology(topology: Topology, file: string): void {
   const { cluster_id: clusterId, stores, regions = [], pd } = topology;
   if (!/^[\x21-\x7e]{1,64}$/.test(clusterId)) {
-    throw invalid(file, 'cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces');
+    throw invalid(
+      file,
+      'cluster_id',
+      'it must be 1 to 64 printable ASCII characters without spaces',
+    );
   }
   if (stores.length === 0) throw invalid(file, 'stores', 'it is empty');
   if (stores.length > STORES_MAX) throw invalid(file, 'stores', `it has more than ${STORES_MAX}`);
@@ -124,7 +128,8 @@ function checkWhole(
   { id, start_key: start = '', end_key: end = '' }: TopologyRegion,
   file: string,
 ) {
-  if (id !== WHOLE_REGION) throw invalid(file, 'regions[0].id', 'a single region must have the id 1');
+  if (id !== WHOLE_REGION)
+    throw invalid(file, 'regions[0].id', 'a single region must have the id 1');
   if (start === '' && end === '') return;
   const reason = 'a single region must cover all keys: leave out start_key and end_key';
   throw invalid(file, 'regions[0]', reason);

@@ -36,11 +36,7 @@ const WRITES: readonly Metric[] = [
   gauge('uptime_seconds', 'Time since the database was opened.', at('uptime_ms', SECONDS)),
   gauge('entries', 'Rows in memtables and tables, older versions included.', at('entries')),
   counter('write_entries', 'Rows written, deletes included.', at('write.entries_total')),
-  counter(
-    'write_batches',
-    'Group commits. Each is one WAL record.',
-    at('write.batches_total'),
-  ),
+  counter('write_batches', 'Group commits. Each is one WAL record.', at('write.batches_total')),
   counter('write_bytes', 'Bytes written to the WAL.', at('write.bytes_total')),
   gauge('write_queue_bytes', 'Size of the queued writes.', at('write.queue_bytes')),
   gauge('write_queue_depth', 'Number of queued writes.', at('write.queue_depth')),
@@ -102,7 +98,11 @@ const TREE: readonly Metric[] = [
     at('compaction.max_score'),
   ),
   gauge('lsm_level_tables', 'Tables in the level.', each('lsm.levels', 'level', 'tables')),
-  gauge('lsm_level_size_bytes', 'Size of the tables in the level.', each('lsm.levels', 'level', 'size_bytes')),
+  gauge(
+    'lsm_level_size_bytes',
+    'Size of the tables in the level.',
+    each('lsm.levels', 'level', 'size_bytes'),
+  ),
   gauge(
     'lsm_level_score',
     'Compaction score of the level. At 1 or more, a compaction is due.',
@@ -130,7 +130,11 @@ const FILES: readonly Metric[] = [
     at('wal.replay_estimate_ms', SECONDS),
   ),
   gauge('value_log_bytes', 'Size of the value log.', at('value_log.bytes')),
-  gauge('value_log_garbage_bytes', 'Size of the unreferenced values in the value log.', at('value_log.garbage_bytes')),
+  gauge(
+    'value_log_garbage_bytes',
+    'Size of the unreferenced values in the value log.',
+    at('value_log.garbage_bytes'),
+  ),
   counter('value_log_reads', 'Values read from the value log.', at('value_log.reads')),
   counter(
     'value_log_moved_bytes',
@@ -236,11 +240,7 @@ const CLUSTER: readonly Metric[] = [
     largest('raft.by_region', 'committed_lag'),
   ),
   gauge('raft_log_bytes', 'Size of the Raft log.', at('raft.log_bytes')),
-  gauge(
-    'raft_is_failed',
-    '1 if the node has failed and must be restarted.',
-    at('raft.is_failed'),
-  ),
+  gauge('raft_is_failed', '1 if the node has failed and must be restarted.', at('raft.is_failed')),
   histogram('raft_sync', 'Duration of Raft log syncs.', durations('raft.sync_latency')),
   histogram(
     'request',

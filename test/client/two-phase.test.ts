@@ -30,7 +30,7 @@ function hostOf(two: TwoRegions, beforeLock: (key: string) => Promise<void>): Tw
         endMs,
       ),
     timestamp: () => two.timestamp(),
-    lock: async (id, { operations }) => {
+    prewrite: async (id, { operations }) => {
       const key = Buffer.from(operations[0]?.key ?? []).toString();
       await beforeLock(key);
       const locked = await two.lock(id, key, 'new');

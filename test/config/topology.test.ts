@@ -250,7 +250,11 @@ describe('the control plane of a topology', () => {
     [{ members: [{ id: 1 }] }, 'pd.members[0]', '"addr" is missing'],
     [{ members: {} }, 'pd.members', 'it must be a list'],
     [{ ...pd, members: [member(1)] }, 'pd.addr', 'with "members", set it on each member'],
-    [{ work_dir: 'x', members: [member(1)] }, 'pd.work_dir', 'with "members", set it on each member'],
+    [
+      { work_dir: 'x', members: [member(1)] },
+      'pd.work_dir',
+      'with "members", set it on each member',
+    ],
     [
       { members: [member(1), { id: 2, addr: '127.0.0.1:20271' }, member(3)] },
       'pd.members[1].addr',
@@ -287,7 +291,11 @@ describe('stores of a topology', () => {
       'stores[1].addr',
       '127.0.0.1:20171 is also used by stores[0].addr',
     ],
-    [{ cluster_id: 'a b' }, 'cluster_id', 'it must be 1 to 64 printable ASCII characters without spaces'],
+    [
+      { cluster_id: 'a b' },
+      'cluster_id',
+      'it must be 1 to 64 printable ASCII characters without spaces',
+    ],
     [{ regions: null }, 'regions', 'it must be a list'],
     [{ pd: [] }, 'pd', 'it must be an object'],
   ])('%j is refused at %s: %s', (fields, place, reason) => {

@@ -283,7 +283,8 @@ export class CallQueue implements CallOwner {
         if (pending.deadlineMs <= nowMs) this.#expire(pending);
         else if (!this.#shortDeadlines.has(pending)) break;
       }
-      for (const pending of this.#shortDeadlines) if (pending.deadlineMs <= nowMs) this.#expire(pending);
+      for (const pending of this.#shortDeadlines)
+        if (pending.deadlineMs <= nowMs) this.#expire(pending);
       const isStuck = this.#nodes?.lookAround(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.goOn();

@@ -69,8 +69,11 @@ export class ClusterCalls {
     this.#env = env;
     this.#queue = queue;
     this.#nodes = nodes;
-    this.timestamps = new Timestamps(env.clock, (call, endMs) => this.#requestTimestamps(call, endMs));
-    const settle: TwoPhaseHost['settle'] = (key, step, endMs) => this.#sendTxnStep(key, step, endMs);
+    this.timestamps = new Timestamps(env.clock, (call, endMs) =>
+      this.#requestTimestamps(call, endMs),
+    );
+    const settle: TwoPhaseHost['settle'] = (key, step, endMs) =>
+      this.#sendTxnStep(key, step, endMs);
     this.#locks = new LockResolver(settle);
     this.scopes = new SnapshotScopes();
     this.#running = new Set();
@@ -84,7 +87,7 @@ export class ClusterCalls {
       hasRangeLocks: () => nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4,
       commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
       timestamp: (above, endMs) => this.timestamps.next(above, endMs),
-      lock: async (transaction, part, start, endMs) => {
+      prewrite: async (transaction, part, start, endMs) => {
         const { conditions, unchanged, clears, operations, route } = part;
         const write = {
           conditions,
@@ -113,7 +116,9 @@ export class ClusterCalls {
    * report.
    */
   get clusterMs(): number {
-    return this.#reportedMs === 0 ? 0 : Math.floor(this.#reportedMs + this.nowMs() - this.#reportedAtMs);
+    return this.#reportedMs === 0
+      ? 0
+      : Math.floor(this.#reportedMs + this.nowMs() - this.#reportedAtMs);
   }
 
   #recordTime(result: Result): void {
@@ -219,7 +224,11 @@ export class ClusterCalls {
     const isOver = this.nowMs() + REFRESH_MS >= endMs;
     if (isOver || this.#env.simulation?.buggify('deadline at retry') === true) {
       const message = `Cannot ${name}: no node reports a region that contains the key`;
-      throw new TimeoutError(message, { outcome: 'none', cause, hint: 'Check the regions with nokv regions' });
+      throw new TimeoutError(message, {
+        outcome: 'none',
+        cause,
+        hint: 'Check the regions with nokv regions',
+      });
     }
     await this.#reloadRoutes();
   }
@@ -479,7 +488,10 @@ const snapshotAt = (timestamp: number): ReadMoment => {
 };
 
 /** Binds a snapshot given as a wall time to the one region that the read touches, which then resolves the time to its own version. */
-function bindToRegion(at: ReadMoment | undefined, route: Route | undefined): ReadMoment | undefined {
+function bindToRegion(
+  at: ReadMoment | undefined,
+  route: Route | undefined,
+): ReadMoment | undefined {
   return at?.version === 0 ? { ...at, regionId: route?.regionId ?? 0 } : at;
 }
 
@@ -500,5 +512,8 @@ function partIn(
 /** Narrows a result to the expected kind. @throws NokvError NOKV_REFUSED for a result of another kind */
 export function resultOf<K extends Result['kind']>(kind: K, result: Result): ResultOf<K> {
   if (result.kind === kind) return result as ResultOf<K>;
-  throw new NokvError('NOKV_REFUSED', 'Cannot understand the node: the response does not match the request');
+  throw new NokvError(
+    'NOKV_REFUSED',
+    'Cannot understand the node: the response does not match the request',
+  );
 }

@@ -39,8 +39,8 @@ export class RetryPause {
   }
 
   /**
-   * Allows a retry without a pause. `cause`: why the last attempt failed.
-   * @throws TimeoutError with outcome `none`; a caller that has sent a write adds its own doubt
+   * Allows a retry without a pause. `cause` is the error of the last attempt.
+   * @throws TimeoutError with outcome `none` at the deadline. The caller must correct that outcome for a write in doubt.
    */
   mustHaveTime(cause: Error): void {
     if (!this.isOver && this.#env.simulation?.buggify('deadline at retry') !== true) return;
@@ -48,7 +48,7 @@ export class RetryPause {
     throw new TimeoutError(message, { outcome: 'none', cause });
   }
 
-  /** Waits twice as long as the last time. @throws (rejects) as `mustHaveTime` */
+  /** Pauses, and then checks the deadline. @throws (rejects) the error of `mustHaveTime` */
   async wait(cause: Error): Promise<void> {
     await this.sleep();
     this.mustHaveTime(cause);

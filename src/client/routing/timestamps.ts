@@ -54,7 +54,9 @@ export class Timestamps {
     const above = waiters.reduce((most, one) => Math.max(most, one.above), 0);
     const endMs = waiters.reduce((last, one) => Math.max(last, one.endMs), -Infinity);
     const call = { kind: 'timestamp', count: waiters.length, above, oldest: this.#oldest } as const;
-    const timers = waiters.filter((one) => one.endMs + EARLY_DEADLINE_MS < endMs).map(this.#rejectAtDeadline);
+    const timers = waiters
+      .filter((one) => one.endMs + EARLY_DEADLINE_MS < endMs)
+      .map(this.#rejectAtDeadline);
     const requesting = this.#request(call, endMs).finally(() => {
       for (const timer of timers) timer.cancel();
     });

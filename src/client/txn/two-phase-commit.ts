@@ -1,9 +1,17 @@
 /**
- * Percolator's two-phase commit, for a write to several regions. The client prewrites all regions in parallel, takes a commitTs,
- * validates the read set, and commits the primary key. The commit record beside the primary key decides the transaction.
+ * Percolator's two-phase commit, for a write that spans several regions. The client is the coordinator. One attempt does this:
  *
- * Secondary locks follow only that record, here and in lock-resolver.ts. Once a commit request may have reached the primary's region,
- * this client rolls nothing back unless the region reports a rollback.
+ * 1. Prewrite: all regions with writes check their part and lock its rows, in parallel. Every lock names the primary key.
+ * 2. The client gets a commitTs from PD that is greater than every version in those regions.
+ * 3. Validate: the rows that were read but not written must be unchanged at commitTs, and cleared ranges must have no new rows.
+ * 4. The client commits the primary key. The commit record that its region writes is the commit point of the transaction.
+ * 5. The client commits the secondary locks in the background. Any call that meets a remaining lock resolves it.
+ *
+ * Heartbeats keep the locks from expiring meanwhile. An attempt that fails before step 4 is rolled back, primary key first. If it
+ * failed because of another transaction's lock or a slow PD, a new attempt starts with a new startTs.
+ *
+ * Secondary locks follow only the record at the primary key, both here and in lock-resolver.ts. Once a commit request may have
+ * reached the primary's region, this client rolls nothing back unless that region reports a rollback.
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes.js';
@@ -20,12 +28,17 @@ export interface TwoPhaseHost {
   readonly settle: Settle;
   /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
   hasRangeLocks(): boolean;
-  /** Commits the primary key. @throws (rejects) with outcome `unknown` if any attempt may have reached the region */
+  /** Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the region */
   commitPrimary(transaction: TransactionId, commitTs: number, endMs: number): Promise<Decision>;
   timestamp(above: number, endMs: number): Promise<number>;
-  /** Prewrites one region. @throws (rejects) as a call of a client; NokvError NOKV_KEY_LOCKED */
-  lock(transaction: TransactionId, part: WritePart, readTs: number, endMs: number): Promise<Locked>;
-  /** Returns the position of the first read that has changed, or -1. @throws (rejects) as `lock` */
+  /** Prewrites the part of one region. @throws (rejects) NokvError NOKV_KEY_LOCKED; the errors of `CallQueue.run` */
+  prewrite(
+    transaction: TransactionId,
+    part: WritePart,
+    readTs: number,
+    endMs: number,
+  ): Promise<PrewriteResponse>;
+  /** Returns the index of the first read that has changed, or -1. @throws (rejects) the errors of `prewrite` */
   validate(
     part: WritePart,
     reads: readonly Unchanged[],
@@ -35,24 +48,24 @@ export interface TwoPhaseHost {
   ): Promise<number>;
 }
 
-type Locked = Extract<Result, { readonly kind: 'lock' }>;
+type PrewriteResponse = Extract<Result, { readonly kind: 'lock' }>;
 
-/** The interval of heartbeats; a lock is overdue after 5 s. */
+/** The interval between heartbeats. Without one, a lock expires after 5 s. */
 const HEARTBEAT_MS = 2_000;
 /**
- * Locks block readers, so they are released if PD gives no commitTs within this time. The next attempt waits for PD without locks, and
- * then allows twice the time, so that a commit also succeeds when PD is only slow.
+ * Locks block readers, so they are released if PD gives no commitTs within this time. The next attempt waits for its startTs
+ * without holding locks, and then allows twice the time, so that a commit also succeeds when PD is merely slow.
  */
 const COMMIT_TS_MS = 1_000;
-/** The locks of a finished attempt are released for at least this long, also after the deadline of the call. */
+/** The requests that release an attempt's locks get at least this much time, even after the deadline of the call. */
 const CLEANUP_MS = 1_000;
 
-/** The result of one attempt. `retryAfter`: the attempt will never commit because of this error, but another one may. */
+/** The result of one attempt. With `retryAfter`, the attempt will never commit because of that error, but another one may. */
 type Attempt = { readonly unmet: number } | { readonly retryAfter: Error };
 
 /**
- * Returns the position of the first condition or read that does not hold, or -1 if the write is committed. `startTs`: an unused
- * timestamp that no other client has, or 0 to take a new one.
+ * Commits a write across regions. Returns -1 if it has committed, and otherwise the index of the first condition or read that
+ * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
  * @throws (rejects) ConflictError if a region refuses the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
 export async function commitAcross(
@@ -78,10 +91,10 @@ export async function commitAcross(
 
 const SHORT_KEY_BYTES = 64;
 
-/** Returns the parts that are prewritten, beginning with that of the primary key. */
+/** Chooses the primary key. Also returns the parts that need a prewrite, starting with the part of the primary key. */
 function choosePrimary(parts: readonly WritePart[]): { primary: RowKey; locking: WritePart[] } {
   const operations = parts.flatMap((part) => part.operations);
-  // During an upgrade a region may refuse to store a record under the empty key, and could then decide nothing.
+  // During an upgrade, a region may refuse to store a commit record under the empty key, and could then never decide the outcome.
   const candidates = operations.filter(({ key }) => key.length > 0);
   // Every lock repeats the primary key, so a long one could make the prewrite too large for a log entry.
   const shortest = candidates.reduce((least, { key }) => Math.min(least, key.length), Infinity);
@@ -96,13 +109,13 @@ function choosePrimary(parts: readonly WritePart[]): { primary: RowKey; locking:
 interface CommitPlan {
   readonly write: Write;
   readonly parts: readonly WritePart[];
-  /** The parts that are prewritten, beginning with that of the primary key. The others hold only reads. */
+  /** The parts that need a prewrite, starting with the part of the primary key. The other parts contain only reads. */
   readonly locking: readonly WritePart[];
   /** How long the attempt waits for its commitTs. */
   readonly commitTsMs: number;
 }
 
-/** One attempt, with one startTs. */
+/** One attempt to commit, with its own startTs. */
 class Commit {
   readonly #host: TwoPhaseHost;
   readonly #id: TransactionId;
@@ -134,17 +147,20 @@ class Commit {
     }
   }
 
-  /** A region that refuses startTs accepts a later one. A write that depends on reads has to read again, which only its caller can do. */
+  /**
+   * True if a new attempt may succeed. After a region has rejected startTs as too old, a blind write can retry with a new
+   * startTs. A write that depends on reads must read again, which only its caller can do.
+   */
   #canRetryAfter(error: unknown): error is Error {
     const { start, unchanged = [] } = this.#plan.write;
     const isBlind = start === undefined && unchanged.length === 0;
     return lockOf(error) !== undefined || (error instanceof ConflictError && isBlind);
   }
 
-  /** Everything before the commit point. Returns the commitTs, or why the attempt ends here. */
+  /** Runs all steps before the commit point. Returns the commitTs, or the reason why the attempt ends here. */
   async #prepare(): Promise<number | Attempt> {
     const { locking } = this.#plan;
-    // A rollback must not overtake a prewrite, so all of them end first.
+    // All prewrites must finish before a failure is handled, because a rollback must not overtake a prewrite.
     const ends = await Promise.allSettled(locking.map((part) => this.#prewrite(part)));
     const versions: number[] = [];
     for (const [i, end] of ends.entries()) {
@@ -168,7 +184,10 @@ class Commit {
     return { retryAfter: new Error('another write inserted a row into a range that is cleared') };
   }
 
-  /** A clear has locked the rows that its range had at the version of the prewrite. No row may have been added up to commitTs. */
+  /**
+   * A clear has locked the rows that its range had at the version of the prewrite. This checks that none was added up to
+   * commitTs.
+   */
   async #areClearsComplete(versions: readonly number[], commitTs: number): Promise<boolean> {
     const { write, locking } = this.#plan;
     if ((write.clears ?? []).length === 0 || !this.#host.hasRangeLocks()) return true;
@@ -185,13 +204,16 @@ class Commit {
     return (await Promise.all(checks)).every(Boolean);
   }
 
-  /** Waits only for younger transactions, so that no two wait for each other. @throws NokvError NOKV_KEY_LOCKED for an older one */
-  async #prewrite(part: WritePart): Promise<Locked> {
+  /**
+   * Prewrites one region. To prevent deadlocks, it waits only for the locks of younger transactions.
+   * @throws (rejects) NokvError NOKV_KEY_LOCKED for the lock of an older transaction that is still open
+   */
+  async #prewrite(part: WritePart): Promise<PrewriteResponse> {
     const [host, endMs] = [this.#host, this.#endMs];
     const pause = new RetryPause(host.env, 'commit', endMs);
     for (;;) {
       try {
-        return await host.lock(this.#id, part, this.#plan.write.start ?? 0, endMs);
+        return await host.prewrite(this.#id, part, this.#plan.write.start ?? 0, endMs);
       } catch (error) {
         const lock = lockOf(error);
         if (lock === undefined) throw error;
@@ -202,7 +224,7 @@ class Commit {
     }
   }
 
-  /** Rows that were read and are not locked must be unchanged at commitTs. Returns the position of one that has changed, or -1. */
+  /** Checks that the rows that were read but not locked are unchanged at commitTs. Returns the index of a changed read, or -1. */
   async #validate(commitTs: number): Promise<number> {
     const written = new Set(this.#plan.write.operations.map(nameOf));
     const isWritten = ({ family, rows }: Unchanged): boolean =>
@@ -216,7 +238,10 @@ class Commit {
     return (await Promise.all(checks)).find((place) => place >= 0) ?? -1;
   }
 
-  /** A read that another open transaction has locked counts as changed: waiting for that transaction could deadlock. */
+  /**
+   * Returns a read of this part that has changed, or undefined. A row that another open transaction has locked counts as changed,
+   * because waiting for that transaction could deadlock.
+   */
   async #changed(
     part: WritePart,
     reads: readonly Unchanged[],
@@ -242,10 +267,17 @@ class Commit {
     const decision = await this.#host.commitPrimary(this.#id, commitTs, this.#endMs);
     this.#resolveSecondaries(decision);
     if (decision.state === 'committed') return { unmet: -1 };
-    return { retryAfter: new Error('another client rolled the transaction back as overdue') };
+    return {
+      retryAfter: new Error(
+        'another client rolled the transaction back because its locks had expired',
+      ),
+    };
   }
 
-  /** Only a retry waits for the rollback, because it would meet the locks of this attempt. It does not wait beyond the deadline. */
+  /**
+   * Rolls the attempt back. Only a retry waits for the rollback, because it would otherwise meet this attempt's locks. It does
+   * not wait if the rollback could outlast the deadline.
+   */
   async #abort(attempt: Attempt): Promise<Attempt> {
     const rollingBack = this.#rollBack();
     const hasTime = this.#cleanupEndMs === this.#endMs;
@@ -253,7 +285,10 @@ class Commit {
     return attempt;
   }
 
-  /** Records the rollback at the primary key, and then releases the other locks. Never rejects: readers resolve the locks that are left. */
+  /**
+   * Records the rollback at the primary key, and then releases the other locks. It never rejects, because readers resolve any
+   * locks that are left.
+   */
   async #rollBack(): Promise<void> {
     const step = {
       transaction: this.#id,
@@ -266,7 +301,7 @@ class Commit {
     if (decision !== undefined) this.#resolveSecondaries(decision);
   }
 
-  /** Passes on the decision that the primary's region has recorded. The caller does not wait. */
+  /** Applies the decision that the primary's region has recorded to the other regions, without waiting for them. */
   #resolveSecondaries({ state, version }: Decision): void {
     assert(state !== 'open', 'two-phase: secondaries follow a recorded decision');
     const step = state === 'committed' ? 'commit' : 'roll-back';
@@ -300,6 +335,6 @@ function covers({ rows }: Unchanged, { key }: { readonly key: Uint8Array }): boo
   return 'key' in rows ? compareArrays(rows.key, key) === 0 : holdsKey(rows, key);
 }
 
-/** Some key in the region of a part. */
+/** Returns any key in the region of a part, by which a request is routed to that region. */
 const keyIn = ({ operations, conditions, route }: WritePart): Uint8Array =>
   operations[0]?.key ?? conditions[0]?.key ?? route.start ?? Uint8Array.of(0);

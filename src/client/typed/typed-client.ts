@@ -52,6 +52,7 @@ type RowChange<K, V> = PutChange<K, V> | DeleteChange<K>;
 
 /** A set of rows with typed keys and values. Its methods behave like those of `ClusterClient` with the same names. */
 export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
+  /** Sets the value of a key. See `ClusterClient.put`. */
   async put(
     key: Given<K>,
     value: Given<V>,
@@ -62,16 +63,19 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     await this.rows.put(format.keyOf(key), format.valueOf(value, key), plain);
   }
 
+  /** Deletes a key. See `ClusterClient.del`. */
   async del(key: Given<K>, options: WithValue<ClusterDeleteOptions, V> = {}): Promise<void> {
     const plain = writeOptions(this.format, key, withoutEncodings(options));
     await this.rows.del(this.format.keyOf(key), plain);
   }
 
+  /** Applies all operations atomically. They may belong to different collections. See `ClusterClient.batch`. */
   async batch(operations: readonly TypedBatchInput<K, V>[], options?: WriteOptions): Promise<void> {
     const stored = storedOperations(operations, this.format, (place) => this.formatIn(place));
     await this.rows.batch(stored as ClusterBatchInput[], options);
   }
 
+  /** Returns the exact number of rows in a range. See `ClusterClient.count`. */
   async count(
     range: WithKeys<ClusterCountRange, K> = {},
     options?: ClusterCountOptions,
@@ -79,10 +83,12 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     return this.rows.count(this.#stored(range), options);
   }
 
+  /** Estimates the number of rows and bytes in a range. See `ClusterClient.estimate`. */
   async estimate(range: WithKeys<ClusterRange, K> = {}): Promise<RangeEstimate> {
     return this.rows.estimate(this.#stored(range));
   }
 
+  /** Deletes the rows of a range, or all rows if no range is given. See `ClusterClient.clear`. */
   async clear(range: WithKeys<ClusterRange, K> = {}, options?: WriteOptions): Promise<void> {
     mustBeMeant(range);
     await this.rows.clear(this.#stored(range), options);
@@ -92,19 +98,23 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     return rangeOptions(this.format, withoutEncodings(range));
   }
 
+  /** Watches a range for changes, and decodes their keys and values. See `ClusterClient.watch`. */
   watch(options: WithKeys<ClusterWatchOptions, K> = {}): Watch<RowChange<K, V>> {
     const watch = this.rows.watch(this.#stored(options));
     return new DecodedWatch(watch, this.format) as Watch<RowChange<K, V>>;
   }
 
+  /** Begins a transaction, which the caller must end with `commit` or `rollback`. See `ClusterClient.begin`. */
   begin(options?: ClusterBeginOptions): TypedTransaction<K, V> {
     return new TypedTransaction(this.client, this.rows.begin(options), this.format);
   }
 
+  /** Runs `fn` in a transaction and commits it. After a conflict, `fn` runs again. See `ClusterClient.transaction`. */
   async transaction<T>(fn: Body<K, V, T>, options?: ClusterTransactionOptions): Promise<T> {
     return this.rows.transaction(this.#bodyOf(fn), options);
   }
 
+  /** Like `transaction`, but makes only one attempt. */
   async update<T>(
     fn: Body<K, V, T>,
     options?: Omit<ClusterTransactionOptions, 'retries'>,
@@ -112,6 +122,7 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
     return this.rows.update(this.#bodyOf(fn), options);
   }
 
+  /** Runs `fn` in a read-only transaction and resolves to its result. */
   async view<T>(fn: Body<K, V, T>): Promise<T> {
     return this.rows.view(this.#bodyOf(fn));
   }
@@ -142,14 +153,17 @@ export class ClusterCollection<K, V> extends TypedReads<K, V, ClusterClient> {
 
 /** The client that `connect` returns when `keyEncoding` or `valueEncoding` is set. */
 export class TypedClient<K, V> extends ClusterCollection<K, V> {
+  /** True once `close` has been called. */
   get isClosed(): boolean {
     return this.client.isClosed;
   }
 
+  /** Returns one node's view of itself, its regions and the other nodes. */
   status(): Promise<NodeStatus> {
     return this.client.status();
   }
 
+  /** Waits for the pending calls and closes the connections. See `ClusterClient.close`. */
   close(): Promise<void> {
     return this.client.close();
   }

@@ -20,10 +20,12 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     this.format = format;
   }
 
+  /** Returns the decoded value of a key, or undefined if the key is absent. */
   async get(key: Given<K>, options?: ClusterReadOptions): Promise<V | undefined> {
     return this.#decode(await this.rows.get(this.format.keyOf(key), options), key);
   }
 
+  /** Returns the decoded values of several keys from one snapshot, in the order of the keys. */
   async getMany(
     keys: readonly Given<K>[],
     options?: ClusterReadOptions,
@@ -34,10 +36,12 @@ export class TypedReads<K, V, R extends ClusterClient | ClusterTransaction> {
     );
   }
 
+  /** Returns true if the key exists. */
   async has(key: Given<K>, options?: ClusterReadOptions): Promise<boolean> {
     return this.rows.has(this.format.keyOf(key), options);
   }
 
+  /** Opens a scan over a range of keys, whose rows are decoded. See `ClusterClient.scan`. */
   scan(options: Omit<ClusterScanOptions, keyof Range> & Range<K> = {}): TypedScan<K, V> {
     const scan = this.rows.scan(rangeOptions(this.format, withoutEncodings(options)));
     return new TypedScan(scan, this.format, options.keysOnly === true);

@@ -10,6 +10,7 @@ export interface TypedRow<K, V> extends Pick<Row, 'expiresAt'> {
   readonly value: V;
 }
 
+/** An open scan with decoded rows. Iterate over it with `for await`, or call `next` or `take` and then `close`. */
 export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
   readonly #scan: ByteScan;
   readonly #decode: (row: Row) => TypedRow<K, V>;
@@ -41,6 +42,7 @@ export class TypedScan<K, V> implements AsyncIterable<TypedRow<K, V>> {
     for await (const row of this.#scan) yield this.#decode(row);
   }
 
+  /** Ends the scan. It may be called repeatedly. */
   close(): void {
     this.#scan.close();
   }

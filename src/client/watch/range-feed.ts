@@ -179,7 +179,10 @@ export class RangeFeed {
       for (let from = start; ;) {
         const route = routes.find(from);
         if (route === undefined) {
-          throw new NokvError('NOKV_EPOCH', 'Cannot watch: no node reports a region that contains the key');
+          throw new NokvError(
+            'NOKV_EPOCH',
+            'Cannot watch: no node reports a region that contains the key',
+          );
         }
         const isLast =
           route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
@@ -224,7 +227,9 @@ export class RangeFeed {
   }
 
   async *#round(parts: readonly RegionPart[]): AsyncGenerator<ChangeBatch, void, void> {
-    const isSame = parts.every(({ after }) => comparePositions(after, (parts[0] as Part).after) === 0);
+    const isSame = parts.every(
+      ({ after }) => comparePositions(after, (parts[0] as Part).after) === 0,
+    );
     const goal = isSame
       ? await this.#awaitGoal(parts)
       : Math.max(...parts.map(({ after }) => after.version));
@@ -238,7 +243,9 @@ export class RangeFeed {
     };
     let pages = await Promise.all(parts.map(load));
     for (;;) {
-      const to = pages.map((page) => page.to).reduce((a, b) => (comparePositions(a, b) <= 0 ? a : b));
+      const to = pages
+        .map((page) => page.to)
+        .reduce((a, b) => (comparePositions(a, b) <= 0 ? a : b));
       const isDue = (row: ChangedRow): boolean => comparePositions(row, to) <= 0;
       const rows = pages.flatMap((page) => page.rows.filter(isDue));
       rows.sort(comparePositions);

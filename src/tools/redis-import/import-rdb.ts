@@ -91,7 +91,8 @@ export async function writeRdb(
       if (position === unsupported[skipped]) skipped += record.type === 'end' ? 1 : 0;
       else if (record.type === 'key') writer.begin(record);
       else if (record.type === 'end') writer.end();
-      else if (record.type === 'unsupported') throw new RdbError('the file changed during the import');
+      else if (record.type === 'unsupported')
+        throw new RdbError('the file changed during the import');
       else if (record.type !== 'extra') writer.add(record);
       return writer.isFull ? writer.write() : undefined;
     });

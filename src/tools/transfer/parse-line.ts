@@ -21,7 +21,9 @@ export function parseLine(reader: LineReader): ReturnType<typeof parseRow> {
 /** Recognizes by its first line a file that is ordinary JSON instead of JSON Lines. */
 function problemOfLayout(text: string): { readonly problem: string } | undefined {
   if (text.startsWith('[')) {
-    return { problem: `it begins an array, instead of one row per line; "jq -c '.[]'" makes such lines` };
+    return {
+      problem: `it begins an array, instead of one row per line; "jq -c '.[]'" makes such lines`,
+    };
   }
   if (text !== '{') return undefined;
   return { problem: 'its row spans several lines; "jq -c ." puts each row on one line' };

@@ -138,7 +138,11 @@ describe('parseRow', () => {
     ['no object', '["key","value"]', /^it is not a JSON object$/],
     ['null', 'null', /^it is not a JSON object$/],
     ['no key', '{"value":"b"}', /^it has neither "key" nor "key_base64"$/],
-    ['two keys', '{"key":"a","key_base64":"Yg==","value":"b"}', /^it has "key_base64" and, beside/],
+    [
+      'two keys',
+      '{"key":"a","key_base64":"Yg==","value":"b"}',
+      /^"key_base64" and "key" hold different/,
+    ],
     [
       'two values, one as text',
       '{"key":"a","value":"Yg==","value_base64":"Yg==","value_utf8":"c"}',
@@ -149,8 +153,8 @@ describe('parseRow', () => {
       '{"key":"YQ==","key_utf8":"a","value":"Yg==","value_utf8":"b"}',
       /^it has "key_utf8" without "key_base64"$/,
     ],
-    ['seconds', '{"key":"a","value":"b","expires_at":1766031554}', /^"expires_at" is no time/],
-    ['a date', '{"key":"a","value":"b","expires_at":"2026-12-18"}', /^"expires_at" is no time/],
+    ['seconds', '{"key":"a","value":"b","expires_at":1766031554}', /^"expires_at" is not a time/],
+    ['a date', '{"key":"a","value":"b","expires_at":"2026-12-18"}', /^"expires_at" is not a time/],
     [
       'two times',
       '{"expires_at":0,"key":"a","value":"b","expires_at":1766031554000}',
@@ -171,7 +175,11 @@ describe('parseRow', () => {
     ['a key given twice', '{"key":"a","key":"b","value":"c"}', /^it has a duplicate field$/],
     ['a value given twice', '{"key":"a","value":"b","value":"c"}', /^it has a duplicate field$/],
     ['the same twice', '{"value":"","key":"a","value":""}', /^it has a duplicate field$/],
-    ['another type first', '{"key":{"key":[1]},"key":"a","value":""}', /^it has a duplicate field$/],
+    [
+      'another type first',
+      '{"key":{"key":[1]},"key":"a","value":""}',
+      /^it has a duplicate field$/,
+    ],
     [
       'base64 given twice',
       '{"key_base64":"YQ==","value":"b","key_base64":"Yg=="}',

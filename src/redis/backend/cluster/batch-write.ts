@@ -1,4 +1,4 @@
-/** What bodies have changed, as one write that depends on what they have read. */
+/** Builds the write that commits a batch: the changes of its commands, conditional on their read set and their watched keys. */
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
@@ -11,7 +11,7 @@ import type { MomentReads } from './snapshot-reads.js';
 
 export interface BatchWrite {
   readonly call: WriteCall;
-  /** Whose watch each of the first conditions is. */
+  /** For each leading entry of the call's read set, the job that watches that key. */
   readonly watchers: readonly Job[];
 }
 
@@ -43,7 +43,7 @@ export function writeOf(
 
 const EMPTY = new Uint8Array(0);
 
-/** All keys of a set of databases, but the empty one. */
+/** Returns the key ranges of the databases in a bit mask. They do not include the empty key. */
 function rangesOf(databases: number): RowRange[] {
   return databasesIn(databases)
     .flatMap(spansOf)
@@ -65,18 +65,18 @@ function changed({ byName, cleared }: Changes): Pick<WriteCall, 'clears' | 'oper
   return { clears: rangesOf(cleared), operations };
 }
 
-/** Of what a client keeps of a key that it watches. */
+/** Encodes the stamp that a client keeps for a watched key: the snapshot's version and the key's expiry time. */
 export function stampOf(version: number, expiresAt: number): string {
   return `${version} ${expiresAt}`;
 }
 
-/** A stamp that is none of ours stands for a key that has changed. */
+/** Converts a stamp to an entry of the read set. A stamp in another format gets version 0, so that its key counts as changed. */
 function unchangedSince(key: Uint8Array, stamp: string | number): Unchanged {
   const [since = 0, expiresAt = 0] = typeof stamp === 'string' ? stamp.split(' ').map(Number) : [0];
   return { family: familyIn(key), rows: { key: rowKeyIn(key) }, since, expiresAt };
 }
 
-/** What goes over the wire, about. */
+/** Returns the approximate size of a write on the wire. */
 export function bytesOf({ unchanged = [], operations }: WriteCall): number {
   let bytes = 0;
   for (const { rows } of unchanged) if ('key' in rows) bytes += rows.key.length;

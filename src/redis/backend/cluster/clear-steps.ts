@@ -1,4 +1,4 @@
-/** Deleting more rows than one write can: in the order of keys, each step a write of its own. */
+/** Deletes more rows than one write can, in key order and with one write per step. */
 import { NokvError } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
@@ -22,7 +22,7 @@ export interface ClearHost {
   readonly reader: ClusterReader;
 }
 
-/** Deletes the rows of `spans` in one write where that is possible, and else in steps. */
+/** Deletes the rows of `spans` in one write if possible, and otherwise in steps. */
 export async function clearRows(host: ClearHost, spans: readonly RowSpan[]): Promise<void> {
   const clears = spans.map((span) => ({ family: FAMILY_DEFAULT, ...span }));
   try {
@@ -34,8 +34,8 @@ export async function clearRows(host: ClearHost, spans: readonly RowSpan[]): Pro
 }
 
 /**
- * Deletes the rows of `spans`, except those whose names (`watchName`) are in `spared`. Other clients see some of the rows gone before the
- * rest. Rows that are written meanwhile may stay.
+ * Deletes the rows of `spans`, except those whose names (`watchName`) are in `spared`. This is not atomic: other clients see some
+ * rows disappear before others, and rows that are written meanwhile may survive.
  */
 export async function clearInSteps(
   { calls, reader }: ClearHost,

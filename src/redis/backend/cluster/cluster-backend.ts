@@ -138,7 +138,10 @@ export class ClusterBackend implements Backend {
   }
 
   /** Runs a read as a task after all earlier commands. Later commands wait only until its snapshot is fixed. */
-  #runAlone<T>(read: (onSnapshot: () => void) => Promise<T>, regionId = SEVERAL_REGIONS): Promise<T> {
+  #runAlone<T>(
+    read: (onSnapshot: () => void) => Promise<T>,
+    regionId = SEVERAL_REGIONS,
+  ): Promise<T> {
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
         if (error instanceof NoCommonMoment) this.#queues.push(task);

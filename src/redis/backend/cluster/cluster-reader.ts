@@ -68,7 +68,10 @@ export class ClusterReader {
    */
   begin(onSnapshot = (): void => undefined): MomentReads {
     const sinceMs = this.#calls.nowMs() - this.#reportedAtMs;
-    return new MomentReads(sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0, onSnapshot);
+    return new MomentReads(
+      sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0,
+      onSnapshot,
+    );
   }
 
   /**
@@ -108,7 +111,10 @@ export class ClusterReader {
     );
   }
 
-  #recordResponse({ at, nowMs }: Extract<Result, { readonly at: unknown }>, reads: MomentReads): void {
+  #recordResponse(
+    { at, nowMs }: Extract<Result, { readonly at: unknown }>,
+    reads: MomentReads,
+  ): void {
     // Only a realignment of the cluster time can set the leader's wall time back this far.
     const isRealigned = nowMs < this.#reportedMs - LEAD_MS_MAX;
     this.#reportedMs = isRealigned ? nowMs : Math.max(nowMs, this.#reportedMs);

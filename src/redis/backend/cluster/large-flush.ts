@@ -1,11 +1,12 @@
 /**
- * A command, transaction or script that flushes more keys than one write can delete. It takes three steps:
+ * Commits a command, transaction or script that flushes more keys than one write can delete. It takes three steps:
  *
  *   1. check   A write without changes checks the watched keys and the reads. A failure here has no effect.
  *   2. sweep   Several writes delete the keys, except those that were watched or read.
  *   3. commit  The original write checks those keys again, deletes what is left, and applies the other changes atomically.
  *
- * The sweep cannot be taken back. So once it has begun, the body never runs again, and every failure has the outcome `unknown`.
+ * The sweep cannot be undone. So once it has begun, the command closure never runs again, and every failure has the outcome
+ * `unknown`.
  */
 import { NokvError } from '../../../base/errors.js';
 import { MIB } from '../../../base/limits.js';
@@ -24,10 +25,10 @@ import {
 import { bytesOf } from './batch-write.js';
 import { type ClearHost, clearInSteps, isTooMuchToClear } from './clear-steps.js';
 
-/** The commit deletes the spared keys. The other half of its limit is for keys that others write during the sweep. */
+/** The commit deletes the spared keys. The other half of its limit is left for keys that other clients write during the sweep. */
 const SPARED_ROWS_MAX = CLEAR_ROWS_MAX / 2;
 const SPARED_BYTES_MAX = CLEAR_BYTES_MAX / 2;
-/** The sweep is repeated when others have written too many new keys for the commit. */
+/** The sweep is repeated if other clients have written more new keys than the commit can delete. */
 const SWEEPS_MAX = 10;
 
 const TOO_MANY_SPARED = tooLargeForCluster(
@@ -38,8 +39,8 @@ const SWEPT =
   'The flush may have deleted some or all keys. Check them, and the other changes of the transaction, before you send it again';
 
 /**
- * Carries out `call`, which a region has refused because it clears too many rows. `cleared`: the flushed databases, a bit for each.
- * Returns -1 when it is done, or the position of a condition that did not hold; then nothing was changed.
+ * Carries out `call`, which a region has refused because it clears too many rows. `cleared` is a bit mask of the flushed
+ * databases. Returns -1 on success. Otherwise nothing was changed, and the result is the index of a condition that did not hold.
  * @throws (rejects) NokvError, with the outcome `unknown` once the sweep has begun; AbortedError before it
  */
 export async function flushInSteps(
@@ -70,7 +71,7 @@ export async function flushInSteps(
   }
 }
 
-/** The names of the watched and read keys in the flushed databases. @throws AbortedError when they are too many */
+/** Returns the names of the watched and read keys in the flushed databases. @throws AbortedError if there are too many */
 function sparedKeys(unchanged: readonly Unchanged[], cleared: number): ReadonlySet<string> {
   const names = new Set<string>();
   for (const { family, rows } of unchanged) {

@@ -47,7 +47,8 @@ export class CommonMoments {
   /** Probes PD until it responds. */
   async #probe(): Promise<void> {
     this.#isProbing = true;
-    while (this.#isUnavailable && !this.#calls.isClosed) await this.#request(PROBE_MS).catch(() => undefined);
+    while (this.#isUnavailable && !this.#calls.isClosed)
+      await this.#request(PROBE_MS).catch(() => undefined);
     this.#isProbing = false;
   }
 
