@@ -1,6 +1,6 @@
 /**
- * The stores of a run and the members of its control plane, each on a machine of its own, and who looks after them: what died is
- * started again, by the same rules as an operator follows.
+ * The stores and PD members of a run, each on its own machine, and their supervisor, which restarts dead processes by the rules
+ * that an operator would follow.
  */
 import { NokvError } from '../base/errors.js';
 import type { Prng } from '../base/prng.js';
@@ -16,29 +16,29 @@ import type { SimProcess } from './world/process.js';
 import { Violation } from './violation.js';
 import type { World } from './world/world.js';
 
-/** What a store may end with while its disk is full or has failed to sync. */
+/** The errors with which a store may exit while its disk is full or has failed a sync. */
 const DISK_ERRORS: ReadonlySet<string> = new Set(['NOKV_IO', 'NOKV_NO_SPACE', 'NOKV_READ_ONLY']);
 
 export const STORE_PORT = 20_170;
-/** Of a region that is not on all stores. */
+/** The number of replicas of a region that is not placed on all stores. */
 const REPLICAS = 3;
 
 export interface Store {
   readonly id: number;
-  /** It is a member of the control plane. */
+  /** True for a PD member. */
   readonly isPd: boolean;
   readonly machine: Machine;
-  /** Its disk was lost, or never used: it is no member, and stays out until an operator adds it. */
+  /** True if the disk was lost or never used. The store has no replicas until an operator adds it. */
   isLost: boolean;
-  /** An operator adds it: it is started again like the others. */
+  /** True while an operator is adding the store. The supervisor then restarts it like any other. */
   isAwaited: boolean;
-  /** It came later, and knows the others from them alone. */
+  /** True if the store joined after the bootstrap, so it learns the other stores' addresses only from the cluster. */
   hasJoined: boolean;
-  /** Injected faults that may make it end, or refuse to start. */
+  /** The number of active injected faults that may legitimately make the store exit or refuse to start. */
   excuses: number;
 }
 
-/** A disk that a process left, and whose. */
+/** A copy of the disk that a dead process left, with the name of its store. */
 interface LeftDisk {
   readonly store: string;
   readonly disk: MemFs;
@@ -57,31 +57,31 @@ export class Cluster {
   readonly #counts: Counts;
   readonly #random: Prng;
   readonly #addresses: ReadonlyMap<number, string>;
-  /** Of those that began the cluster. */
+  /** The addresses of the stores that bootstrapped the cluster. */
   readonly #firstAddresses: ReadonlyMap<number, string>;
   readonly #pdAddresses: ReadonlyMap<number, string>;
   readonly #isSpread: boolean;
-  /** undefined: one has all keys. */
+  /** The initial regions, or undefined if one region covers all keys. */
   readonly #regions: readonly SimRegion[] | undefined;
-  /** To be read and compared when the run is over. */
+  /** Disk copies to read and compare when the run is over. */
   readonly #leftDisks: LeftDisk[];
-  /** Enough others have theirs. */
+  /** True if enough intact replicas exist for the cluster to survive the loss of a disk. */
   mayLoseDisk: boolean;
-  /** Peer ids. */
+  /** The peer ids of removed replicas. */
   readonly #removed: Set<number>;
   #isNew: boolean;
-  /** Of the database that it was. */
+  /** The rows of the embedded database from which the cluster was migrated. */
   kept: readonly KeptRow[] | undefined;
-  /** By recorded transactions, as the disks have it: known when the replicas have been compared. */
+  /** The row versions that recorded transactions wrote. `compareReplicas` reads them from the disks. */
   written: WrittenRow[];
   violation: Violation | undefined;
-  /** Who began to lead last. */
+  /** The store that most recently won an election. */
   leader: Store | undefined;
-  /** Hears when somebody begins to lead. */
+  /** Called when a store wins an election. */
   onElection: ((leader: Store) => void) | undefined;
-  /** Hears when a change of members comes into force on a store. */
+  /** Called when a membership change takes effect on a store. */
   onChange: (() => void) | undefined;
-  /** By region and term. */
+  /** The leader of each region and term. */
   readonly #leaders: Map<string, Store>;
 
   constructor(world: World, plan: Plan, program: ClusterProgram, counts: Counts) {
@@ -90,7 +90,7 @@ export class Cluster {
     this.#counts = counts;
     this.#random = world.random('cluster');
     this.net = new SimNet(world, plan.link);
-    // One more than at first, for an operator to put in.
+    // A run with an operator has one spare store for the operator to add.
     const count = plan.stores + (plan.hasOperator ? 1 : 0);
     const first = plan.isMigrated ? 1 : plan.stores;
     this.stores = Array.from({ length: count }, (_, i) => ({
@@ -156,7 +156,7 @@ export class Cluster {
     return [...this.#addresses.values()];
   }
 
-  /** Of those with which it began. */
+  /** The ids of the initial regions. */
   get regionIds(): readonly number[] {
     return this.#regions?.map(({ regionId }) => regionId) ?? [1];
   }
@@ -165,12 +165,12 @@ export class Cluster {
     for (const store of this.#all) this.#startAgain(store);
   }
 
-  /** From now on an empty disk is a lost one. */
+  /** Ends the bootstrap phase. From now on an empty disk counts as lost. */
   settle(): void {
     this.#isNew = false;
   }
 
-  /** It dies now, and is started again after `afterMs`. */
+  /** Kills the store now and restarts it after `afterMs`. */
   kill(store: Store, death: Death, afterMs: number): void {
     if (store.machine.isRunning) store.machine.die(death);
     this.revive(store, afterMs);
@@ -189,12 +189,12 @@ export class Cluster {
     }
   }
 
-  /** With an empty disk it is no member: it may say so and end, or stay out. */
+  /** Starts a store whose disk was lost. It has no replicas, so it may either exit with an error or stay idle. */
   startLost(store: Store): void {
     if (!store.machine.isRunning) this.#start(store);
   }
 
-  /** An operator is about to add it: with an empty disk it waits for that. */
+  /** Starts a store that an operator is about to add. With an empty disk, the store waits to be added. */
   startToJoin(store: Store): void {
     if (store.isLost) store.hasJoined = true;
     store.isAwaited = true;
@@ -205,7 +205,7 @@ export class Cluster {
     return this.#addresses.get(id) ?? '';
   }
 
-  /** What a process left is looked at later; the next one starts after `afterMs`. */
+  /** Keeps a copy of the dead process's disk for the final check, and restarts the store after `afterMs`. */
   revive(store: Store, afterMs: number): void {
     this.#keepDisk(store);
     this.#startLater(store, afterMs);
@@ -225,7 +225,7 @@ export class Cluster {
 
   #start(store: Store): void {
     const { env, process } = store.machine.start();
-    // It may stand still with the error that it met, until the disk is well again.
+    // A store that hit a disk error may stay stuck on that error until the disk recovers.
     const hadExcuse = store.excuses > 0;
     const { name } = process;
     this.#world.note(`${name} starts`);
@@ -288,7 +288,7 @@ export class Cluster {
     this.onElection?.(store);
   }
 
-  /** A process ended by itself. */
+  /** Handles a process that exited without being killed. */
   #onEnd(store: Store, process: SimProcess, error: unknown, hadExcuse = false): void {
     if (process.isDead) return;
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
@@ -300,7 +300,7 @@ export class Cluster {
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));
   }
 
-  /** The first one counts. */
+  /** Records a violation. Only the first one is kept. */
   fail(violation: Violation): void {
     this.violation ??= violation;
   }
@@ -309,7 +309,7 @@ export class Cluster {
     this.#leftDisks.push({ store: machine.name, disk: machine.disk.clone() });
   }
 
-  /** Ends all stores and compares what their disks hold, and held at every death. @throws Violation */
+  /** Stops all stores and compares their replicas, on the final disks and on the copies taken at each crash. @throws Violation */
   async compareReplicas(): Promise<void> {
     for (const store of this.#all) {
       if (store.machine.isRunning) store.machine.die({ kind: 'kill' });
@@ -317,7 +317,7 @@ export class Cluster {
     }
     const seen = new Map<string, { readonly content: string; readonly store: string }>();
     for (const { store, disk } of this.#leftDisks.splice(0)) {
-      // Nothing of the world goes on.
+      // The event loop of the world has stopped, so syncs must complete by themselves.
       disk.syncMode = 'microtask';
       for (const replica of await this.#program.readReplicas(disk)) {
         this.#counts.replicas++;
@@ -342,7 +342,7 @@ function addressesOf(stores: readonly Store[]): ReadonlyMap<number, string> {
   return new Map(stores.map(({ id, machine }) => [id, `${machine.address}:${STORE_PORT}`]));
 }
 
-/** undefined: one has all keys. */
+/** Returns the initial regions, or undefined if one region covers all keys. */
 function regionsOf(
   { cuts, isSpread }: Plan,
   stores: readonly number[],

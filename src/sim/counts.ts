@@ -1,14 +1,14 @@
-/** What happened in a run. */
+/** Counters of what happened in a run. */
 export class Counts {
   /** Calls of clients that were answered. */
   operations = 0;
-  /** Of unknown outcome. */
+  /** Calls with an unknown outcome. */
   unknown = 0;
-  /** Nothing was done. */
+  /** Calls that failed without effect. */
   failed = 0;
   /** Transactions that moved money. */
   transfers = 0;
-  /** Recorded ones that were answered. */
+  /** Recorded transactions that were acknowledged. */
   transactions = 0;
   /** Acknowledged increments of counters, by transactions and by Redis commands. */
   increments = 0;
@@ -21,29 +21,29 @@ export class Counts {
   /** Seeds that drew their own constants and timeouts. */
   knobSeeds = 0;
   elections = 0;
-  /** Whole copies that members took over which were too far behind. */
+  /** Raft snapshots that lagging replicas installed. */
   copies = 0;
-  /** By an operator: members taken out, put in, and asked to lead. */
+  /** The operator's commands: replica removals, additions and leader transfers. */
   removals = 0;
   additions = 0;
-  /** Additions in the place of another member. */
+  /** Additions that replaced another replica. */
   replacements = 0;
   moves = 0;
-  /** What the control plane has done with regions. */
+  /** Replica moves and leader transfers that PD scheduled. */
   operators = 0;
-  /** Clusters with a control plane, which orders what is in several regions. */
+  /** Clusters with a PD, which issues the timestamps of transactions across regions. */
   ordered = 0;
-  /** Regions that became two. */
+  /** Region splits. */
   splits = 0;
-  /** Regions that became part of others. */
+  /** Region merges. */
   merges = 0;
-  /** Databases that became the first replica in place, and those that went back. */
+  /** In-place migrations of an embedded database to a cluster, and their rollbacks. */
   migrations = 0;
   rollbacks = 0;
   kills = 0;
   powerCuts = 0;
   freezes = 0;
-  /** Ways that were cut, in one direction each. */
+  /** Network links that were cut. Each direction counts separately. */
   cuts = 0;
   /** Connections that were broken. */
   resets = 0;
@@ -53,9 +53,9 @@ export class Counts {
   failedSyncs = 0;
   fullDisks = 0;
   lostDisks = 0;
-  /** Of the control plane and the way to it. */
+  /** Faults of PD or of the links to it. */
   pdFaults = 0;
-  /** In the middle of a commit. */
+  /** Clients that were killed during a commit. */
   clientKills = 0;
   /** All nodes died at once. */
   blackouts = 0;
@@ -81,7 +81,7 @@ export class Counts {
     }
   }
 
-  /** Everything that was done to the machines and the network. */
+  /** The total number of faults injected into the machines and the network. */
   get faults(): number {
     return (
       this.kills +

@@ -1,6 +1,6 @@
 /**
- * What a seed stands for: a cluster, its clients, and which kinds of faults it meets how often. Each seed has some kinds
- * switched off, since a fault hides bugs that need quiet from it.
+ * Derives the plan of a run from its seed: the cluster, its clients, and the kinds and frequency of faults. Each seed disables
+ * some kinds (swarm testing), because one fault can mask bugs that appear only in its absence.
  */
 import type { Prng } from '../base/prng.js';
 import { drawKnobs, type Knobs } from './hooks.js';
@@ -75,38 +75,38 @@ interface ClusterPlan {
   readonly stores: number;
   readonly clients: number;
   readonly keys: number;
-  /** Of a client between two calls, on average. */
+  /** The average pause of a client between two calls. */
   readonly pauseMs: number;
   readonly link: LinkOptions;
   readonly faults: readonly StrikeKind[];
-  /** Somebody changes the members meanwhile. */
+  /** True if an operator changes the membership during the run. */
   readonly hasOperator: boolean;
-  /** The first store was a database, and the operator adds the others. */
+  /** True if the first store is migrated from an embedded database, and the operator adds the others. */
   readonly isMigrated: boolean;
   /** First keys of all regions but the first, ascending; empty: one region has all keys. */
   readonly cuts: readonly string[];
-  /** Members of the control plane; 0: there is none. */
+  /** The number of PD members, or 0 for a cluster without PD. */
   readonly pdMembers: number;
-  /** Recorded transactions ask for it. */
+  /** True if recorded transactions request serializable isolation. */
   readonly isSerializable: boolean;
-  /** Regions are split while faults strike, so often on average; 0: they stay as they are. */
+  /** The average interval between splits during the storm, or 0 for no splits. */
   readonly splitEveryMs: number;
-  /** The control plane moves regions, of which each is on some of the stores. */
+  /** True if each region is on a subset of the stores and PD rebalances the replicas. */
   readonly isSpread: boolean;
-  /** Between two faults, on average. */
+  /** The average interval between faults. */
   readonly faultEveryMs: number;
   /** How long faults go on. */
   readonly stormMs: number;
-  /** Clocks are wrong by up to so much. */
+  /** The maximum error of a machine's wall clock. */
   readonly wallOffsetMsMax: number;
   readonly driftPpmMax: number;
   readonly syncUs: number;
 }
 
-/** Seeds have each kind with this chance, out of 100; of a few that somebody chose, all. */
+/** The percentage of seeds that enable each fault kind. If the user selected only a few kinds, all of them are enabled. */
 const KIND_PERCENT = 60;
 const FEW_KINDS = 3;
-/** Where there are several. */
+/** The maximum number of initial regions. */
 const REGIONS_MAX = 8;
 const LOSS_MAX = 10;
 const SPREAD_STORES = 5;
@@ -120,7 +120,7 @@ export function commitMsOf({ link, syncUs }: Plan): number {
   return Math.ceil((20 * (link.delayUs + link.jitterUs / 2) + 15 * syncUs) / 1000) + 5;
 }
 
-/** `allowed`: the kinds that may be drawn. */
+/** Draws a plan that uses only the fault kinds in `allowed`. */
 export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: number): Plan {
   const ofCluster = allowed.filter((kind) => !CLIENT_KINDS.includes(kind));
   const cluster = drawCluster(random, ofCluster, stormMs);
@@ -181,7 +181,7 @@ function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: numbe
     driftPpmMax: pick(random, 0, 200, 50_000),
     syncUs: pick(random, 50, 500, 5000),
   };
-  // What came later is drawn later: seeds that have none of it are as they were.
+  // The order of the draws matters: new features draw last, so that seeds which do not use them keep their plans.
   const hasOperator = allowed.includes('members') && (isChosen || random.chance(1, 2));
   const isAlone = isChosen && !allowed.includes('pd');
   const isMigrated =
@@ -212,7 +212,7 @@ function drawCluster(random: Prng, allowed: readonly FaultKind[], stormMs: numbe
     ...drawnLast,
     isSpread,
     stores: isSpread ? SPREAD_STORES : plan.stores,
-    // Else some region is always without a leader.
+    // With more loss, some region would always be without a leader.
     link: { ...link, lossPerMille: Math.min(link.lossPerMille, LOSS_MAX) },
     faultEveryMs: 2 * plan.faultEveryMs,
     cuts: isOneAtFirst ? [] : cuts,

@@ -1,34 +1,37 @@
-/** What a simulated cluster runs: stores, and clients that use them. The product's is nokv-program.ts. */
+/** The interfaces of the system under test: its stores and clients. NoKV implements them in nokv/program.ts. */
 import type { Env } from '../base/env.js';
 import type { Prng } from '../base/prng.js';
 import type { StartJob } from '../env/workers/job-channel.js';
 import type { MemFs } from './env/mem-fs.js';
 import type { Value } from './check/register.js';
 
-/** Every call ends, well or with a NokvError whose `outcome` says whether a write may have happened. */
+/**
+ * A client of single rows. Every call either succeeds or rejects with a NokvError whose `outcome` says whether a write may have
+ * happened.
+ */
 export interface SimClient {
   get(key: string): Promise<Value>;
   /** `undefined` deletes the row. */
   set(key: string, value: Value): Promise<void>;
   /** Sets the row if it is `expected`; returns whether it was. */
   swap(key: string, expected: Value, value: Value): Promise<boolean>;
-  /** Absent: it has no transactions. */
+  /** Absent if the program has no transactions. */
   readonly bank?: SimBank;
-  /** Absent likewise. */
+  /** Absent if the program has no transactions. */
   readonly transactions?: SimTransactions;
 }
 
-/** How accounts are looked at; each is of one moment. */
+/** The ways to read all accounts. Each must return a consistent snapshot. */
 export const LOOKS = ['one by one', 'together', 'scan', 'view of a scan', 'of the past'] as const;
 export type Look = (typeof LOOKS)[number];
 
 /** Accounts, and transactions over them. */
 export interface SimBank {
-  /** Gives each account the amount; does nothing when they have something. */
+  /** Deposits `amount` in each account, unless the accounts are already funded. */
   open(accounts: readonly string[], amount: number): Promise<void>;
-  /** As much as there is of it. `onCommit` hears when its commit begins. */
+  /** Transfers `amount`, or the whole balance if that is less. Calls `onCommit` when the commit begins. */
   transfer(from: string, to: string, amount: number, onCommit?: () => void): Promise<void>;
-  /** As of one moment. */
+  /** Returns the balances from one snapshot. */
   amounts(accounts: readonly string[], look?: Look): Promise<readonly number[]>;
 }
 
@@ -38,19 +41,19 @@ export type FoundRows = ReadonlyMap<string, string>;
 /** A transaction that is open. */
 export interface SimTransaction {
   read(keys: readonly string[]): Promise<readonly Value[]>;
-  /** From `from` up to `to`; up to `limit`, in one direction or the other. */
+  /** Returns up to `limit` rows in [from, to), in either direction. */
   scan(from: string, to: string, limit: number, isReverse: boolean): Promise<FoundRows>;
   write(key: string, value: string): void;
 }
 
 export interface SimTransactions {
-  /** Of a transaction that is tried once, and committed behind `body`. */
+  /** Runs `body` in a transaction and commits it, without retries. */
   run(body: (open: SimTransaction) => Promise<void>, isSerializable: boolean): Promise<void>;
-  /** One that writes nothing. */
+  /** Runs `body` in a read-only transaction. */
   view(body: (open: SimTransaction) => Promise<void>): Promise<void>;
-  /** All or nothing, whatever was there. */
+  /** Writes the rows atomically and unconditionally. */
   write(rows: FoundRows): Promise<void>;
-  /** Without a transaction. `staleMs`: as it was so long ago; 0: now. */
+  /** Reads without a transaction. `staleMs` is the age of the snapshot, or 0 for the latest state. */
   read(keys: readonly string[], staleMs: number): Promise<readonly Value[]>;
 }
 
@@ -61,12 +64,12 @@ export interface SimMember {
   readonly isVoter: boolean;
 }
 
-/** What an operator may ask of a cluster. Each rejects with a NokvError when it does not come to its end in time: it may still do so. */
+/** The admin commands of a cluster. A command that times out rejects with a NokvError, and may still take effect. */
 export interface SimOperator {
-  /** Ids of all regions that have begun. */
+  /** Returns the ids of all initialized regions. */
   regions(): Promise<readonly number[]>;
   members(regionId: number): Promise<readonly SimMember[]>;
-  /** `replaces`: the store that leaves for it. Returns the members of then. */
+  /** Adds a replica, optionally replacing the one on the store `replaces`. Returns the resulting members. */
   add(
     regionId: number,
     storeId: number,
@@ -75,15 +78,15 @@ export interface SimOperator {
   ): Promise<readonly SimMember[]>;
   remove(regionId: number, storeId: number): Promise<readonly SimMember[]>;
   lead(regionId: number, storeId: number): Promise<number>;
-  /** The region of the key becomes two there. */
+  /** Splits the region that contains `key` at that key. */
   split(key: string): Promise<void>;
-  /** The region becomes part of a neighbour. */
+  /** Merges the region into a neighbour. */
   merge(regionId: number): Promise<void>;
-  /** Has the replicas of a cluster at rest compare their rows; returns what differs, or ''. */
+  /** Compares the replicas of an idle cluster. Returns a description of the differences, or ''. */
   compare(): Promise<string>;
 }
 
-/** As a new cluster begins with it. */
+/** An initial region of a new cluster. */
 export interface SimRegion {
   readonly regionId: number;
   /** Keys [start, end); undefined: no bound. */
@@ -100,31 +103,31 @@ export interface StoreStart {
   readonly host?: string;
   /** Address and port of every store, by id. */
   readonly stores: ReadonlyMap<number, string>;
-  /** Absent: one has all keys. */
+  /** The initial regions. Absent if one region covers all keys. */
   readonly regions?: readonly SimRegion[];
   /** Addresses of the control plane; empty: there is none. */
   readonly pd: readonly string[];
-  /** The cluster is new: an empty disk becomes a member. Later it is one that was lost. */
+  /** True during the bootstrap, when a store with an empty disk becomes a member. Later an empty disk counts as lost. */
   readonly isNew: boolean;
-  /** An empty disk waits to be added to the members. */
+  /** True if a store with an empty disk waits to be added. */
   readonly isJoining: boolean;
-  /** Hears that the store took over a whole copy of a region. */
+  /** Called when the store has installed a Raft snapshot. */
   readonly onCopy: () => void;
-  /** Hears that a change of members came into force there. */
+  /** Called when a membership change takes effect on the store. */
   readonly onMembers: () => void;
-  /** Hears that its replica was removed, for good. */
+  /** Called when one of the store's replicas is permanently removed. */
   readonly onRemoved: (peerId: number) => void;
 }
 
-/** A member of the control plane. */
+/** The start parameters of a PD member. */
 export interface PdStart {
   readonly env: Env;
   readonly member: number;
-  /** Of all members, by their numbers. */
+  /** The addresses of all PD members, by id. */
   readonly members: ReadonlyMap<number, string>;
-  /** An empty disk becomes a member. */
+  /** True if a member with an empty disk bootstraps PD. */
   readonly isNew: boolean;
-  /** It moves regions. */
+  /** True if PD rebalances regions. */
   readonly isSpreading: boolean;
   /** Overrides the simulator's usual scheduling options. */
   readonly schedule?: {
@@ -133,11 +136,11 @@ export interface PdStart {
     readonly mergeMs?: number;
     readonly regionsMin?: number;
   };
-  /** It has moved one, or its leader. */
+  /** Called when PD has moved a replica or a leader. */
   onMove(): void;
 }
 
-/** Hears whenever a store begins to lead a region. */
+/** Called whenever a store becomes the leader of a region. */
 export type OnLeader = (term: number, peerId: number, regionId: number) => void;
 
 /** A version of a row, as it was written. */
@@ -150,13 +153,13 @@ export interface WrittenRow {
 /** A replica as a disk holds it. */
 export interface Replica {
   readonly regionId: number;
-  /** Index of the last entry in it. */
+  /** The applied index. */
   readonly applied: number;
-  /** Its rows; two of the same index are equal. */
+  /** The rows as text. Replicas with the same applied index must have equal content. */
   readonly content: string;
-  /** By which time rows have expired, wall milliseconds. */
+  /** The wall time in milliseconds against which expiry is evaluated. */
   readonly nowMs: number;
-  /** Those that were there before the cluster. */
+  /** The rows that predate the migration to a cluster. */
   readonly kept: readonly KeptRow[];
   /** All versions of rows that transactions write: recorded ones, and those that move money. */
   readonly written: readonly WrittenRow[];
@@ -169,7 +172,7 @@ export interface KeptRow {
   readonly expiresAt: number;
 }
 
-/** A database that one program has for itself, in the directory that becomes a store. */
+/** An embedded database in the directory that later becomes a store. */
 export interface SimDatabase extends SimClient {
   /** Writes rows of every kind: some of the first `keys` registers, and others. */
   fill(random: Prng, keys: number): Promise<void>;
@@ -179,7 +182,7 @@ export interface SimDatabase extends SimClient {
   close(): Promise<void>;
 }
 
-/** From a database to the first replica of a cluster and back, in place; killed anywhere, both are run again. */
+/** Migrates a database in place to the first replica of a cluster, and back. Both steps can be rerun after a crash at any point. */
 export interface SimMigration {
   open(env: Env): Promise<SimDatabase>;
   init(newEnv: () => Env): Promise<unknown>;
@@ -190,7 +193,7 @@ export interface ClusterProgram {
   readonly startJob?: StartJob;
   /** Runs a store: rejects when it cannot start, or ends by itself. */
   runStore(start: StoreStart, onLeader: OnLeader): Promise<never>;
-  /** Likewise for a member of the control plane. Absent: there is none, and one region has all keys. */
+  /** Runs a PD member, like `runStore`. Absent if the program has no PD, in which case one region covers all keys. */
   runPd?(start: PdStart, onLeader: OnLeader): Promise<never>;
   /** `isSplit`: there are several regions. */
   connect(
@@ -201,12 +204,12 @@ export interface ClusterProgram {
   ): Promise<SimClient>;
   /** True if the stores are the product's, so that its client can run the API workloads. */
   readonly hasApi?: boolean;
-  /** Absent: its members are always the same. */
+  /** Absent if the program does not support membership changes. */
   operate?(env: Env, addresses: readonly string[]): SimOperator;
-  /** Absent: it always begins with empty disks. */
+  /** Absent if the program always starts with empty disks. */
   readonly migration?: SimMigration;
-  /** The disk is the caller's own copy. */
+  /** Reads the replicas on a disk. `disk` is a private copy, which this method may change. */
   readReplicas(disk: MemFs): Promise<readonly Replica[]>;
-  /** Absent: nothing is ever locked. Returns what is, or ''. */
+  /** Describes the remaining locks, or returns ''. Absent if the program never takes locks. */
   findLocks?(env: Env, addresses: readonly string[]): Promise<string>;
 }

@@ -1,4 +1,4 @@
-/** The report of a run as --json shows it, and back: other processes tell theirs in this way. */
+/** Converts the report of a run to and from the --json format, in which child processes also return their results. */
 import type { Counts } from './counts.js';
 import type { SimFailure, SimReport } from './run-seeds.js';
 
@@ -10,7 +10,7 @@ export function perMinuteOf(cpuSeconds: number): (count: number) => number {
 
 const snake = (name: string): string => name.replace(/[A-Z]/g, (c) => `_${c.toLowerCase()}`);
 
-/** By the names that people read. */
+/** Returns the counters under their names in the report. */
 export const plainCounts = (counts: Counts): Readonly<Record<string, number>> =>
   Object.fromEntries(Object.entries(counts).map(([name, count]) => [snake(name), Number(count)]));
 

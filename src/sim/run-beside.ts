@@ -1,6 +1,6 @@
 /**
- * Many seeds in several processes at a time. Each runs a few seeds after the other, as this one would; what comes out is the same, however
- * fast each of them is.
+ * Runs seeds in parallel child processes. Each process runs a chunk of seeds in sequence. The result does not depend on how fast
+ * the processes are.
  */
 import { NokvError } from '../base/errors.js';
 import { runAgain } from '../env/node-processes.js';
@@ -28,7 +28,7 @@ async function runInProcess(args: readonly string[], signal: AbortSignal): Promi
   throw new NokvError('NOKV_IO', `Cannot run seeds in another process: ${text}`);
 }
 
-/** @throws what `run` does; what `signal` says when it is aborted */
+/** Runs the seeds and combines their reports. @throws the error of `run`, or the abort reason of `signal` */
 export async function runSeedsBeside(
   settings: SimSettings,
   processes: number,
@@ -51,7 +51,7 @@ export async function runSeedsBeside(
       const rest = ['--faults', kinds, '--seconds', `${stormMs / 1000}`];
       const report = await run([...args, ...rest], signal);
       reports[chunk] = report;
-      // Later ones do not count any more.
+      // After a failure, later chunks no longer matter.
       if (failureOf(report) !== undefined) next = chunks;
       onSeed?.((done += count));
     }

@@ -1,6 +1,6 @@
 /**
- * One seed: a cluster starts, clients use it while faults strike, the faults end, everything must work again; then the
- * history and the disks are judged.
+ * Runs one seed. A cluster starts, and clients use it while faults strike. After the faults end, the cluster must recover.
+ * Finally the history and the disks are checked.
  */
 import { fitToApi } from './api/api-plan.js';
 import { type ApiRun, startApi } from './api/api-run.js';
@@ -24,9 +24,9 @@ import { SimUser } from './workloads/workload.js';
 import { World } from './world/world.js';
 
 export interface SeedOptions {
-  /** Kinds that may strike. */
+  /** The fault kinds that may be injected. */
   readonly faults: readonly FaultKind[];
-  /** How long they do, of simulated time. */
+  /** The duration of the faults in simulated time. */
   readonly stormMs: number;
   readonly onLine?: ((line: string) => void) | undefined;
 }
@@ -36,18 +36,18 @@ export interface SeedResult {
   readonly plan: Plan;
   readonly counts: Counts;
   readonly branches: Readonly<BranchCounts>;
-  /** Of every event, disk call and byte sent. */
+  /** A hash of every event, disk call and byte sent. */
   readonly hash: string;
   readonly violation: Violation | undefined;
-  /** The end of the story. */
+  /** The last lines of the trace. */
   readonly lines: readonly string[];
 }
 
-/** A cluster without faults is there after this; a healed one, too. */
+/** A new or healed cluster must be available within this time. */
 const READY_MS_MAX = 60_000;
-/** Members are whole after this: on ways that lose much no leader holds out for long, and most changes take several attempts. */
+/** The membership must be repaired within this time. On lossy links leaders change often, and most changes take several attempts. */
 const WHOLE_MS_MAX = 1_200_000;
-/** What a call of unknown outcome may still do is done after this. */
+/** A call of unknown outcome can no longer take effect after this time. */
 const QUIET_MS = 3000;
 
 export async function runSeed(
@@ -179,7 +179,7 @@ class SeedRun {
     return this.#plan.pdMembers > 0;
   }
 
-  /** All money is there, also behind clients that have died, and in the end nothing is locked. @throws Violation */
+  /** Checks that the bank's total is intact and that no lock remains, even from clients that died. @throws Violation */
   async #mustEndTransactions(): Promise<void> {
     await this.#mustGoWell('transactions without faults', (user) => user.checkTransactions());
     const { findLocks } = this.#program;
@@ -203,7 +203,7 @@ class SeedRun {
     if (this.#plan.isMigrated && migration !== undefined) {
       this.#cluster.kept = await new Migration(this.#migrationHost(), migration).run();
       this.#cluster.settle();
-      // Faults strike before anybody has used it.
+      // In this case faults start before any client has used the cluster.
       this.#cluster.startAll();
       return;
     }
@@ -252,13 +252,13 @@ class SeedRun {
     };
   }
 
-  /** @throws Violation when something went wrong in that time */
+  /** Advances simulated time. @throws Violation if one occurred meanwhile */
   async #pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
     await this.#world.run(ms, () => this.#cluster.violation !== undefined || isDone());
     if (this.#cluster.violation !== undefined) throw this.#cluster.violation;
   }
 
-  /** Every key can be written and read. */
+  /** Checks that every key can be written and read. */
   #mustWork(what: string): Promise<void> {
     return this.#mustGoWell(what, (user) => user.check());
   }
@@ -280,7 +280,7 @@ class SeedRun {
     this.#world.note(`${what} works`);
   }
 
-  /** Returns whether it has come to its end. */
+  /** Starts the operator. Returns a function that says whether it has finished. */
   #beginOperator(isOver: () => boolean): () => boolean {
     if (!this.#plan.hasOperator) return () => true;
     return this.#beginActor('operator', '10.0.2.1', (host, program) =>
@@ -288,7 +288,7 @@ class SeedRun {
     );
   }
 
-  /** Likewise. */
+  /** Starts the workload that splits regions. Returns a function that says whether it has finished. */
   #beginSplitter(isOver: () => boolean): () => boolean {
     if (this.#plan.splitEveryMs === 0) return () => true;
     return this.#beginActor('splitter', '10.0.2.3', (host, program) =>
@@ -296,7 +296,7 @@ class SeedRun {
     );
   }
 
-  /** Likewise. */
+  /** Starts the workload that merges regions. Returns a function that says whether it has finished. */
   #beginMerger(isOver: () => boolean): () => boolean {
     if (this.#plan.splitEveryMs === 0) return () => true;
     return this.#beginActor('merger', '10.0.2.4', (host, program) =>

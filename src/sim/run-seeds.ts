@@ -1,4 +1,4 @@
-/** Many seeds, one after the other, up to the first that breaks a promise; what they did altogether, and whether that was enough. */
+/** Runs seeds in sequence until one finds a violation, sums their counters, and checks that the run had enough coverage. */
 import { RARE_BRANCHES } from '../base/simulation.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import { Counts } from './counts.js';
@@ -10,15 +10,15 @@ import { runSeed } from './run-seed.js';
 import type { Promised } from './violation.js';
 
 export interface SimSettings {
-  /** The others follow it. */
+  /** The first seed. The others are the consecutive numbers. */
   readonly seed: number;
   readonly seeds: number;
   readonly faults: readonly FaultKind[];
-  /** How long faults strike in each, of simulated time. */
+  /** The duration of the faults in each seed, in simulated time. */
   readonly stormMs: number;
-  /** Hears every line of the story. */
+  /** Called with every line of the trace. */
   readonly onLine?: ((line: string) => void) | undefined;
-  /** Hears how many seeds are done. */
+  /** Called after each seed with the number of finished seeds. */
   readonly onSeed?: ((done: number) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -28,7 +28,7 @@ export interface SimFailure {
   readonly promise: Promised;
   readonly message: string;
   readonly plan: Plan;
-  /** The end of the story. */
+  /** The last lines of the trace. */
   readonly lines: readonly string[];
   /** The command that repeats it. */
   readonly replay: string;
@@ -39,16 +39,16 @@ export interface SimReport {
   readonly counts: Counts;
   readonly branches: Readonly<BranchCounts>;
   readonly cpuSeconds: number;
-  /** Of the last seed: the same on every machine and version of Node. */
+  /** The trace hash of the last seed. It is the same on every machine and version of Node. */
   readonly hash: string;
   readonly failure: SimFailure | undefined;
-  /** What there was too little of for the run to prove anything. */
+  /** The coverage gaps: events that were too rare for the run to prove anything. */
   readonly quiet: readonly string[];
 }
 
 const LINES_SHOWN = 30;
 
-/** @throws what `signal` says when it is aborted, between two seeds */
+/** Runs the seeds. @throws the abort reason of `signal`, which is checked between seeds */
 export async function runSeeds(
   settings: SimSettings,
   program: ClusterProgram = NOKV_PROGRAM,
@@ -93,10 +93,10 @@ function replayOf(seed: number, { faults, stormMs }: SimSettings): string {
   return `nokv sim --seed ${seed}${kinds} --seconds ${stormMs / 1000}`;
 }
 
-/** Each seed must come to this on average. */
+/** The minimum average number of operations per seed. */
 const OPERATIONS_LEAST = 50;
 const FAULTS_LEAST = 3;
-/** From so many seeds on every kind of fault that may strike must have struck. */
+/** A run with at least this many seeds must have injected every allowed kind of fault. */
 const SEEDS_FOR_KINDS = 30;
 /** A run with all kinds of faults, and this many seeds of the default length, must take every rare branch. */
 const SEEDS_FOR_BRANCHES = 100;
@@ -123,7 +123,7 @@ const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   rebuild: 'pdRebuilds',
 };
 
-/** What there was too little of. */
+/** Returns the coverage gaps of a run. */
 export function quietnessOf(
   counts: Counts,
   branches: Readonly<BranchCounts>,

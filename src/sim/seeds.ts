@@ -1,4 +1,4 @@
-/** Randomness by part: each part of a world draws from its own sequence, so that one more draw in one leaves the others. */
+/** Gives each component of the simulation its own random sequence, so that an extra draw in one does not affect the others. */
 import { Prng } from '../base/prng.js';
 
 /** A seed for the part of that name, 32 bits. */

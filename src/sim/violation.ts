@@ -1,6 +1,6 @@
-/** A promise was broken in a simulated run. */
+/** The guarantees that a simulated run checks. */
 export type Promised =
-  /** Single keys. */
+  /** Operations on single keys are linearizable. */
   | 'linearizable'
   /** Transactions happen whole or not at all, and see others whole or not at all. */
   | 'transactions'
@@ -12,17 +12,17 @@ export type Promised =
   | 'watch'
   /** Replicas with the same applied index hold the same rows. */
   | 'replicas-equal'
-  /** Of each term. */
+  /** A region has at most one leader per term. */
   | 'one-leader'
   /** A replica that was removed never leads again. */
   | 'removed-for-good'
-  /** A database has all its rows when it becomes a cluster, there, and when it goes back. */
+  /** A migration to a cluster, and its rollback, preserve all rows. */
   | 'migrated-whole'
   /** No membership change costs a region its majority, or replicas or hosts that the operator did not give up. */
   | 'safe-changes'
-  /** Who was added has its copy. */
+  /** A replica has the region's data by the time its addition is reported as complete. */
   | 'copy-first'
-  /** No replica has the peer id of another one, of now or before. */
+  /** A peer id is never reused. */
   | 'ids-once'
   /** Writes and reads work again when the faults are over. */
   | 'progress'

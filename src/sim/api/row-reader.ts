@@ -189,7 +189,7 @@ export class RowReader {
     try {
       await this.read(kind, pick(random, ...ROWS), past, span);
     } catch (error) {
-      // The client heard the time from a region whose clock is ahead of this one's.
+      // The client learned the time from a region whose clock is ahead of this region's clock.
       if (clockErrorMs < agoMs || !hasCode(error, 'NOKV_INVALID')) throw error;
     }
   }

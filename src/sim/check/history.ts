@@ -1,4 +1,4 @@
-/** What the clients of a run did and were told, by key. */
+/** Records the calls of a run's clients and their results, by key, for the linearizability check. */
 import { Violation } from '../violation.js';
 import { checkLinearizable, type Operation } from './linearizable.js';
 import { REGISTER, type RegisterCall, withoutIdle } from './register.js';
@@ -9,15 +9,15 @@ interface Recorded extends Operation<RegisterCall> {
   call: RegisterCall;
 }
 
-/** A call that has begun. One of the three says how it ended; none, and nobody knows. */
+/** A call in progress. If none of its methods is ever called, its outcome is unknown. */
 export interface OpenCall {
-  /** With the call as it was answered. */
+  /** Records that the call succeeded. `call` includes the result. */
   done(call: RegisterCall): void;
-  /** Nothing was done. */
+  /** Records that the call failed without any effect. */
   dropped(): void;
 }
 
-/** Calls around the one in question that a violation shows. */
+/** The number of neighbouring calls that a violation report shows. */
 const SHOWN = 12;
 
 export class History {
@@ -60,7 +60,7 @@ export class History {
   }
 }
 
-/** The calls around it, by their end. */
+/** Formats the calls around `stuck`, ordered by end time. */
 function shown(operations: readonly Recorded[], stuck: Recorded): string[] {
   const sorted = [...operations].sort((a, b) => (a.end ?? a.begin) - (b.end ?? b.begin));
   const at = sorted.indexOf(stuck);

@@ -1,16 +1,16 @@
 /**
- * Is a history of calls linearizable: is there one order, in which each call happens at a moment between its beginning and
- * its end, that gives every answer that was given? A search after Wing and Gong, with Lowe's memory of what was tried:
- * calls are taken one by one, and a set of taken calls that led to the same state before is not looked at again.
+ * Checks whether a history is linearizable: whether one order of the calls, in which each takes effect between its start and its
+ * end, explains all results. This is the backtracking search of Wing and Gong with Lowe's memoization: calls are linearized
+ * ("taken") one by one, and a pair of call set and state that was seen before is not explored again.
  *
- * A call whose outcome nobody knows may happen at any moment after its beginning, or never. Those are tried last, and only
- * where the next call needs what they did; of several that are one and the same object the first serves for all. The search
- * is bounded in steps, not in time, so that a verdict does not depend on the machine.
+ * A call of unknown outcome may take effect at any time after its start, or never. Such calls are tried last, and only where the
+ * next call needs their effect. If several share one call object, the first stands for all. The search is bounded in steps and
+ * not in time, so that the verdict does not depend on the machine.
  */
 import { Prng } from '../../base/prng.js';
 
 export interface Operation<Call> {
-  /** Positions in the history: no two events share one. `end` undefined: nobody knows whether it happened. */
+  /** Positions in the history; no two events share one. `end` is undefined if the outcome of the call is unknown. */
   readonly begin: number;
   readonly end: number | undefined;
   readonly call: Call;
@@ -18,25 +18,25 @@ export interface Operation<Call> {
 
 export interface Model<Call> {
   readonly initial: string;
-  /** The state after the call, or undefined when it can not have given the answer that it gave in `state`. */
+  /** Returns the state after the call, or undefined if the call's result is impossible in `state`. */
   step(state: string, call: Call): string | undefined;
 }
 
 export type Verdict<Call> =
   | { readonly kind: 'linearizable' }
-  /** The search was given up. */
+  /** The search reached its step limit. */
   | { readonly kind: 'undecided' }
-  /** No order takes `stuck` in: the call that ended first of those that the longest order leaves out. */
+  /** No valid order includes `stuck`, the earliest-ending call that the longest valid order leaves out. */
   | { readonly kind: 'not linearizable'; readonly stuck: Operation<Call>; readonly state: string };
 
 export const SEARCH_STEPS_MAX = 500_000;
 
-/** Where the search goes on after a call was taken back. */
+/** A frame of the search stack. It records where the search resumes after backtracking. */
 interface Taken {
   readonly index: number;
   readonly isOptional: boolean;
   readonly state: string;
-  /** The `unneeded` of then. */
+  /** The value of `#unneeded` before this call was taken. */
   readonly unneeded: string | undefined;
 }
 
@@ -50,23 +50,26 @@ export function checkLinearizable<Call>(
 
 class Search<Call> {
   readonly #model: Model<Call>;
-  /** Those with an end, by beginning. */
+  /** The calls with a known outcome, ordered by start. */
   readonly #known: readonly Operation<Call>[];
   readonly #optional: readonly Operation<Call>[];
   readonly #isOptionalTaken: Uint8Array;
-  /** Of known ones that were not taken; the last element is the head. */
+  /** A linked list of the known calls that are not yet taken. The last element is the list head. */
   readonly #next: Int32Array;
   readonly #previous: Int32Array;
   readonly #head: number;
-  /** Known ones by end; `#firstEnd` leads to the first that was not taken. */
+  /** The known calls, ordered by end. `#firstEnd` leads to the first one that is not yet taken. */
   readonly #byEnd: readonly number[];
   readonly #isTaken: Uint8Array;
-  /** Two random numbers a call: a set is known by the xor of its members. */
+  /** Two random numbers per call. A set of calls is identified by the XOR of its members' numbers (Zobrist hashing). */
   readonly #marks: Uint32Array;
   #low: number;
   #high: number;
   readonly #seen: Set<string>;
-  /** The state before the last call when that was an optional one: what does the same in both did not need it. */
+  /**
+   * The state before the last call, if that call had an unknown outcome. A next call that behaves the same in both states did not
+   * need it.
+   */
   #unneeded: string | undefined;
 
   constructor(operations: readonly Operation<Call>[], model: Model<Call>) {
@@ -121,7 +124,7 @@ class Search<Call> {
     }
   }
 
-  /** Takes the next call that may come now: it began before `limit`, when the first one left ended. */
+  /** Takes the next eligible call: one that began before `limit`, the earliest end among the remaining calls. */
   #choose(
     state: string,
     limit: number,
@@ -146,7 +149,7 @@ class Search<Call> {
       if (operation.begin > limit) break;
       if (this.#isOptionalTaken[index] === 1 || tried.has(operation.call)) continue;
       tried.add(operation.call);
-      // Without effect it need not have happened.
+      // If the call changes nothing, the search can assume that it never happened.
       if (this.#model.step(state, operation.call) === state) continue;
       const next = this.#try(operation, state, this.#known.length + index, state);
       if (next === undefined) continue;
@@ -157,7 +160,7 @@ class Search<Call> {
     return undefined;
   }
 
-  /** The state after it, unless it can not come now, or the same calls led there before. */
+  /** Returns the state after the call, unless the call is impossible now or the same set of calls has reached that state before. */
   #try(
     { call }: Operation<Call>,
     state: string,
@@ -191,7 +194,10 @@ class Search<Call> {
     this.#previous[next] = previous;
   }
 
-  /** In the opposite order of taking, so that its neighbours in the list are those of then. */
+  /**
+   * Undoes a step. Steps must be undone in reverse order, so that the call's neighbours in the list are the same as when it was
+   * taken.
+   */
   #untake(taken: Taken): void {
     this.#toggle(taken);
     this.#unneeded = taken.unneeded;

@@ -1,4 +1,4 @@
-/** What may be done with one key, and what it answers: the model of a single row. */
+/** The sequential model of a single row: a register with get, set and compare-and-swap. */
 import type { Model, Operation } from './linearizable.js';
 
 /** `undefined`: there is no row. */
@@ -7,7 +7,7 @@ export type Value = string | undefined;
 export type RegisterCall =
   | { readonly kind: 'get'; readonly found: Value }
   | { readonly kind: 'set'; readonly value: Value }
-  /** Sets it if it is `expected`. `isDone` undefined: nobody knows whether it was. */
+  /** Compare-and-swap. `isDone` is undefined if the outcome is unknown. */
   | {
       readonly kind: 'swap';
       readonly expected: Value;
@@ -29,13 +29,13 @@ export const REGISTER: Model<RegisterCall> = {
   },
 };
 
-/** Wrote what nobody ever saw. */
+/** Stands for any write whose value no client read. */
 const UNSEEN: RegisterCall = { kind: 'set', value: '?' };
 
 /**
- * Leaves out calls of unknown outcome that cannot matter: reads, and writes of what nobody found. What they wrote was
- * overwritten unseen, and the order without them is as good. A refused swap may have seen any value, so beside one all stay,
- * as one and the same call.
+ * Drops the calls of unknown outcome that cannot affect the verdict: reads, and writes whose value no client observed. An order
+ * without them is equally valid. A failed swap may have seen any value, so if the history has one, all such writes stay and share
+ * one call object.
  */
 export function withoutIdle(
   operations: readonly Operation<RegisterCall>[],
@@ -54,7 +54,7 @@ export function withoutIdle(
     }
   }
   const kept = new Set<Operation<RegisterCall>>();
-  // A swap that is kept has seen something itself.
+  // A swap that is kept has itself observed a value, so repeat until the set stops growing.
   for (let size = -1; size !== kept.size;) {
     size = kept.size;
     for (const operation of left) {

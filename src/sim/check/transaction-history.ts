@@ -1,22 +1,22 @@
 /**
- * What the clients of a run did in transactions and were told, on whichever nodes. It is judged together with all versions that the disks
- * have: they say what became of a commit whose answer was lost, and in which order commits came.
+ * Records the transactions of a run and their results. The history is checked together with all row versions on the disks, which
+ * reveal the commit order and the outcome of each commit whose response was lost.
  */
 import type { WrittenRow } from '../program.js';
 import { Violation } from '../violation.js';
 import type { Value } from './register.js';
 import { firstAt, type Found, judge, type Op, type Txn } from './transactions.js';
 
-/** `open`: nobody knows, also of a client that has died. */
+/** `open` means that the outcome is unknown, for example because the client died. */
 type End = 'open' | 'done' | 'none';
 
 /** What is known of a transaction. */
 export interface KnownTransaction {
-  /** From 1. */
+  /** Ids start at 1. */
   readonly id: number;
   readonly client: string;
   readonly ops: readonly Op[];
-  /** 0: it sees what there was some time ago. */
+  /** The logical start time, or 0 for a stale read, which has no real-time constraint. */
   readonly began: number;
   readonly ended: number | undefined;
   readonly end: End;
@@ -31,7 +31,7 @@ export class RecordedTransaction implements KnownTransaction {
   ended: number | undefined;
   end: End;
 
-  /** `now`: moments that all clients of a history share. */
+  /** `now` is a logical clock that all clients of a history share. */
   constructor(id: number, client: string, now: () => number, isPast: boolean) {
     this.id = id;
     this.client = client;
@@ -47,20 +47,20 @@ export class RecordedTransaction implements KnownTransaction {
     this.ops.push({ type: 'read', key, found: foundIn(value) });
   }
 
-  /** All rows from `lower` up to `upper`. @throws Violation */
+  /** Records a scan that returned all rows in [lower, upper). @throws Violation */
   readRange(lower: string, upper: string, values: ReadonlyMap<string, string>): void {
     const rows = new Map([...values].map(([key, value]) => [key, foundIn(value) as Found]));
     this.ops.push({ type: 'range', lower, upper, rows });
   }
 
-  /** Returns what it writes. */
+  /** Records a write and returns the unique value to store. */
   write(key: string): string {
     const write = this.ops.length;
     this.ops.push({ type: 'write', key, write });
     return valueOf({ writer: this.id, write });
   }
 
-  /** It was acknowledged, or nothing was done, or neither is known. */
+  /** Records the outcome: acknowledged, failed without effect, or unknown. */
   over(end: End): void {
     this.end = end;
     if (end !== 'open') this.ended = this.#now();
@@ -77,7 +77,7 @@ function foundIn(value: Value): Found | undefined {
   return { writer: Number(match[1]), write: Number(match[2]) };
 }
 
-/** Of one history: clients begin transactions here, or it is given those of other processes. */
+/** The transactions of one history. Clients begin them here, or the history imports them from other processes. */
 export class TransactionHistory {
   readonly #all: Map<number, KnownTransaction>;
   #moment: number;
@@ -91,7 +91,7 @@ export class TransactionHistory {
     return this.#all.size;
   }
 
-  /** `isPast`: it sees what there was some time ago. */
+  /** Begins a transaction. `isPast` marks a stale read. */
   begin(client: string, isPast = false): RecordedTransaction {
     const id = this.#all.size + 1;
     const begun = new RecordedTransaction(id, client, () => ++this.#moment, isPast);
@@ -99,7 +99,10 @@ export class TransactionHistory {
     return begun;
   }
 
-  /** `written`: all versions of all rows. Returns how many have written something. @throws Violation */
+  /**
+   * Checks the history against `written`, all versions of all rows. Returns the number of transactions that wrote. @throws
+   * Violation
+   */
   check(written: Iterable<WrittenRow>, isSerializable: boolean): number {
     const versions = new Versions(written);
     const history = Array.from(this.#all.values(), (one) => this.#judged(one, versions));
@@ -111,7 +114,7 @@ export class TransactionHistory {
     throw new Violation('transactions', `${wrong}\n${shown.join('\n')}`);
   }
 
-  /** As the judge wants it. @throws Violation when the disks do not have what was said, or have what was not */
+  /** Converts a transaction for the checker. @throws Violation if the disks contradict the outcome that the client received */
   #judged(one: KnownTransaction, versions: Versions): Txn {
     const { id, ops, began, ended, end } = one;
     const writes = new Map(ops.flatMap((op) => (op.type === 'write' ? [[op.key, op.write]] : [])));
@@ -141,17 +144,20 @@ export class TransactionHistory {
     for (const key of writes.keys()) {
       if (!versions.has(key, commit)) fail(`is there, but for ${key}`);
     }
-    // What was written over by the same entry was never there for anybody.
+    // A value that was overwritten within the same Raft entry was never visible.
     const isSeen = (op: Op): boolean =>
       op.type !== 'write' || versions.at(op.key, commit) === valueOf({ writer: id, ...op });
     return { ...common, ops: ops.filter(isSeen), commit };
   }
 
-  /** Was each of its rows written by others at the same time? They may have come in the same entry, and count alone. */
+  /**
+   * True if each row of the transaction had a concurrent writer. Both writes may have shared one Raft entry, which stores only
+   * the last.
+   */
   #mayBeHidden({ id, began, ended = Infinity, ops }: KnownTransaction, versions: Versions) {
     return ops.every((op) => {
       if (op.type !== 'write') return true;
-      // It is no other.
+      // The transaction's own version is on disk, so it is not hidden.
       if (versions.of(op.key, valueOf({ writer: id, ...op })).size > 0) return false;
       const writers = versions.writersOf(op.key, this.#all);
       const later = firstAt(writers.length, (i) => (writers[i] as Writer).began >= ended);
@@ -173,13 +179,13 @@ export class TransactionHistory {
   }
 }
 
-/** Of a version, with the latest end of all that began up to then. */
+/** The writer of a version, with the latest end among all writers that began no later. */
 interface Writer {
   readonly began: number;
   readonly endedMax: number;
 }
 
-/** All that the disks have. */
+/** All row versions found on the disks. */
 class Versions {
   /** Values by version, by key. */
   readonly #byKey: Map<string, Map<number, Value>>;
@@ -193,7 +199,7 @@ class Versions {
     for (const { key, version, value } of written) {
       let versions = this.#byKey.get(key);
       if (versions === undefined) this.#byKey.set(key, (versions = new Map<number, Value>()));
-      // Of several of one version the newest comes first.
+      // If a version occurs more than once, the newest occurrence comes first.
       if (versions.has(version)) continue;
       versions.set(version, value);
       const name = `${key} ${value ?? ''}`;
@@ -215,7 +221,7 @@ class Versions {
     return this.#byKey.get(key)?.get(version);
   }
 
-  /** Of a key, in the order in which they began. @throws Violation */
+  /** Returns the writers of a key, ordered by start. @throws Violation */
   writersOf(key: string, all: ReadonlyMap<number, KnownTransaction>): readonly Writer[] {
     const known = this.#writers.get(key);
     if (known !== undefined) return known;

@@ -1,23 +1,22 @@
 /**
- * Judges a history of transactions: is it one that snapshot isolation allows, and one that serializability allows?
- * The order of the versions of each key is known (by commit number), so that no guessing is needed.
+ * Checks a history of transactions for snapshot isolation and for serializability. The version order of each key is known from
+ * the commit numbers, so no search is needed.
  *
- * Dependencies between committed transactions, after Adya (2000):
- *   wr  one read what the other wrote
- *   ww  one wrote the version after the other's
- *   rw  one read the version before the other's: a point, or a key of a range, there or not
- *   rt  one was acknowledged before the other began
- * Serializable: no cycle. Snapshot isolation (Cerone and Gotsman, 2018): no cycle without two rw in a row, so no cycle
- * in "ww, wr or rt, and then perhaps rw".
+ * The dependencies between committed transactions follow Adya (2000):
+ *   wr  T2 read what T1 wrote
+ *   ww  T2 wrote the version that follows T1's
+ *   rw  T1 read the version that precedes T2's, in a point read or a scan; absence counts as a version
+ *   rt  T1 was acknowledged before T2 began
  *
- * Besides, of both: nothing that was read comes from a transaction that did not commit (dirty), or is a value that
- * its writer replaced itself (intermediate), and a transaction reads what it has written itself.
+ * A history is serializable if the graph has no cycle. It satisfies snapshot isolation if every cycle has two consecutive rw
+ * edges (Cerone and Gotsman, 2018). Both levels also forbid dirty reads and reads of intermediate values, and require that a
+ * transaction reads its own writes.
  *
- * Its time grows with the history alone. So moments stand for rt: each acknowledgement is one, from it leads a way to the next one, and
- * from the last one before a transaction began to that transaction.
+ * To avoid a quadratic number of rt edges, each acknowledgement gets a time node. Each time node has an edge to the next one, and
+ * each transaction has an edge from the last time node before its start.
  */
 
-/** What a read found: who wrote it, and as which of its writes; undefined: nothing there. */
+/** Identifies the write that a read saw: the transaction, and which of its writes. A read of an absent row has undefined instead. */
 export interface Found {
   readonly writer: number;
   readonly write: number;
@@ -33,32 +32,32 @@ export type Op =
   | { readonly type: 'read'; readonly key: string; readonly found: Found | undefined }
   | {
       readonly type: 'range';
-      /** Half-open. */
+      /** The range is [lower, upper). */
       readonly lower: string;
       readonly upper: string;
       readonly rows: ReadonlyMap<string, Found>;
     };
 
 export interface Txn {
-  /** From 1. */
+  /** Ids start at 1. */
   readonly id: number;
   readonly ops: readonly Op[];
-  /** Its place among the commits; undefined: it did not commit. */
+  /** The position in the commit order, or undefined if the transaction did not commit. */
   readonly commit: number | undefined;
-  /** The commits up to which it says that it reads: tells which absence of a key it has read. */
+  /** The last commit that the transaction claims to see. It determines which delete a read of an absent key saw. */
   readonly snapshot?: number;
-  /** Moments of begin and of the end as its caller saw them; undefined: not known. */
+  /** The start and end times as the client saw them, or undefined if unknown. */
   readonly began?: number;
   readonly ended?: number;
 }
 
 export interface Verdict {
-  /** Words for each thing that is wrong; empty: allowed. */
+  /** One description per anomaly. Empty if the history is valid. */
   readonly snapshot: readonly string[];
   readonly serializable: readonly string[];
 }
 
-/** From a transaction, or a moment (negative), to others. */
+/** Edges by source node. A node is a transaction id, or a negative number for a time node. */
 type Graph = Map<number, Set<number>>;
 
 export function judge(history: readonly Txn[]): Verdict {
@@ -66,18 +65,18 @@ export function judge(history: readonly Txn[]): Verdict {
 }
 
 interface Version {
-  /** 0: the version before all, absent. */
+  /** The id of the writing transaction, or 0 for the initial version, in which the key is absent. */
   readonly writer: number;
   readonly isAbsent: boolean;
-  /** Among those of its key. */
+  /** The position among the versions of the key. */
   readonly place: number;
 }
 
 const NOTHING: Version = { writer: 0, isAbsent: true, place: 0 };
 
-/** Of a key. */
+/** The versions of one key. */
 class Versions {
-  /** In their order, the absent one before all first. */
+  /** The versions in commit order, starting with the initial absent one. */
   readonly all: Version[];
   readonly absent: Version[];
   readonly #byWriter: Map<number, Version>;
@@ -95,7 +94,7 @@ class Versions {
     if (isAbsent) this.absent.push(version);
   }
 
-  /** undefined: it wrote none. */
+  /** Returns the version that `writer` wrote, if any. */
   of(writer: number): Version | undefined {
     return this.#byWriter.get(writer);
   }
@@ -105,10 +104,10 @@ const NONE = new Versions();
 
 class Judge {
   readonly #byId: Map<number, Txn>;
-  /** Acknowledged ones, in the order of that, with the highest commit so far. */
+  /** The acknowledged transactions in order of acknowledgement, each with the highest commit number so far. */
   readonly #ended: readonly { readonly txn: Txn; readonly highest: number }[];
   readonly #versions: Map<string, Versions>;
-  /** Those with versions, ascending. */
+  /** The keys that have versions, ascending. */
   readonly #keys: readonly string[];
   readonly #horizons: Map<Txn, number>;
   readonly #firm: Graph;
@@ -147,7 +146,7 @@ class Judge {
     return { snapshot, serializable };
   }
 
-  /** Reads of transactions that did not commit count, too: they must not have seen what cannot be seen. */
+  /** Checks the reads of a transaction. Aborted transactions are checked too, because they must not see invalid data either. */
   #checkReads(txn: Txn): void {
     const own = new Map<string, Op & { type: 'write' }>();
     for (const op of txn.ops) {
@@ -211,8 +210,8 @@ class Judge {
   }
 
   /**
-   * Nothing there may be the version before all, or any delete: the last one that the transaction can be known to
-   * have begun behind.
+   * A read of an absent key may have seen the initial version or any delete. Returns the last one known to precede the
+   * transaction.
    */
   #absentVersion(txn: Txn, key: string): Version {
     const { absent } = this.#versionsOf(key);
@@ -229,7 +228,10 @@ class Judge {
     return this.#versions.get(key) ?? NONE;
   }
 
-  /** The highest commit that the transaction says, or shows, that it has begun behind. */
+  /**
+   * Returns the highest commit that is known to precede the transaction, from its declared snapshot or from evidence in the
+   * history.
+   */
   #horizonOf(txn: Txn): number {
     let horizon = txn.snapshot ?? 0;
     for (const op of txn.ops) {
@@ -244,7 +246,7 @@ class Judge {
     return before === 0 ? horizon : Math.max(horizon, this.#ended[before - 1]?.highest ?? 0);
   }
 
-  /** How many were acknowledged before it began. */
+  /** Returns the number of transactions that were acknowledged before this one began. */
   #endedBefore({ began }: Txn): number {
     if (began === undefined) return 0;
     return firstAt(this.#ended.length, (i) => (this.#ended[i]?.txn.ended ?? 0) >= began);
@@ -266,7 +268,7 @@ class Judge {
   }
 }
 
-/** The first of `count` places where `is` holds, which holds from there on; `count` when there is none. */
+/** Binary search: returns the first index below `count` at which the monotonic predicate `is` holds, or `count` if there is none. */
 export function firstAt(count: number, is: (place: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {
@@ -316,14 +318,14 @@ function add(graph: Graph, from: number, to: number): void {
 
 interface Step {
   readonly node: number;
-  /** It was reached by an anti-dependency, and another one must not follow. */
+  /** True if the node was reached by an anti-dependency (rw), so the next edge must not be one. */
   readonly isBound: boolean;
   readonly next: Iterator<Step>;
 }
 
 /**
- * The transactions of a cycle, or undefined when there is none. `isApart`: no two anti-dependencies follow each other in it. Depth first,
- * with a stack of its own: a history may be long.
+ * Returns the transactions of a cycle, or undefined if there is none. With `isApart`, only cycles without two consecutive
+ * anti-dependencies count. The depth-first search uses an explicit stack, because a history may be long.
  */
 function cycleIn(firm: Graph, anti: Graph, isApart: boolean): string | undefined {
   const nowhere: ReadonlySet<number> = new Set();

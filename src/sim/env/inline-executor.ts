@@ -1,17 +1,17 @@
 /**
- * Background jobs in the calling thread, for tests: a job advances by a few yields at a time, and a
- * policy says how many and how soon, so that foreground writes fall between the steps of a job the
- * same way in every run. What crosses the border is cloned as it is for a worker.
+ * Runs background jobs in the calling thread, for tests. A job advances in slices of a few yields, and a policy sets their length
+ * and timing, so that foreground writes interleave with the job the same way in every run. Inputs and results are cloned as they
+ * would be for a worker thread.
  */
 import type { Executor, JobEnv } from '../../base/env.js';
 import { ClosedError, errorFromPlain, errorToPlain } from '../../base/errors.js';
 import { Prng } from '../../base/prng.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 
-/** When a job goes on: after the pending microtasks, in a later turn, or when the test calls `advance`. */
+/** When a job resumes: after the pending microtasks, in a later event loop turn, or when the test calls `advance`. */
 export type Pause = 'microtask' | 'turn' | 'manual';
 
-/** Asked before each slice of a job. */
+/** The executor consults this policy before each slice of a job. */
 export interface StepPolicy {
   /** How long to wait before the slice. */
   pause(lane: string): Pause;
@@ -42,7 +42,7 @@ interface Task {
   run: Generator<void, unknown, void> | undefined;
 }
 
-/** `env.clock.nextTurn` is what a turn is. */
+/** An Executor without threads. It waits for a turn with `env.clock.nextTurn`. */
 export class InlineExecutor implements Executor {
   readonly #startJob: StartJob;
   readonly #env: JobEnv;
@@ -87,7 +87,7 @@ export class InlineExecutor implements Executor {
     return true;
   }
 
-  /** The process is dead: no job takes another step, and no promise settles any more. */
+  /** Simulates the death of the process: no job takes another step, and no promise settles. */
   abandon(): void {
     this.#closed = true;
     this.#abandoned = true;

@@ -1,43 +1,43 @@
 /**
- * What is left after a power loss: policies that answer, piece by piece, whether unsynced data had
- * reached the disk, and an enumeration of all answers.
+ * Crash policies, which decide for each piece of unsynced data whether it reached the disk before a power loss, and an
+ * enumeration of all possible crash states.
  */
 import { Prng } from '../../base/prng.js';
 import { SECTOR_BYTES } from './mem-file-node.js';
 import type { DirectoryChange, TreeCrashChooser } from './mem-tree.js';
 
-/** One open question. `count` answers are possible: 0 is the durable state, count - 1 the newest. */
+/** A piece of unsynced state with `count` possible outcomes: 0 is the durable state, and count - 1 the newest. */
 export interface CrashPiece {
   readonly kind: 'sector' | 'size' | 'directory';
   readonly path: string;
   readonly count: number;
-  /** Of kind 'sector': its number. */
+  /** For kind 'sector': the sector number. */
   readonly sector?: number;
-  /** Of kind 'size': the candidates. */
+  /** For kind 'size': the candidate sizes. */
   readonly sizes?: readonly number[];
-  /** Of kinds 'sector' and 'size': which change of the file system made each answer, the durable one 0. */
+  /** For kinds 'sector' and 'size': the stamp of the mutation that produced each state. The durable state has 0. */
   readonly stamps?: readonly number[];
-  /** Of kind 'directory': what the change was; `to` is the target of a rename, '' otherwise. */
+  /** For kind 'directory': the change. `to` is the target of a rename, and '' otherwise. */
   readonly change?: DirectoryChange;
   readonly to?: string;
 }
 
-/** By seeded chance. */
+/** A policy that chooses at random from a seed. */
 export interface SeededCrash {
   readonly seed: number;
-  /** Of 100 pieces so many are in their newest state, the others in an earlier one. Default: drawn, extremes included. */
+  /** The percentage of pieces that keep their newest state. By default it is drawn at random, and may be 0 or 100. */
   readonly keepPercent?: number;
-  /** Of 100 kept sectors so many are torn. Default 0. */
+  /** The percentage of kept sectors that are torn. Default 0. */
   readonly tearPercent?: number;
   /** What unwritten sectors inside a file hold. Default 'either', drawn for each. */
   readonly fill?: 'zeros' | 'garbage' | 'either';
 }
 
-/** By the caller. */
+/** A policy in which the caller makes each choice. */
 export interface ChosenCrash {
-  /** The number of the state, below piece.count. Asked in a fixed order that earlier answers may change. */
+  /** Returns the index of the surviving state, below `piece.count`. The order of calls depends only on the earlier choices. */
   readonly choose: (piece: CrashPiece) => number;
-  /** Bytes of a kept sector that are new, the others old. Default: SECTOR_BYTES. */
+  /** Returns how many bytes of a kept sector are new; the rest are old. Default: SECTOR_BYTES. */
   readonly tear?: (path: string, sector: number) => number;
   /** Default 'zeros'. */
   readonly fill?: 'zeros' | 'garbage';
@@ -48,7 +48,7 @@ export type CrashPolicy = SeededCrash | ChosenCrash;
 /** The strictest legal disk: nothing unsynced survives. */
 export const LOSE_UNSYNCED: CrashPolicy = { choose: () => 0 };
 
-/** The luckiest: everything was written back just in time. */
+/** The luckiest disk: everything was written back just in time. */
 export const KEEP_UNSYNCED: CrashPolicy = { choose: (piece) => piece.count - 1 };
 
 export function createChooser(policy: CrashPolicy): TreeCrashChooser {

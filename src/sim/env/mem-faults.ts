@@ -7,15 +7,15 @@ import { changesDisk } from './mem-operation.js';
 import type { MemOperationName } from './mem-operation.js';
 
 export interface FaultRule {
-  /** Which calls; absent: all that change the disk. */
+  /** The operations to match. By default, all that change the disk. */
   readonly op?: MemOperationName | readonly MemOperationName[];
   /** Part of the path, or a test of it; absent: every path. A rename matches by its source. */
   readonly path?: string | ((path: string) => boolean);
   /** The first matching call that fails, counted from 1. Default 1. */
   readonly nth?: number;
-  /** How many fail from then on. Default 1; Infinity for ever. */
+  /** The number of calls that fail from then on. Default 1; Infinity makes the fault permanent. */
   readonly times?: number;
-  /** Of the calls in that range only one in so many fails, by seeded chance. Default 1 (each). */
+  /** Within that range, each call fails with a probability of 1 / `oneIn`. Default 1. */
   readonly oneIn?: number;
   /** POSIX name. Absent: the call does not fail (for a write with `shortBytes`). */
   readonly errno?: string;
@@ -25,7 +25,7 @@ export interface FaultRule {
   readonly shortBytes?: number;
 }
 
-/** A rule at work. */
+/** An installed rule with its counters. */
 export interface Fault {
   readonly rule: FaultRule;
   /** Calls that matched op and path so far. */

@@ -18,13 +18,13 @@
 /** The unit in which the disk writes atomically (unless a crash tears it). */
 export const SECTOR_BYTES = 512;
 
-/** A sector's or file's past states kept at most; intermediate ones are forgotten beyond. */
+/** The maximum number of past states kept for a sector or a file size. Beyond it, intermediate states are dropped. */
 const HISTORY_MAX = 8;
 
 /** The content of a sector; null: it had no storage (never written, or cut off). */
 type SectorContent = Uint8Array | null;
 
-/** Why a sector is not what the disk holds. */
+/** The unsynced states of a sector. */
 interface SectorHistory {
   /** contents[0] is what the disk holds; then every state before the present one. */
   contents: SectorContent[];
@@ -36,16 +36,16 @@ interface SectorHistory {
   lost: boolean;
 }
 
-/** Bytes of storage handed out over the whole disk. */
+/** The storage accounting of a whole disk, in bytes. */
 export interface Space {
-  /** undefined: without end. */
+  /** Undefined means unlimited. */
   capacity: number | undefined;
   used: number;
 }
 
 /**
- * What a power loss leaves open. Called once per piece, in a fixed order. `stamps` tell which change of the file
- * system made each state; that of state 0, the durable one, is 0.
+ * Makes the choices that a power loss leaves open. It is called once per piece, in a fixed order. `stamps` identify the mutation
+ * that produced each state; the durable state has stamp 0.
  */
 export interface CrashChooser {
   /** The size: 0 is the durable one, sizes.length - 1 the present one. */
@@ -60,7 +60,7 @@ export interface CrashChooser {
 
 export class MemFileNode {
   readonly kind = 'file';
-  /** Shared with a copy: #own comes before every change of it. */
+  /** The content may be shared with a clone, so call `#own` before every change. */
   #data: Uint8Array;
   size: number;
   modifiedMs: number;
@@ -176,8 +176,8 @@ export class MemFileNode {
   }
 
   /**
-   * A sync that failed: of the dirty sectors each reached the disk in the state `choose` picks
-   * (0: the durable one, count - 1: the present one), and is clean from now on.
+   * Simulates a failed sync. Each dirty sector reaches the disk in the state that `choose` picks (0 is the durable one, count - 1
+   * the present one), and is marked clean.
    */
   failSync(upTo: number, choose: (count: number) => number): void {
     for (const [sector, history] of this.#sectors) {
@@ -205,7 +205,7 @@ export class MemFileNode {
     }
   }
 
-  /** Changes stored bytes, on the disk and in every state: rot, not a write. */
+  /** Simulates bit rot: flips stored bits on the disk and in every unsynced state. */
   rot(position: number, mask: number): void {
     if (position >= this.size) return;
     this.#own();
@@ -285,7 +285,7 @@ export class MemFileNode {
     copy.#storedCount = this.#storedCount;
   }
 
-  /** Content of its own, to be changed. */
+  /** Copy-on-write: gives this file private content if it shares its content with a clone. */
   #own(): void {
     if (!this.#isShared) return;
     this.#isShared = false;
@@ -294,8 +294,8 @@ export class MemFileNode {
   }
 
   /**
-   * The present state of a sector behind the present size is "cut off"; it goes with the present
-   * size only, so it is no choice when an earlier, larger size was chosen.
+   * Chooses what a sector holds after a crash. A sector beyond the present size is in the state "truncated". That state is valid
+   * only together with the present size, so it is excluded if an earlier, larger size was chosen.
    */
   #crashSector(copy: MemFileNode, path: string, sector: number, chooser: CrashChooser): void {
     const history = this.#sectors.get(sector) as SectorHistory;
@@ -371,7 +371,7 @@ export class MemFileNode {
     return content;
   }
 
-  /** Puts a content on view; what lies behind the size stays zero. */
+  /** Makes `content` what reads of the sector return. Bytes beyond the file size stay zero. */
   #show(sector: number, content: SectorContent): void {
     const start = sector * SECTOR_BYTES;
     const length = Math.min(SECTOR_BYTES, this.size - start);

@@ -9,14 +9,14 @@ import { toError } from '../../env/system-error.js';
 /** What a file needs of the disk it is on. */
 export interface MemDisk {
   readonly syncMode: SyncMode;
-  /** In the order in which they were asked for. */
+  /** The pending syncs, in request order. */
   readonly pendingSyncs: PendingSync[];
-  /** Hears of each of them when it was asked for. */
+  /** Called when a sync becomes pending. */
   readonly onPendingSync: ((pending: PendingSync) => void) | undefined;
   readonly isHalted: boolean;
-  /** Before a call that changes nothing. @throws IoError when a fault strikes or the process is dead. */
+  /** Called before each operation that changes nothing. @throws IoError when a fault strikes or the process is dead. */
   enter(op: MemOperationName, path: string): void;
-  /** Runs a change between its two reports; a fault stops it, or lets it happen and then fails. */
+  /** Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call after it. */
   mutate(
     op: MemOperationName,
     path: string,
@@ -45,7 +45,7 @@ export interface MemDisk {
   countOpen(change: 1 | -1): void;
   /** Sets the time of the last change of content. */
   touch(node: MemFileNode): void;
-  /** A sync of what is stamped `upTo` or earlier failed: by chance some of the pages had reached the disk. */
+  /** Handles a failed sync of the changes stamped up to `upTo`. A random subset of the pages has reached the disk. */
   loseDirty(node: MemFileNode, upTo: number): void;
   /** Flips a bit in what a read returned, at the given rate. */
   maybeFlip(target: Uint8Array, start: number, count: number): void;
@@ -113,7 +113,7 @@ export class MemFile implements FsFile {
     return this.#node.size;
   }
 
-  /** What is written while it runs is not covered by it. */
+  /** Makes the file durable. Writes made while the sync is running are not covered. */
   async sync(): Promise<void> {
     this.#mustBeOpen('sync');
     await this.#startSync();
@@ -193,7 +193,7 @@ function wantedBytes(rule: FaultRule, length: number): number {
   return rule.errno === undefined || rule.applied === true ? length : 0;
 }
 
-/** As node:fs: a range outside the array is a bug of the caller. */
+/** Throws for a range outside the array, as node:fs does, because that is a bug of the caller. */
 function checkRange(bytes: Uint8Array, start: number, length: number, position: number): void {
   const inside = start >= 0 && length >= 0 && start + length <= bytes.length;
   if (inside && Number.isSafeInteger(position) && position >= 0) return;

@@ -40,11 +40,11 @@ import { sortNames } from '../../env/names.js';
 export interface MemFsOptions {
   /** Seeds random faults and read errors. Default 1. */
   readonly seed?: number;
-  /** Storage in bytes, in whole sectors. Default: without end. */
+  /** The capacity in bytes, allocated in whole sectors. Default: unlimited. */
   readonly capacity?: number;
   /** Wall time for modifiedMs. Default: always 0. */
   readonly nowMs?: () => number;
-  /** Who a lock is held by. Default 'a simulated process'. */
+  /** The name reported for the holder of a lock. Default 'a simulated process'. */
   readonly owner?: string;
   /** microtask: `sync()` ends by itself. manual: the test ends it, see `pendingSyncs`. Default microtask. */
   readonly syncMode?: SyncMode;
@@ -66,9 +66,9 @@ export class MemFs implements Fs, MemDisk {
   /** Called around every mutating operation; what it throws comes out of the call. */
   onOperation: OperationHook | undefined;
   syncMode: SyncMode;
-  /** In the order in which they were asked for. */
+  /** The pending syncs, in request order. */
   readonly pendingSyncs: PendingSync[];
-  /** Called with each of them when it was asked for: whoever ends them by a clock sets it. */
+  /** Called when a sync becomes pending. A simulated machine uses it to complete the sync after a delay. */
   onPendingSync: ((pending: PendingSync) => void) | undefined;
   /** Boots of the machine and processes on it so far; a power loss adds to both, a kill to the second. */
   readonly bootCount: number;
@@ -82,7 +82,7 @@ export class MemFs implements Fs, MemDisk {
   #operationCount: number;
   #operations: MemOperation[];
   #stamp: number;
-  /** One read in so many comes back with a flipped bit; 0: none. */
+  /** One in this many reads returns a flipped bit. 0 disables the fault. */
   #flipOneIn: number;
   #halted: boolean;
   #openFiles: number;
@@ -342,7 +342,7 @@ export class MemFs implements Fs, MemDisk {
     return this.#openFiles;
   }
 
-  /** Beyond this many, opening one fails with EMFILE. */
+  /** Sets the limit on open files. Opening more fails with EMFILE. */
   setOpenFilesMax(count: number): void {
     this.#openFilesMax = count;
   }
@@ -383,7 +383,7 @@ export class MemFs implements Fs, MemDisk {
     this.#tree.syncAll(this.#stamp);
   }
 
-  /** Ends all pending syncs well. */
+  /** Completes all pending syncs successfully. */
   completeSyncs(): void {
     for (const pending of [...this.pendingSyncs]) pending.complete();
   }
@@ -404,14 +404,14 @@ export class MemFs implements Fs, MemDisk {
     this.#openFiles += change;
   }
 
-  /** Before a call that changes nothing. @throws IoError when a fault strikes. */
+  /** Called before each operation that changes nothing. @throws IoError when a fault strikes. */
   enter(op: MemOperationName, path: string): void {
     if (this.#halted) throw ioError(op, path, 'EIO');
     const errno = this.#faults.strike(op, path)?.errno;
     if (errno !== undefined) throw ioError(op, path, errno);
   }
 
-  /** Runs a change between its two reports; a fault stops it, or lets it happen and then fails. */
+  /** Runs a mutation between the `before` and `after` hooks. A fault either prevents the mutation, or fails the call after it. */
   mutate(
     op: MemOperationName,
     path: string,

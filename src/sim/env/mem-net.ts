@@ -1,6 +1,6 @@
 /**
- * A network in memory, for tests: the test is the client. Bytes arrive when the test says so, in the pieces that it
- * cuts; what the server writes is kept, and taken by a reader that may be slow.
+ * An in-memory network for tests, in which the test plays the client. The test decides when bytes arrive and how they are split.
+ * The server's output is buffered for a reader that may be slow.
  */
 import type {
   Connection,
@@ -12,7 +12,7 @@ import type {
 } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 
-/** As of a socket of Node: from this many bytes on there is no room. */
+/** The high-water mark of the write buffer, as in a Node socket. */
 const ROOM_BYTES = 16 * 1024;
 
 export class MemNet implements Net {
@@ -39,7 +39,10 @@ export class MemNet implements Net {
     });
   }
 
-  /** A client connects, from the same machine unless `host` says otherwise. @throws IoError ECONNREFUSED when nobody listens there */
+  /**
+   * Connects a client, from the same machine unless `host` says otherwise. @throws IoError ECONNREFUSED if the address has no
+   * listener
+   */
   connect(name: string, host = '127.0.0.1'): MemClient {
     const accept = this.#accepting.get(name);
     if (accept === undefined) {
@@ -61,7 +64,7 @@ export class MemClient implements Connection {
   #unsent: Buffer[];
   #isSlow: boolean;
   #needsDrain: boolean;
-  /** The server reads. */
+  /** True unless the server has paused reading. */
   isReading: boolean;
   /** The server has ended its direction. */
   isEnded: boolean;
@@ -104,7 +107,7 @@ export class MemClient implements Connection {
     }
   }
 
-  /** Sent and not taken by the server, bytes. */
+  /** The number of bytes that the client has sent and the server has not read. */
   get unsentBytes(): number {
     return this.#unsent.reduce((sum, { length }) => sum + length, 0);
   }
@@ -119,7 +122,7 @@ export class MemClient implements Connection {
     this.#isSlow = true;
   }
 
-  /** The client reads what waits, up to so many bytes, and goes on reading when it has all. */
+  /** Reads up to `bytesMax` buffered bytes. The client resumes normal reading once the buffer is empty. */
   readOn(bytesMax = Infinity): void {
     let left = bytesMax;
     for (let next = this.#waiting[0]; next !== undefined && left > 0; next = this.#waiting[0]) {
@@ -193,7 +196,7 @@ export class MemClient implements Connection {
     this.#close(undefined);
   }
 
-  /** The client is gone without a word. */
+  /** Resets the connection from the client's side. */
   reset(): void {
     this.#close(new IoError({ op: 'read', path: this.remoteAddress, errno: 'ECONNRESET' }));
   }

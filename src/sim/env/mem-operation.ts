@@ -1,4 +1,4 @@
-/** What the simulated disk calls its operations, and what it reports of them. */
+/** The names of the simulated disk's operations, and the records that it reports for them. */
 
 /** Calls that can fail. All but read, list, stat and lock change the disk. */
 export type MemOperationName =
@@ -36,7 +36,7 @@ export type OperationHook = (operation: MemOperation, when: 'before' | 'after') 
 export interface PendingSync {
   readonly path: string;
   complete(): void;
-  /** As a failed fsync: the dirty pages are lost. */
+  /** Fails the sync. As after a failed fsync, the dirty pages are lost. */
   fail(errno: string): void;
 }
 

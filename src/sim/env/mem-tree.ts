@@ -31,11 +31,11 @@ interface UnsyncedChange {
   readonly path: string;
   /** Target of a rename, '' otherwise. */
   readonly to: string;
-  /** In order; fewer than at first when one of two directories was synced. */
+  /** The effects in order. A sync of one of two directories removes that directory's effects. */
   effects: Effect[];
 }
 
-/** What the tree asks when power is lost, beside the questions of its files. */
+/** Extends the crash choices for files with those for directory changes. */
 export interface TreeCrashChooser extends CrashChooser {
   /** Did the change reach the disk? */
   keepChange(change: DirectoryChange, path: string, to: string): boolean;
@@ -120,7 +120,7 @@ export class MemTree {
       }
       if (before?.kind === 'file') before.links--;
     }
-    // Afterwards only, because a rename takes the file's one link away before it gives it back.
+    // This comes last, because a rename removes the file's only link before it adds the new one.
     this.#unsynced.push(change);
   }
 

@@ -61,7 +61,7 @@ export class SimClock implements Clock {
     this.#monotonicMs = endMs;
   }
 
-  /** As `advance`, with a turn of the event loop after each timer and at the end. */
+  /** Works like `advance`, but yields to the event loop after each timer and at the end. */
   async run(ms: number): Promise<void> {
     const endMs = this.#monotonicMs + ms;
     for (let next = this.#takeDue(endMs); next !== undefined; next = this.#takeDue(endMs)) {
@@ -82,7 +82,7 @@ export class SimClock implements Clock {
     return this.#timers.length;
   }
 
-  /** The next timer due by `endMs`, taken out; time moves to it. */
+  /** Removes and returns the next timer that is due by `endMs`, and advances the time to it. */
   #takeDue(endMs: number): SimTimer | undefined {
     let first: SimTimer | undefined;
     for (const timer of this.#timers) {

@@ -16,7 +16,7 @@ export interface LogLine {
   readonly fields: LogFields;
 }
 
-/** Keeps every line. */
+/** A log that keeps every line in memory. */
 export class RecordingLog implements Log {
   readonly lines: LogLine[];
   readonly #nowMs: () => number;
@@ -36,7 +36,7 @@ export class RecordingLog implements Log {
   }
 }
 
-/** Takes its time, and leaves what nobody takes for data: who uses memory too early loses what was there. */
+/** Prepares memory after a delay and fills it with garbage, so that code which uses the memory too early loses its data. */
 export class SimMemory implements Memory {
   prepared: number;
   readonly #clock: Pick<Clock, 'nextTurn'>;

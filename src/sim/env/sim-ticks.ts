@@ -1,12 +1,12 @@
 /**
- * The pace of a simulation: one step, then every microtask that it left, then the next step. Nothing else runs between:
- * ticks of Node come when the microtasks are done, without a turn of the event loop, whose phases depend on the machine.
+ * The main loop of a simulation: it runs one step, then all microtasks that the step queued, then the next step. It uses
+ * `process.nextTick` and not turns of the event loop, whose timing depends on the machine.
  */
 
 /** Steps between two turns of the event loop, in which signals and timers of the real process get their chance. */
 const STEPS_PER_TURN = 20_000;
 
-/** Calls `step` until it returns false. @throws what it throws, and a rejection that nobody handles */
+/** Calls `step` until it returns false. @throws the error of `step`, or the reason of an unhandled rejection */
 export function runTicks(step: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     let left = STEPS_PER_TURN;
@@ -23,7 +23,7 @@ export function runTicks(step: () => boolean): Promise<void> {
       try {
         if (rejection !== undefined) throw rejection.reason;
         if (step()) {
-          // Asked for in a microtask, the tick comes behind all others; asked for here it would come before them.
+          // A tick requested from a microtask runs after all other microtasks. One requested here would run before them.
           queueMicrotask(later);
           return;
         }
@@ -31,7 +31,7 @@ export function runTicks(step: () => boolean): Promise<void> {
         end(() => reject(error));
         return;
       }
-      // Node tells of rejections when no tick is left.
+      // Node reports unhandled rejections only when the tick queue is empty.
       setImmediate(() =>
         end(() => (rejection === undefined ? resolve() : reject(rejection.reason))),
       );

@@ -129,7 +129,7 @@ export class CommitStorm {
     await Promise.all([splitting, this.#buggifyFor(HASTE_MS, percent, isOver)]);
   }
 
-  /** Waits for `ms`, with another chance of injected events than the seed's. */
+  /** Waits for `ms`, during which `percent` overrides the seed's buggify probability. */
   async #buggifyFor(ms: number, percent: number, isOver: () => boolean): Promise<void> {
     const { plan, sleep } = this.#host;
     if (!isOver()) this.#hooks.buggifyPercent = percent;

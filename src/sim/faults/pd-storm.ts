@@ -1,4 +1,4 @@
-/** Faults of the control plane: its members die, stand still, are cut off from stores or from each other, and their clocks jump. */
+/** Injects faults into PD: its members die, freeze, are partitioned from stores or from each other, and their clocks jump. */
 import type { Prng } from '../../base/prng.js';
 import type { Cluster, Store } from '../cluster.js';
 import type { Counts } from '../counts.js';
@@ -6,7 +6,10 @@ import { EVENT_KINDS } from '../world/event-kind.js';
 import type { Death } from '../world/machine.js';
 import type { World } from '../world/world.js';
 
-/** Up to one of these: less than stores wait for a timestamp, about as long, longer than an election, for a while. */
+/**
+ * Upper bounds for the length of an outage: shorter than a store's wait for a timestamp, about as long, longer than an election,
+ * and long.
+ */
 const AWAY_MS = [50, 200, 1000, 1000, 5000, 12_000];
 const SIDES = ['both ways', 'inwards', 'outwards'];
 
@@ -53,7 +56,7 @@ export class PdStorm {
         this.#cut(members, stores, ms);
         return;
       case 4:
-        // Some stores go on, others are on their own.
+        // Only some stores lose PD; the others still reach it.
         this.#cut(members, this.#some(stores, 1 + this.#random.below(stores.length)), ms);
         return;
       case 5:

@@ -1,4 +1,4 @@
-/** The faults of a run: which comes next, whom it meets and when it ends follow from the seed. */
+/** The fault injector ("storm") of a run. The seed determines each fault's kind, target and duration. */
 import type { Prng } from '../../base/prng.js';
 import { type CrashPolicy, LOSE_UNSYNCED } from '../env/mem-crash.js';
 import type { Cluster, Store } from '../cluster.js';
@@ -11,13 +11,13 @@ import type { StrikeKind, Plan } from '../plan.js';
 import { TimeStorm } from './time-storm.js';
 import type { World } from '../world/world.js';
 
-/** A process that was told to die at a call of the disk dies all the same after this. */
+/** The directions in which a partition can cut links. */
 const SIDES = ['both ways', 'inwards', 'outwards'];
 const DEATH_MS_MAX = 2000;
-/** One election in so many is answered with a coup. */
+/** One in this many elections is followed by a coup; see `#maybeCoup`. */
 const COUP_ONE_IN = 4;
 const CALLS_MAX = [2, 10, 60];
-/** A store is away for up to one of these: shorter than an election, about as long, longer. */
+/** Upper bounds for a store's downtime: shorter than an election, about as long, and longer. */
 const DOWN_MS = [10, 100, 100, 400, 400, 1500, 6000];
 
 export class Storm {
@@ -48,7 +48,7 @@ export class Storm {
     this.#time.begin();
   }
 
-  /** The way is free, disks have room, and everybody who can is woken up and started. */
+  /** Ends all faults: heals the network, frees disk space, resumes frozen processes and restarts the stores that can run. */
   end(): void {
     this.#isOver = true;
     this.#world.note('the faults are over');
@@ -62,7 +62,7 @@ export class Storm {
     }
   }
 
-  /** Right after an election the voters lose their power, and the leader is cut off from them when they are back. */
+  /** May stage a coup: right after an election the voters lose power, and when they return the leader is partitioned from them. */
   #maybeCoup(leader: Store): void {
     const { faults } = this.#plan;
     if (this.#isOver || !faults.includes('power')) return;
@@ -81,7 +81,7 @@ export class Storm {
     });
   }
 
-  /** In the middle of a change of members. */
+  /** May inject a fault in the middle of a membership change. */
   #maybeDisturb(): void {
     const { faults } = this.#plan;
     if (faults.length === 0 || !this.#random.chance(1, 4)) return;
@@ -147,7 +147,7 @@ export class Storm {
     }
   }
 
-  /** Half of the faults meet the leader: most bugs are about what it does. */
+  /** Picks the target of a fault. Half of the faults hit the leader, because most bugs involve it. */
   #pickStore(): Store {
     const { leader } = this.#cluster;
     if (leader !== undefined && this.#random.chance(1, 2)) return leader;
@@ -158,7 +158,7 @@ export class Storm {
     return this.#random.below(DOWN_MS[this.#random.below(DOWN_MS.length)] as number);
   }
 
-  /** At once, or in the middle of what it writes next. */
+  /** Kills a store, either at once or in the middle of its next disk writes. */
   #kill(store: Store, death: Death): void {
     const { machine } = store;
     if (!machine.isRunning) return;
@@ -181,7 +181,7 @@ export class Storm {
     });
   }
 
-  /** Of one machine, or of all. */
+  /** Cuts the power of one machine or of all machines. */
   #cutPower(store: Store): void {
     const isForAll = this.#random.chance(1, 4);
     for (const one of isForAll ? this.#cluster.stores : [store]) {
@@ -213,7 +213,7 @@ export class Storm {
     const { leader, stores } = this.#cluster;
     const ms = 50 + this.#random.below(this.#random.chance(1, 8) ? 12_000 : 1500);
     if (leader !== undefined && this.#random.chance(1, 3)) {
-      // Others take over, and it is late to notice.
+      // Another store takes over, and the old leader notices late.
       this.#cutOff([leader], 0, ms);
       if (this.#plan.faults.includes('freeze')) this.#slowDown(leader, ms);
       return;
@@ -222,7 +222,7 @@ export class Storm {
     this.#cutOff(group, this.#random.below(SIDES.length), ms);
   }
 
-  /** The machine has no time for its process, but for a moment now and then. */
+  /** Starves the process of CPU time: it runs only in short, occasional bursts. */
   #slowDown({ machine }: Pick<Store, 'machine'>, ms: number): void {
     const { process } = machine;
     if (process === undefined) return;
@@ -238,7 +238,7 @@ export class Storm {
     again();
   }
 
-  /** Stores are cut off from the others, in both directions or one. Clients are on either side, or reach both. */
+  /** Partitions `group` from the other stores, in one or both directions. Each client is on one side or reaches both. */
   #cutOff(group: readonly Store[], side: number, ms: number): void {
     const { stores, clients, net } = this.#cluster;
     const near = group.map(({ machine }) => machine);
@@ -257,7 +257,7 @@ export class Storm {
     this.#world.note(`${names} cut off for ${ms} ms, ${SIDES[side]}`);
     for (const way of ways) way.cut();
     if (this.#random.chance(1, 2)) {
-      // Those who talked across hear of it; else they wait.
+      // Connections across the partition are reset. Without a reset they would just stall.
       const nearBy = new Set(near.map(({ address }) => address));
       const farOff = new Set(far.map(({ address }) => address));
       net.breakConnections(
@@ -288,7 +288,7 @@ export class Storm {
       this.#world.note(`syncs of ${machine.name} take up to ${delayMs} ms longer`);
       machine.delaySyncs(delayMs);
       this.#later(slowMs, () => machine.delaySyncs(0));
-      // The best moment for a power cut: much is written, and little is synced.
+      // This is the most revealing time for a power cut, because much is written and little is synced.
       if (this.#plan.faults.includes('power') && this.#random.chance(1, 2)) {
         this.#later(this.#random.below(slowMs + 1), () => {
           if (this.#isOver) return;
@@ -324,7 +324,7 @@ export class Storm {
     this.#world.note(`the clock of ${machine.name} jumps by up to ${ms} ms`);
   }
 
-  /** An operator boots the machine: what the system dropped is then seen to be missing. */
+  /** Fails a sync. The machine is then rebooted, which exposes the pages that the kernel dropped. */
   #failSync(store: Store): void {
     const { machine } = store;
     if (!machine.isRunning) return;
@@ -352,7 +352,7 @@ export class Storm {
     });
   }
 
-  /** One at a time, and there are enough others; without an operator one in a run. */
+  /** Wipes a disk, but only one at a time and only if enough replicas remain. A run without an operator loses at most one. */
   #loseDisk(store: Store): void {
     if (!this.#cluster.mayLoseDisk || store.isLost || this.#random.chance(2, 3)) return;
     this.#cluster.mayLoseDisk = false;
@@ -366,7 +366,7 @@ export class Storm {
   }
 }
 
-/** The system had written one of two directories back, and nothing yet of the other: the raft log, or the engine. */
+/** Returns a crash policy in which the kernel had written back only one of two directories: the Raft log's or the engine's. */
 function loseDirectory(isLogLost: boolean): CrashPolicy {
   return {
     choose: ({ kind, path, count }) =>

@@ -1,22 +1,22 @@
 /**
- * The way from one machine to another: how long bytes take on it, and whether they arrive at all. What gets lost is sent
- * again by TCP, so a program sees it as delay; behind a cut it waits until the way is free.
+ * A one-way network link between two machines. It models latency, loss and partitions. TCP retransmits lost packets, so a program
+ * sees loss as delay. On a cut link, data waits until the link heals.
  */
 import type { Prng } from '../../base/prng.js';
 
 export interface LinkOptions {
-  /** One way, microseconds: at least, and so much more at most. */
+  /** The minimum one-way latency and the maximum jitter on top of it, in microseconds. */
   readonly delayUs: number;
   readonly jitterUs: number;
-  /** Bytes in a microsecond. */
+  /** The bandwidth in bytes per microsecond. */
   readonly bytesPerUs: number;
-  /** Of a thousand pieces so many are lost and sent again. */
+  /** The number of packets per thousand that are lost and retransmitted. */
   readonly lossPerMille: number;
 }
 
-/** First timeout of a retransmission, as Linux has it; each further one takes twice as long. */
+/** The first retransmission timeout, as on Linux. It doubles with each attempt. */
 const RETRANSMIT_US = 200_000;
-/** One piece in so many takes up to SLOW_FACTOR times as long. */
+/** One in this many packets takes up to SLOW_FACTOR times as long. */
 const SLOW_ONE_IN = 64;
 const SLOW_FACTOR = 16;
 
@@ -24,7 +24,7 @@ export class Link {
   options: LinkOptions;
   readonly #random: Prng;
   #isCut: boolean;
-  /** Who has something waiting for the way to be free. */
+  /** The callbacks that wait for the link to heal. */
   readonly #waiting: Set<() => void>;
 
   constructor(options: LinkOptions, random: Prng) {
@@ -42,7 +42,7 @@ export class Link {
     this.#isCut = true;
   }
 
-  /** Those that wait are told in the order in which they came. */
+  /** Heals the link and calls the waiting callbacks in registration order. */
   heal(): void {
     this.#isCut = false;
     const waiting = [...this.#waiting];
@@ -50,12 +50,12 @@ export class Link {
     for (const resume of waiting) resume();
   }
 
-  /** Calls `resume` once when the way is free; the same function counts once. */
+  /** Calls `resume` once when the link heals. Registering the same function twice has no further effect. */
   whenHealed(resume: () => void): void {
     this.#waiting.add(resume);
   }
 
-  /** How long `bytes` are on their way now. */
+  /** Draws the time that `bytes` bytes take to cross the link. */
   travelUs(bytes: number): number {
     const { delayUs, jitterUs, bytesPerUs, lossPerMille } = this.options;
     let us = delayUs + this.#random.below(jitterUs + 1) + Math.floor(bytes / bytesPerUs);
@@ -66,7 +66,7 @@ export class Link {
     return us;
   }
 
-  /** After a cut the sender notices only when it tries again. */
+  /** Draws the delay until the sender's next retransmission, which is when it notices that a cut has healed. */
   retryUs(): number {
     return this.#random.below(RETRANSMIT_US * 4);
   }

@@ -1,9 +1,9 @@
 /**
- * One direction of a connection, as TCP gives it: bytes in order, none missing and none twice, until it breaks; then what
- * is under way is gone. Pieces are cut anew on the way. A program that writes more than the other one reads is told to wait.
+ * One direction of a simulated TCP connection. Bytes arrive in order and exactly once until the connection breaks, which drops
+ * the data in flight. Chunk boundaries may change in transit. A writer that outpaces the reader gets backpressure.
  *
- *   write -> waiting (memory of the program) -> on its way -> arrived -> read
- *            `bufferedBytes`                    at most `windowBytes` in these two
+ *   write -> waiting (in the program's memory) -> in flight -> arrived -> read
+ *            `bufferedBytes`                      at most `windowBytes` in these two
  */
 import { crc32Of } from '../../base/crc32.js';
 import type { Prng } from '../../base/prng.js';
@@ -16,9 +16,9 @@ import type { Link } from './link.js';
 export interface PipeReader {
   readonly process: SimProcess;
   readonly isReading: boolean;
-  /** What becomes of a piece that gets there: taken; nobody is there to take it, and says so; or nothing at all. */
+  /** What happens to an arriving chunk: it is accepted, answered with a reset, or dropped silently. */
   readonly reception: 'open' | 'refused' | 'silence';
-  /** In a turn of its process. */
+  /** Delivers bytes, within an event of the reader's process. */
   takeBytes(bytes: Buffer): void;
   takeEnd(): void;
 }
@@ -26,15 +26,15 @@ export interface PipeReader {
 /** The end that writes. */
 export interface PipeWriter {
   readonly process: SimProcess;
-  /** There is room again, after write() said that there is none. */
+  /** Called when the buffer has drained after `write` returned false. */
   onRoom(): void;
   /** The other side answered that there is no such connection. */
   onRefused(): void;
 }
 
-/** From so many bytes on write() says that it is enough, as a socket of Node. */
+/** The high-water mark at which `write` returns false, as in a Node socket. */
 const ENOUGH_BYTES = 16 * 1024;
-/** One piece in so many arrives in two. */
+/** One in this many chunks is split in two. */
 const SPLIT_ONE_IN = 24;
 const REPEAT_US = 200_000;
 const REPEAT_US_MAX = 30_000_000;
@@ -43,7 +43,7 @@ export class Pipe {
   readonly #world: World;
   readonly #random: Prng;
   readonly #windowBytes: number;
-  /** There, and back: the way of acknowledgements. */
+  /** The forward link, and the reverse link that carries acknowledgements. */
   readonly #link: Link;
   readonly #backLink: Link;
   readonly #writer: PipeWriter;
@@ -54,15 +54,15 @@ export class Pipe {
   #isEndSent: boolean;
   #needsDrain: boolean;
   #isFlushing: boolean;
-  /** On their way or arrived. */
+  /** The number of bytes that are in flight or have arrived unread. */
   #takenBytes: number;
   #lastArrivalUs: number;
-  /** Behind a cut; undefined: the end. */
+  /** The chunks held up by a cut link. An undefined element marks the end of the stream. */
   #stalled: (Buffer | undefined)[];
   #arrived: (Buffer | undefined)[];
   #isReading: boolean;
   #isBroken: boolean;
-  /** Wait before the next attempt to reach a machine that does not answer; 0: there is none. */
+  /** The delay before the next retransmission to an unresponsive machine, or 0 if none is pending. */
   #repeatUs: number;
   readonly #flush = (): void => this.#send();
   readonly #resume = (): void => this.#retry();
@@ -100,12 +100,15 @@ export class Pipe {
     return this.#waitingBytes;
   }
 
-  /** Arrived, and not read by the program. */
+  /** True if bytes have arrived that the program has not read. */
   get hasUnread(): boolean {
     return this.#arrived.length > 0;
   }
 
-  /** False: wait for onRoom(). The bytes are copied when the system takes them, after this event at the earliest. */
+  /**
+   * Returns false if the writer should wait for `onRoom`. The bytes are copied only when the simulated kernel takes them, after
+   * this event at the earliest.
+   */
   write(bytes: Uint8Array): boolean {
     if (this.#isBroken || this.#isEnding || bytes.length === 0) return true;
     this.#waiting.push(bytes);
@@ -115,14 +118,14 @@ export class Pipe {
     return !this.#needsDrain;
   }
 
-  /** The end comes behind what was written. */
+  /** Ends the stream after the bytes already written. */
   end(): void {
     if (this.#isEnding) return;
     this.#isEnding = true;
     this.#flushSoon();
   }
 
-  /** What the program still held is lost; the other side gets what the system has, then the end. */
+  /** Drops the bytes still in the program's memory. The reader gets what the kernel has taken, and then the end of the stream. */
   abandon(): void {
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -130,7 +133,7 @@ export class Pipe {
     this.#sendEnd();
   }
 
-  /** Nothing comes out of it any more. */
+  /** Breaks the pipe, so that it delivers nothing more. */
   break(): void {
     this.#isBroken = true;
     this.#waiting = [];
@@ -139,7 +142,7 @@ export class Pipe {
     this.#arrived = [];
   }
 
-  /** The reader reads again. */
+  /** Resumes delivery after the reader paused. */
   readOn(): void {
     if (this.#arrived.length > 0) this.#readSoon();
   }
@@ -170,7 +173,7 @@ export class Pipe {
     this.#transmit(undefined);
   }
 
-  /** Up to `bytesMax` of what waits, as the system copies it. */
+  /** Copies up to `bytesMax` waiting bytes, as the kernel would. */
   #takeWaiting(bytesMax: number): Buffer {
     const taken = Buffer.allocUnsafeSlow(Math.min(bytesMax, this.#waitingBytes));
     let at = 0;
@@ -239,7 +242,7 @@ export class Pipe {
     });
   }
 
-  /** Nobody answers: it is sent again, less and less often, until somebody says that there is no such connection. */
+  /** Retransmits a chunk to an unresponsive machine with exponential backoff, until the machine answers with a reset. */
   #repeat(piece: Buffer | undefined): void {
     if (this.#repeatUs > 0) return;
     this.#repeatUs = REPEAT_US;
@@ -274,7 +277,7 @@ export class Pipe {
     });
   }
 
-  /** One piece an event, as one read of a socket is. */
+  /** Delivers one chunk per event, like one read of a socket. */
   #read(): void {
     if (!this.#reader.isReading || this.#isBroken || this.#arrived.length === 0) return;
     const piece = this.#arrived.shift();
@@ -287,7 +290,7 @@ export class Pipe {
     this.#reader.takeBytes(piece);
   }
 
-  /** The sender may send more when it hears that something was read. */
+  /** Acknowledges bytes that were read, which opens the sender's window. */
   #acknowledge(bytes: number): void {
     if (this.#backLink.isCut) {
       this.#backLink.whenHealed(() => this.#acknowledge(bytes));

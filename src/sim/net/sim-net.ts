@@ -1,6 +1,6 @@
 /**
- * A network of simulated machines: any of them listens and dials, over links that delay, lose and cut, in each direction
- * by itself. Connections break; what a live one carries arrives in order and whole.
+ * The network between simulated machines. Each direction of a link can delay packets, lose them or be cut. Connections can break,
+ * but a live connection delivers its bytes intact and in order.
  */
 import type {
   DialTls,
@@ -44,10 +44,10 @@ interface Pair {
 
 const LOOPBACK = new Set(['127.0.0.1', 'localhost', '::1']);
 const ANY = new Set(['', '0.0.0.0', '::']);
-/** First wait for an answer to a call; each further one takes twice as long. */
+/** The first retransmission timeout of a connection attempt. It doubles with each retry. */
 const CALL_AGAIN_US = 1_000_000;
 const FIRST_FREE_PORT = 32_768;
-/** Of the system's buffers, drawn for each connection. */
+/** The sizes of the kernel's socket buffers. Each connection draws one. */
 const WINDOW_BYTES = [4096, 65_536, 262_144, 1_048_576];
 
 export class SimNet {
@@ -59,7 +59,7 @@ export class SimNet {
   readonly #links: Map<string, Link>;
   /** By "address:port", or "address path". */
   readonly #listening: Map<string, Listening>;
-  /** Both sockets of each connection lead to it. */
+  /** Maps both sockets of each connection to their pair. */
   readonly #pairs: Map<SimSocket, Pair>;
   #portCount: number;
   /** Connections made so far. */
@@ -81,7 +81,7 @@ export class SimNet {
     this.#hosts.set(host.address, host);
   }
 
-  /** The network as a process on that machine has it. */
+  /** Returns the Net for a process on `host`. */
   netOf(process: SimProcess, host: NetHost): Net {
     return {
       listen: (address, tls, accept) => this.#listen(process, host, address, tls, accept),
@@ -100,7 +100,7 @@ export class SimNet {
     return link;
   }
 
-  /** All ways are free and as they were at first. */
+  /** Heals all links and restores their original settings. */
   healAll(): void {
     for (const link of this.#links.values()) {
       link.options = this.#linkOptions;
@@ -108,7 +108,7 @@ export class SimNet {
     }
   }
 
-  /** Breaks the connections that `choose` picks; each end hears of it by itself. Returns how many. */
+  /** Breaks the connections that `choose` picks and returns their number. Each end notices independently. */
   breakConnections(choose: (from: string, to: string) => boolean): number {
     let count = 0;
     const seen = new Set<Pair>();
@@ -127,7 +127,7 @@ export class SimNet {
     return count;
   }
 
-  /** The process has ended: so have its connections, and nobody answers where it listened. */
+  /** Closes the connections and listeners of a process that has ended. */
   forget(process: SimProcess): void {
     for (const [name, listening] of this.#listening) {
       if (listening.process === process) this.#listening.delete(name);
@@ -206,7 +206,7 @@ export class SimNet {
             socket?.destroy();
             return;
           }
-          // It may have broken before the caller heard of it.
+          // The connection may have broken before the dialer learned that it was established.
           const reason = errno ?? (socket?.isClosed === true ? 'ECONNRESET' : undefined);
           if (reason !== undefined) {
             fail(reason);
@@ -223,7 +223,7 @@ export class SimNet {
     });
   }
 
-  /** Calls, and again when there is no answer, until the caller has had enough. */
+  /** Attempts to connect, and retries without a response until the dialer gives up. */
   #call(call: Call, attempt: number): void {
     const { from, to } = call;
     const there = this.link(from.address, to.address);
@@ -251,7 +251,7 @@ export class SimNet {
     });
   }
 
-  /** Makes both ends. The system of the called machine does so before its process knows. */
+  /** Creates both sockets. As with a kernel's accept queue, this happens before the listening process knows. */
   #connect(call: Call, { process, host, accept }: Listening): SimSocket {
     this.connections++;
     const callerAddress = `${call.from.address}:${this.#freePort()}`;
@@ -284,7 +284,7 @@ export class SimNet {
   }
 }
 
-/** Somebody calls. */
+/** A connection attempt. */
 interface Call {
   readonly process: SimProcess;
   readonly from: NetHost;

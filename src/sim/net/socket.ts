@@ -1,7 +1,4 @@
-/**
- * One end of a simulated connection, for the program that holds it. The other end may be gone for long before this one
- * hears of it, or never tell.
- */
+/** One end of a simulated connection. It may learn late, or never, that the other end is gone. */
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { EVENT_KINDS } from '../world/event-kind.js';
@@ -47,12 +44,12 @@ export class SimSocket implements Connection, PipeReader, PipeWriter {
     this.#isClosed = false;
   }
 
-  /** Both ends are there before there is anything between them. */
+  /** Attaches the pipes, which can be created only after both sockets exist. */
   join(pipes: SocketPipes): void {
     this.#pipes = pipes;
   }
 
-  /** The program takes the connection; what has arrived by then comes later. */
+  /** Hands the connection to the program. Bytes that have already arrived are delivered in a later event. */
   open(accept: (connection: Connection) => ConnectionHandler): void {
     if (this.#isClosed) return;
     this.#handler = accept(this);
@@ -136,13 +133,13 @@ export class SimSocket implements Connection, PipeReader, PipeWriter {
     this.reset();
   }
 
-  /** The connection is broken, and this end hears of it now. */
+  /** Reports to the program that the connection is broken. */
   reset(): void {
     if (this.#isClosed) return;
     this.#close(new IoError({ op: 'read', path: this.remoteAddress, errno: 'ECONNRESET' }));
   }
 
-  /** The process is dead. Its system tells the other end, unless the power is off. */
+  /** Closes the socket of a dead process. The kernel notifies the other end, unless the machine has lost power. */
   die(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;

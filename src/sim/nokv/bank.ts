@@ -1,4 +1,4 @@
-/** Accounts in rows of the product, and its transactions over them. */
+/** Implements the bank workload with NoKV rows and transactions. */
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import { decodeValue, encodeValue } from './rows.js';
 import { rowsOf } from './transactions.js';
@@ -6,7 +6,7 @@ import type { FoundRows, SimBank } from '../program.js';
 
 const PAST_MS = 3000;
 
-/** `isFrugal`: an account without money has no row. */
+/** With `isFrugal`, an account without money has no row. */
 export function nokvBank(client: ClusterClient, isFrugal: boolean): SimBank {
   const amountIn = (value: Uint8Array | undefined): number =>
     Number(decodeValue(value) ?? (isFrugal ? 0 : Number.NaN));
@@ -39,7 +39,7 @@ export function nokvBank(client: ClusterClient, isFrugal: boolean): SimBank {
       if (look === 'scan') return amountsIn(accounts, await rowsOf(client.scan(range)));
       return client.view(async (txn) => {
         if (look === 'view of a scan') return amountsIn(accounts, await rowsOf(txn.scan(range)));
-        // One by one: they are of one moment all the same.
+        // Separate reads must still come from one snapshot.
         const amounts: number[] = [];
         for (const account of accounts) amounts.push(amountIn(await txn.get(account)));
         return amounts;

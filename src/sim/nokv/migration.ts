@@ -1,4 +1,4 @@
-/** Databases that programs of their own have filled, and their way into a cluster, by the code of `nokv migrate`. */
+/** Fills embedded databases and migrates them into a cluster, with the code of `nokv migrate`. */
 import { type Env, SILENT_LOG } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
 import { type Db, openDb } from '../../engine/db.js';
@@ -11,7 +11,7 @@ import type { SimDatabase, SimMigration } from '../program.js';
 
 const WRITES_MAX = 300;
 const TTL_MS_MAX = 60_000;
-/** Keys that the registers do not have. */
+/** The number of keys besides the registers. */
 const OTHER_KEYS = 50;
 
 export const NOKV_MIGRATION: SimMigration = {
@@ -46,7 +46,7 @@ function databaseOf(db: Db): SimDatabase {
   };
 }
 
-/** Writes, deletes, range deletes, expiry, versions of its own, values in the value log, in all families. */
+/** Fills all column families with puts, deletes, range deletes, TTLs, explicit versions and values in the value log. */
 async function fill(db: Db, random: Prng, keys: number): Promise<void> {
   const hasVersions = random.chance(1, 2);
   const count = random.below(WRITES_MAX);
@@ -58,7 +58,7 @@ async function fill(db: Db, random: Prng, keys: number): Promise<void> {
       const key = `k${random.below(keys)}`;
       await (isDeleted ? db.del(key) : db.put(key, value));
     } else if (hasVersions && random.chance(1, 4)) {
-      // Keys of their own: programs must not mix both kinds of writes.
+      // Writes with explicit versions use separate keys, because a program must not mix both kinds of writes on one key.
       const key = `v${random.below(OTHER_KEYS)}`;
       const options = { columnFamily, version: 1 + random.below(1000) };
       await (isDeleted ? db.del(key, options) : db.put(key, value, options));

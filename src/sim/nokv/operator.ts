@@ -1,11 +1,11 @@
-/** What an operator does to the product in a simulated cluster: by the code of `nokv regions` and `nokv regions verify`. */
+/** Implements the simulated operator's commands with the code of `nokv regions` and `nokv regions verify`. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import type { SimMember, SimOperator } from '../program.js';
 import { Violation } from '../violation.js';
 
-/** Of a change of members; then somebody looks how things are. */
+/** The timeout of a membership change. After it, the operator inspects the cluster again. */
 const CHANGE_MS = 10_000;
 
 export function operate(env: Env, addresses: readonly string[]): SimOperator {
@@ -44,7 +44,7 @@ export function operate(env: Env, addresses: readonly string[]): SimOperator {
   };
 }
 
-/** A store that was added holds the rows; it may be down by now. @throws Violation */
+/** Checks that a newly added store holds the region's data, unless the store is down by now. @throws Violation */
 async function mustHaveCopy(address: string, region: number, admin: ClusterAdmin): Promise<void> {
   const status = await admin.nodeStatus(address).catch(() => undefined);
   const isThere = status?.regions.some(
@@ -54,7 +54,7 @@ async function mustHaveCopy(address: string, region: number, admin: ClusterAdmin
   throw new Violation('copy-first', `store ${status.storeId} votes, and has no rows`);
 }
 
-/** As `nokv regions verify`. */
+/** Compares the replicas as `nokv regions verify` does. */
 async function compareReplicas(admin: ClusterAdmin): Promise<string> {
   const { replicas } = await admin.digest();
   const unread = replicas.find(({ problem }) => problem !== '');
@@ -63,7 +63,7 @@ async function compareReplicas(admin: ClusterAdmin): Promise<string> {
   return other === undefined ? '' : `store ${other.storeId} differs: ${JSON.stringify(replicas)}`;
 }
 
-/** Of transactions over several regions: what leaders still hold. */
+/** Describes the transaction locks that region leaders still hold. */
 export async function findLocks(env: Env, addresses: readonly string[]): Promise<string> {
   const statuses = [...(await new ClusterAdmin(addresses, { env }).statuses()).values()];
   const held = statuses.flatMap((status) =>

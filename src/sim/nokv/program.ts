@@ -25,9 +25,9 @@ import type {
 } from '../program.js';
 
 const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, restTicks: 15 };
-/** Stores are away for seconds here. */
+/** The scheduling timeouts are short, because simulated outages last only seconds. */
 const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
-/** With several regions: a lost packet must not end all leaderships. */
+/** Longer Raft timeouts for clusters with several regions, so that one lost packet does not depose all leaders. */
 const PATIENT_TIMES = { tickMs: 30, electionTicks: 20, heartbeatTicks: 4, restTicks: 60 };
 
 export const NOKV_PROGRAM: ClusterProgram = {
@@ -98,7 +98,7 @@ type Events = Partial<
   Pick<StoreStart, 'onCopy' | 'onMembers' | 'onRemoved'> & Pick<PdStart, 'onMove'>
 >;
 
-/** What a store says of itself: it leads, or can not go on. Then it answers no more, and somebody must start it again. */
+/** Watches a store's log for elections and fatal errors. After a fatal error the store stops serving and must be restarted. */
 class WatchedLog implements Log {
   readonly #log: Log;
   readonly #onLeader: OnLeader;

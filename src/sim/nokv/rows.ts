@@ -1,4 +1,4 @@
-/** The rows of the product in a simulated cluster: how they are written, and what a disk holds of them. */
+/** Encodes the values that simulated clients write, and reads rows back from a store's disk. */
 import type { Env } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
 import { type ClusterDb, openClusterDb } from '../../engine/region/cluster-db.js';
@@ -40,7 +40,7 @@ export const ENGINE: OpenOptions = {
   indexCacheBytes: 65_536,
 };
 
-/** With more behind it, always the same for a value: some go into the value log. */
+/** Pads a value to a length derived from the value, so that some values go into the value log. */
 export function encodeValue(value: string): string {
   return `${value} ${'.'.repeat(new Prng(seedOf(0, value)).below(FILL_BYTES_MAX))}`;
 }
@@ -61,16 +61,16 @@ export async function readReplicas(disk: MemFs): Promise<readonly Replica[]> {
   return replicas;
 }
 
-/** A directory of a store that does not run. */
+/** The contents of a stopped store's directory. */
 export interface ReadWorkdir {
   readonly replicas: readonly Replica[];
-  /** What locked rows were to become, as far as compactions have left that; also of locks that are gone. */
+  /** The pending values of all lock records that compaction has not dropped, including locks that were resolved. */
   readonly locks: readonly Value[];
-  /** Of versions before it only the last ones may be there; wall milliseconds. */
+  /** The GC safe point in wall milliseconds. Before it, only the last version of each row may remain. */
   readonly keptFromMs: number;
 }
 
-/** @throws as openClusterDb */
+/** Reads the directory of a stopped store. @throws the errors of `openClusterDb` */
 export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdir> {
   const opened = await openClusterDb(env, workdir, { readOnly: true });
   try {
@@ -102,7 +102,7 @@ function replicasOf(opened: ClusterDb, live: readonly RegionRow[]): readonly Rep
   return live.map((row) => replicaOf(opened, row, entries));
 }
 
-/** `entries`: all of the disk. */
+/** Extracts one replica from `entries`, which are all entries on the disk. */
 function replicaOf(opened: ClusterDb, row: RegionRow, entries: readonly StoredEntry[]): Replica {
   const versions = new Map<string, number>();
   const locked = new Map<string, string>();
@@ -132,14 +132,14 @@ function replicaOf(opened: ClusterDb, row: RegionRow, entries: readonly StoredEn
   return { regionId, applied, content, nowMs, kept, written };
 }
 
-/** Rows of a range; `snapshot` undefined: as of now. */
+/** A range to read. Without `snapshot`, the read sees the latest state. */
 export interface ReadRange {
   readonly snapshot?: Snapshot;
   readonly start?: Uint8Array | undefined;
   readonly end?: Uint8Array | undefined;
 }
 
-/** Live rows that clients of a cluster leave alone; `onOther` hears of theirs. */
+/** Returns the live rows that the cluster's clients never touch, and passes the other rows to `onOther`. */
 export function rowsOf(
   db: Db,
   { snapshot, start, end }: ReadRange,

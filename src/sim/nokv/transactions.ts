@@ -1,4 +1,4 @@
-/** Transactions of the product, as recorded clients of a simulated cluster use them. */
+/** Adapts NoKV transactions to the interface of the recorded-transaction workload. */
 import type { ClusterClient, ClusterTransaction } from '../../client/index.js';
 import type { Value } from '../check/register.js';
 import { decodeValue, encodeValue } from './rows.js';
@@ -34,7 +34,7 @@ function openOf(txn: ClusterTransaction): SimTransaction {
   };
 }
 
-/** Of a scan, with their values. */
+/** Collects the rows of a scan with their values. */
 export async function rowsOf(
   scan: AsyncIterable<{ readonly key: Uint8Array; readonly value: Uint8Array }>,
 ): Promise<FoundRows> {

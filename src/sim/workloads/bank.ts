@@ -1,4 +1,4 @@
-/** Money that clients move between accounts in transactions: whatever strikes, every look at all of them shows the same sum. */
+/** The bank workload: clients transfer money between accounts, and every snapshot of all accounts must show the same total. */
 import type { Prng } from '../../base/prng.js';
 import type { Counts } from '../counts.js';
 import { isExpected } from '../expected-errors.js';
@@ -6,7 +6,7 @@ import { ACCOUNTS } from './keys.js';
 import { type Look, LOOKS, type SimBank } from '../program.js';
 import { Violation } from '../violation.js';
 
-/** In each account, at first. */
+/** The initial balance of each account. */
 export const AMOUNT = 100;
 
 export interface BankHost {
@@ -18,11 +18,11 @@ export interface BankHost {
   readonly isSplit: boolean;
   /** Absent: ACCOUNTS. */
   readonly accounts?: readonly string[];
-  /** Hears when a commit begins. */
+  /** Called when a commit begins. */
   readonly onCommit: () => void;
 }
 
-/** Moves money, and looks at all of it. Ends when it is over. @throws Violation */
+/** Transfers money and checks the total until the workload is over. @throws Violation */
 export async function useBank(bank: SimBank, host: BankHost): Promise<void> {
   const { random, counts, sleep, isOver, isSplit, onCommit, accounts = ACCOUNTS } = host;
   while (!isOver()) {
@@ -40,7 +40,7 @@ export async function useBank(bank: SimBank, host: BankHost): Promise<void> {
   }
 }
 
-/** Until it goes well. False when it is over before. @throws Violation */
+/** Funds the accounts, retrying until that succeeds. Returns false if the workload ends first. @throws Violation */
 export async function openBank(
   bank: SimBank,
   { sleep, isOver, accounts = ACCOUNTS }: Pick<BankHost, 'sleep' | 'isOver' | 'accounts'>,
@@ -52,7 +52,7 @@ export async function openBank(
   return true;
 }
 
-/** False when nobody could say. @throws Violation */
+/** Checks the total. Returns false if the read failed. @throws Violation */
 export const checkBank = (bank: SimBank, accounts = ACCOUNTS): Promise<boolean> =>
   tried(() => checkSum(bank, accounts));
 
@@ -65,7 +65,7 @@ async function checkSum(bank: SimBank, accounts: readonly string[], look?: Look)
   throw new Violation('transactions', `accounts have ${amounts.join(' + ')} = ${sum}${how}`);
 }
 
-/** False when it was refused, or nobody knows: either is allowed. */
+/** Returns false if `work` was rejected or its outcome is unknown. Both are allowed. */
 async function tried(work: () => Promise<unknown>): Promise<boolean> {
   try {
     await work();

@@ -1,23 +1,23 @@
 /** The rows that the clients of a run use, and where they are cut into regions. */
 import type { Prng } from '../../base/prng.js';
 
-/** Of single keys: k0, k1 and so on. */
+/** Returns the key of a register: k0, k1 and so on. */
 export const registerName = (number: number): string => `k${number}`;
 
 const ACCOUNTS_PREFIX = 'kbank';
 export const ACCOUNTS: readonly string[] = ['kbank0', 'kbank1', 'kbank2', 'kbank3', 'kbank4'];
 
-/** Of recorded transactions, which also write new rows behind each: "kt3.17". */
+/** The keys of recorded transactions, which also insert new keys after each one, such as "kt3.17". */
 export const RECORDED = ['kt0', 'kt1', 'kt2', 'kt3', 'kt4', 'kt5', 'kt6', 'kt7'] as const;
-/** All of those lie between. */
+/** The bounds of all keys of recorded transactions. */
 export const RECORDED_FIRST = 'kt';
 export const RECORDED_END = 'ku';
 
-/** It is written in transactions only. */
+/** True if only transactions write the key. */
 export const isTransactional = (key: string): boolean =>
   key.startsWith(RECORDED_FIRST) || key.startsWith(ACCOUNTS_PREFIX);
 
-/** First keys of `count` regions but the first, ascending. Some accounts are always apart. */
+/** Draws the ascending split keys for `count` regions. The accounts always span more than one region. */
 export function drawCuts(random: Prng, registers: number, count: number): readonly string[] {
   const pickOf = (keys: readonly string[]): string => keys[random.below(keys.length)] as string;
   const names = Array.from({ length: registers }, (_, i) => registerName(i));

@@ -1,6 +1,7 @@
 /**
- * How the cluster of a run begins that was a database: a program fills a directory on the first machine, then it is migrated in place, and
- * dies on the way again and again; at times it is served for a moment, goes back, is used as a database once more, and migrated anew.
+ * Starts a run from an embedded database. A program fills a directory on the first machine, which is then migrated in place and
+ * crashes repeatedly during the migration. In some seeds the store serves briefly, is rolled back, is used as a database again,
+ * and is migrated a second time.
  */
 import type { Env } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
@@ -11,26 +12,26 @@ import { Violation } from '../violation.js';
 
 export interface MigrationHost {
   readonly machine: Machine;
-  /** Of the store that it becomes. */
+  /** The address of the store that the database becomes. */
   readonly address: string;
   readonly keys: number;
   readonly program: ClusterProgram;
   readonly counts: Counts;
   readonly random: Prng;
   readonly note: (text: string) => void;
-  /** Lets time pass until it is so, and no longer than everything takes. @throws Violation */
+  /** Advances time until `isDone` returns true, up to a limit. @throws Violation */
   readonly pass: (isDone: () => boolean) => Promise<void>;
-  /** What a new database holds is where the history begins. */
+  /** Records the contents of the new database as the start of the history. */
   readonly begin: (database: SimDatabase) => Promise<void>;
   /** Reads and writes every register. */
   readonly use: (database: SimDatabase) => Promise<void>;
   readonly fail: (violation: Violation) => void;
-  /** Every register can be read and written in the cluster. */
+  /** Checks that every register can be read and written in the cluster. */
   readonly mustWork: (what: string) => Promise<void>;
 }
 
 const DEATHS_MAX = 5;
-/** Calls of the disk before a death: at the first ones, or anywhere. */
+/** Upper bounds for the number of disk calls before a crash, so that crashes hit both early and late steps. */
 const CALLS_MAX = [5, 30, 150, 400];
 
 export class Migration {
@@ -42,7 +43,7 @@ export class Migration {
     this.#steps = steps;
   }
 
-  /** Returns the rows that must be there for good. @throws Violation */
+  /** Runs the migration and returns the rows that the cluster must preserve. @throws Violation */
   async run(): Promise<readonly KeptRow[]> {
     const { random, keys, begin, use, counts } = this.#host;
     let kept: readonly KeptRow[] = [];
@@ -66,7 +67,7 @@ export class Migration {
     return kept;
   }
 
-  /** A program has the database for itself, closes it or not, and ends. */
+  /** Runs `work` on the embedded database in a process that then exits, with or without closing the database. */
   async #open(work: (database: SimDatabase, env: Env) => Promise<void>): Promise<void> {
     const { machine, random } = this.#host;
     const { env } = machine.start();
@@ -79,7 +80,7 @@ export class Migration {
     machine.die({ kind: 'kill' });
   }
 
-  /** Killed anywhere, it is run again. */
+  /** Runs `step`, kills it at random points, and reruns it until it completes. */
   async #untilDone(what: string, step: (newEnv: () => Env) => Promise<unknown>): Promise<void> {
     const { machine, random, note, counts } = this.#host;
     for (let deaths = random.below(DEATHS_MAX + 1); ; deaths--) {
@@ -109,7 +110,7 @@ export class Migration {
     return { kind: 'power', policy: { seed: random.u32(), tearPercent } };
   }
 
-  /** Alone, for a moment; what it acknowledged is on the disk. */
+  /** Serves briefly as a cluster of one store. Acknowledged writes must be on the disk afterwards. */
   async #serve(): Promise<void> {
     const { machine, address, program, mustWork, fail } = this.#host;
     const { env, process } = machine.start();
@@ -132,7 +133,7 @@ export class Migration {
     machine.die(this.#drawDeath());
   }
 
-  /** @throws Violation when it fails, unless `isDead` by then; or when it takes for ever */
+  /** Waits for a step to end. @throws Violation if it takes too long, or if it fails while `isDead` is false */
   async #mustEnd(
     what: string,
     work: () => Promise<unknown>,
@@ -162,7 +163,7 @@ function failed(what: string, reason: unknown): Violation {
   return new Violation('migrated-whole', `${what} failed: ${text}`);
 }
 
-/** Is each row there that has not expired, and no other? @throws Violation */
+/** Checks that all unexpired rows exist, and no others. @throws Violation */
 export function mustBeKept(
   before: readonly KeptRow[],
   found: readonly KeptRow[],

@@ -1,6 +1,6 @@
 /**
- * Who runs the cluster while faults strike: moves the lead, takes members out and puts others in, and replaces a store whose disk is lost
- * by a new replica on an empty one. One change after the other, as a careful person does it.
+ * The simulated operator. During the storm it transfers leaders, removes and adds replicas, and replaces the replicas of a lost
+ * disk. Like a careful person, it makes one change at a time.
  */
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -25,13 +25,13 @@ export interface OperatorHost {
 export class Operator {
   readonly #host: OperatorHost;
   readonly #program: SimOperator;
-  /** Peer ids of all members so far, with the stores that had them. */
+  /** Maps every peer id seen so far to its store. */
   readonly #known: Map<number, number>;
-  /** Peer ids. One that was asked for and never took part may be asked for again. */
+  /** The peer ids that have been voters. An id that was requested but never took part may be requested again. */
   readonly #voted: Set<number>;
   /** Peer ids of replicas whose disks were lost. */
   readonly #lost: Set<number>;
-  /** The last change came to nothing, and may still come. */
+  /** True if the last change failed but may still take effect. */
   #isUnsure: boolean;
 
   constructor(host: OperatorHost, program: SimOperator) {
@@ -43,10 +43,10 @@ export class Operator {
     this.#isUnsure = false;
   }
 
-  /** Until the storm is over; then until the members are whole again, and the same. @throws Violation */
+  /** Makes changes until the storm is over, then repairs the membership and compares the replicas. @throws Violation */
   async run(isOver: () => boolean): Promise<void> {
     const { random, sleep, cluster, plan } = this.#host;
-    // Which replicas a lost disk had is not known for sure while new ones are born.
+    // While splits create replicas, the operator cannot know for sure which replicas a lost disk had.
     const isGrowing = plan.splitEveryMs > 0;
     while (!isOver()) {
       // A disk may be lost only while nothing is under way, and nothing else is missing.
@@ -62,7 +62,7 @@ export class Operator {
     await this.#compare();
   }
 
-  /** Rows of all replicas, while clients go on. @throws Violation */
+  /** Compares the rows of all replicas while the clients keep running. @throws Violation */
   async #compare(): Promise<void> {
     for (;;) {
       const difference = await this.#try(() => this.#program.compare());
@@ -71,21 +71,21 @@ export class Operator {
     }
   }
 
-  /** Empty: nobody leads, or nobody answers. */
+  /** Returns the members of a region, or an empty list if it has no leader or no store responds. */
   async #members(regionId: number): Promise<readonly SimMember[]> {
     this.#noteLost();
     const members = await this.#try(() => this.#program.members(regionId));
     for (const { peerId, storeId, isVoter } of members ?? []) {
       this.#note(peerId, storeId);
       if (isVoter) this.#voted.add(peerId);
-      // An addition that nobody heard the end of.
+      // An addition whose response was lost may have completed.
       const store = this.#host.cluster.stores.find(({ id }) => id === storeId);
       if (store?.isAwaited === true) store.isLost = false;
     }
     return members ?? [];
   }
 
-  /** All replicas of a store whose disk was lost are; it may have new ones soon. */
+  /** Marks all replicas on a lost disk as lost, before the store can get new ones. */
   #noteLost(): void {
     for (const { id, isLost, isAwaited } of this.#host.cluster.stores) {
       if (!isLost || isAwaited) continue;
@@ -127,7 +127,7 @@ export class Operator {
     return members.length >= plan.stores && members.every(isWell);
   }
 
-  /** In one region, or in every one that needs it. */
+  /** Makes a change in one region, or in every region that needs repair. */
   async #act(isOver: boolean): Promise<void> {
     const { random } = this.#host;
     const regionIds = await this.#regionIds();
@@ -183,7 +183,7 @@ export class Operator {
     if (done !== undefined) this.#host.counts.removals++;
   }
 
-  /** `leaving`: whose place it takes. */
+  /** Adds a replica on `store`. If `leaving` is given, the new replica replaces the one on that store. */
   async #add(regionId: number, store: Store, leaving?: Store): Promise<void> {
     const { cluster, counts } = this.#host;
     const place = leaving === undefined ? '' : ` in the place of store ${leaving.id}`;
@@ -204,7 +204,7 @@ export class Operator {
     }
   }
 
-  /** What came to nothing is looked at anew. */
+  /** Runs a command. After a failure, the operator inspects the cluster again. */
   async #try<T>(call: () => Promise<T>): Promise<T | undefined> {
     try {
       return await call();

@@ -1,4 +1,4 @@
-/** Who splits regions while faults strike, at keys that clients use or between them; and who makes one of two again. */
+/** The workloads that split and merge regions during the storm. Splits fall on the clients' keys or between them. */
 import { NokvError } from '../../base/errors.js';
 import { ACCOUNTS, API_CUTS, COUNTER_CUT, QUIET_END, RECORDED, registerName } from './keys.js';
 import type { OperatorHost } from './operator.js';
@@ -35,7 +35,7 @@ export async function splitRegions(
   }
 }
 
-/** Of one that there is and a neighbour, as often. */
+/** Merges random regions into their neighbours, at the same rate as the splits. */
 export async function mergeRegions(
   { plan, counts, random, sleep, note }: OperatorHost,
   program: SimOperator,
@@ -45,7 +45,7 @@ export async function mergeRegions(
     await sleep(random.below(2 * plan.splitEveryMs));
     if (isOver()) return;
     try {
-      // The first one stays.
+      // Region 1 is never merged away.
       const regions = (await program.regions()).filter((id) => id !== 1);
       const region = regions[random.below(Math.max(1, regions.length))];
       if (region === undefined) continue;

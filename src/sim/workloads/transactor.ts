@@ -20,16 +20,16 @@ export interface TransactorHost {
   readonly random: Prng;
   readonly sleep: (ms: number) => Promise<void>;
   readonly isOver: () => boolean;
-  /** Hears when a commit begins. */
+  /** Called when a commit begins. */
   readonly onCommit: (txn: RecordedTransaction) => void;
-  /** Hears when one is over, and why it did not go well. */
+  /** Called when a transaction ends, with the error if it failed. */
   readonly onEnd?: (txn: RecordedTransaction, error?: NokvError) => void;
 }
 
-/** New rows behind each of the others. */
+/** The number of new keys that may be inserted after each fixed key. */
 const NEW_ROWS = 30;
 const OPS_MAX = 5;
-/** So many of the host's rows, at most, with the new ones behind them. */
+/** The maximum number of fixed keys that a scan covers, not counting the keys inserted after them. */
 const SCANNED_MAX = 8;
 
 export class Transactor {
@@ -43,7 +43,7 @@ export class Transactor {
     this.#rows = host.rows ?? RECORDED;
   }
 
-  /** Until it is over. @throws Violation */
+  /** Runs transactions until the workload is over. @throws Violation */
   async run(): Promise<void> {
     const { random, sleep, pauseMs, isOver } = this.#host;
     while (!isOver()) {
@@ -52,7 +52,7 @@ export class Transactor {
     }
   }
 
-  /** Reads everything, so that nothing is left locked there. False when it did not go well. @throws Violation */
+  /** Reads all rows, which resolves any remaining locks. Returns false if the read failed. @throws Violation */
   check(): Promise<boolean> {
     return this.#record(async (txn) => {
       await this.#program.view(async (open) => {
@@ -72,14 +72,14 @@ export class Transactor {
       const staleMs = isPast ? 100 + this.#host.random.below(4000) : 0;
       await this.#record((txn) => this.#read(txn, staleMs), isPast);
     } else {
-      // Who sees one of them sees all before it.
+      // The writes are sequential, so a reader that sees one must see all earlier ones.
       for (let i = 2 + this.#host.random.below(3); i > 0; i--) {
         if (!(await this.#record((txn) => this.#write(txn, 1)))) return;
       }
     }
   }
 
-  /** False when it was refused, or nobody knows. @throws Violation */
+  /** Runs and records a transaction. Returns false if it was rejected or its outcome is unknown. @throws Violation */
   async #record(
     work: (txn: RecordedTransaction) => Promise<void>,
     isPast = false,
@@ -150,7 +150,7 @@ export class Transactor {
     await this.#scan(txn, open, this.#rows[from] ?? '', this.#rows[to] ?? RECORDED_END);
   }
 
-  /** Perhaps cut short: then it has looked up to its last row. */
+  /** Runs and records a scan. If the limit cuts it short, the recorded range ends at its last row. */
   async #scan(txn: RecordedTransaction, open: SimTransaction, from: string, to: string) {
     const { random } = this.#host;
     const limit = random.chance(1, 3) ? 1 + random.below(3) : 1000;

@@ -1,4 +1,4 @@
-/** The clients of a run, each on a machine of its own, and what they write down together. */
+/** The clients of a run, each on its own machine, and the histories that they share. */
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { History } from '../check/history.js';
@@ -23,14 +23,17 @@ export interface UsersHost {
 
 type Use = (user: SimUser | undefined, machine: Machine) => Promise<void>;
 
-/** One commit in so many is the last thing that a client does, where clients may die. */
+/** If client crashes are enabled, a client dies during one in this many commits. */
 const DEATH_ONE_IN = 60;
-/** After the commit began: before the first step, between two, or when others clean up. */
+/**
+ * Delays from the start of a commit to the crash, chosen to hit the time before the first step, between steps, and during
+ * cleanup.
+ */
 const DEATH_MS = [1, 5, 20, 100];
 
 export class Users {
   readonly history: History;
-  /** undefined: there is one region. */
+  /** Undefined if the cluster has one region. */
   readonly transactions: TransactionHistory | undefined;
   readonly #host: UsersHost;
   #count: number;
@@ -42,7 +45,7 @@ export class Users {
     this.#count = 0;
   }
 
-  /** Begins all who use the cluster until it is over. Returns how many have not ended. */
+  /** Starts all clients. Returns a function that counts those still running. */
   beginAll(isOver: () => boolean): () => number {
     const { plan, world } = this.#host;
     let running = plan.clients;
@@ -85,7 +88,7 @@ export class Users {
     return { keys, pauseMs, history, counts, sleep, isOver, transactions, isSerializable };
   }
 
-  /** A user on a machine of its own. */
+  /** Starts a client on a new machine. */
   begin(isOver: () => boolean, use: Use, timeoutMs = this.#host.plan.timeoutMs): void {
     const { world, cluster } = this.#host;
     const name = `c${++this.#count}`;
@@ -107,7 +110,7 @@ export class Users {
     });
   }
 
-  /** Again until a store answers; undefined when nobody needs it any more. */
+  /** Retries until a store responds. Returns undefined if the workload ends first. */
   async #connect(
     env: Env,
     isOver: () => boolean,

@@ -1,6 +1,6 @@
 /**
- * The clients of a run: each asks for one thing after the other, on few keys, and writes down what it was told. Every
- * value is written once, so that a reader knows whose it is.
+ * The register workload. Each client makes one call at a time on a few keys and records the results. Every written value is
+ * unique, so a read identifies the write that it saw.
  */
 import { NokvError } from '../../base/errors.js';
 import type { Prng } from '../../base/prng.js';
@@ -19,15 +19,15 @@ export interface Workload {
   readonly pauseMs: number;
   readonly history: History;
   readonly counts: Counts;
-  /** Sleeps in the time of the client. */
+  /** Sleeps on the client's clock. */
   readonly sleep: (ms: number) => Promise<void>;
   readonly isOver: () => boolean;
-  /** Of transactions over several regions; undefined: there is one region. */
+  /** The history of transactions across regions, or undefined if the cluster has one region. */
   readonly transactions: TransactionHistory | undefined;
   readonly isSerializable: boolean;
 }
 
-/** One key gets so many of a hundred calls. */
+/** The percentage of calls that go to one hot key. */
 const HOT_PERCENT = 40;
 
 export class SimUser {
@@ -36,7 +36,7 @@ export class SimUser {
   readonly #workload: Workload;
   readonly #random: Prng;
   #values: number;
-  /** What it saw last, by key: swaps are to succeed now and then. */
+  /** The value that this client last saw for each key. Swaps expect it, so that some of them succeed. */
   readonly #known: Map<string, Value>;
 
   constructor(name: string, client: SimClient, workload: Workload, random: Prng) {
@@ -58,7 +58,10 @@ export class SimUser {
     }
   }
 
-  /** Beside `run`: transactions, if the client has them. `onCommit` hears when a commit begins. @throws Violation */
+  /**
+   * Runs the bank workload alongside `run`, if the client has transactions. Calls `onCommit` when a commit begins. @throws
+   * Violation
+   */
   async trade(random: Prng, onCommit: () => void): Promise<void> {
     const { bank } = this.#client;
     if (bank === undefined) return;
@@ -67,7 +70,7 @@ export class SimUser {
     if (await openBank(bank, host)) await useBank(bank, host);
   }
 
-  /** Likewise: recorded ones. @throws Violation */
+  /** Runs recorded transactions alongside `run`, if the client supports them. @throws Violation */
   async transact(random: Prng, onCommit: () => void): Promise<void> {
     await this.#transactor(random, onCommit)?.run();
   }
@@ -80,7 +83,7 @@ export class SimUser {
     return new Transactor(program, host);
   }
 
-  /** Whether everything works: writes and reads each key until both went well, for as long as `isOver` lets it. */
+  /** Checks availability: writes and reads each key until both succeed. Returns false if `isOver` ends the check first. */
   async check(): Promise<boolean> {
     for (let key = 0; key < this.#workload.keys; key++) {
       for (const choice of [READ, WRITE, READ]) {
@@ -90,7 +93,7 @@ export class SimUser {
     return true;
   }
 
-  /** Likewise: all money is there, and nothing that belongs to transactions is locked for good. @throws Violation */
+  /** Checks that the bank's total is intact and that no row stays locked. @throws Violation */
   async checkTransactions(): Promise<boolean> {
     const { bank } = this.#client;
     const transactor = this.#transactor(this.#random, () => undefined);
@@ -109,7 +112,7 @@ export class SimUser {
     return true;
   }
 
-  /** False when it was not answered. */
+  /** Makes and records one call. Returns false if it failed. */
   async #call(key: string, choice: number): Promise<boolean> {
     const { history, counts } = this.#workload;
     const call = this.#draw(key, choice);
@@ -161,7 +164,7 @@ export class SimUser {
   }
 }
 
-/** Choices below it, of a hundred, are reads; then swaps, writes, deletes. */
+/** Cumulative percentages of the calls: reads, then swaps, writes and deletes. */
 const READS = 45;
 const SWAPS = 70;
 const WRITES = 95;

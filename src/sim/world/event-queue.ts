@@ -1,6 +1,6 @@
 /**
- * What is going to happen, as a binary heap by time; what is due at the same microsecond comes in the order in which
- * it was scheduled. A cancelled event stays until it is due, or until most of the heap is such events.
+ * The queue of future events, a binary heap ordered by time. Events due in the same microsecond run in scheduling order. A
+ * cancelled event stays in the heap until it is due, or until cancelled events make up most of the heap.
  */
 import type { Timer } from '../../base/env.js';
 import type { SimProcess } from './process.js';
@@ -8,11 +8,11 @@ import type { SimProcess } from './process.js';
 export class SimEvent implements Timer {
   atUs: number;
   order: number;
-  /** Whose program it runs; undefined: the world's own. */
+  /** The process in which the event runs, or undefined for an event of the simulator itself. */
   readonly process: SimProcess | undefined;
   /** One of event-kind.ts, for the trace. */
   readonly kind: number;
-  /** undefined: cancelled, or over. */
+  /** Undefined once the event has run or was cancelled. */
   callback: (() => void) | undefined;
   readonly #queue: EventQueue;
 
@@ -40,7 +40,7 @@ export class SimEvent implements Timer {
   }
 }
 
-/** Fewer cancelled events are not worth a look through the heap. */
+/** The heap is not compacted for fewer cancelled events than this. */
 const CANCELLED_MIN = 1024;
 
 export class EventQueue {
@@ -54,7 +54,7 @@ export class EventQueue {
     this.#cancelled = 0;
   }
 
-  /** Cancelled ones included. */
+  /** The number of events, including cancelled ones. */
   get size(): number {
     return this.#heap.length;
   }
@@ -65,14 +65,14 @@ export class EventQueue {
     return event;
   }
 
-  /** An event that was taken comes later instead, behind what is already due then. */
+  /** Puts a dequeued event back at `atUs`, after the events already due at that time. */
   postpone(event: SimEvent, atUs: number): void {
     event.atUs = atUs;
     event.order = ++this.#order;
     this.#push(event);
   }
 
-  /** Takes the first event due by `untilUs`; its callback is there. */
+  /** Removes and returns the first event that is due by `untilUs` and is not cancelled. */
   take(untilUs: number): SimEvent | undefined {
     for (;;) {
       const first = this.#heap[0];

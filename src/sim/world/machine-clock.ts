@@ -1,6 +1,6 @@
 /**
- * The clock of a simulated process: it runs a little fast or slow, and what it takes for the time of day is off and may
- * jump. Monotonic time begins with the process. Timers are late, never early.
+ * The clock of a simulated process. It drifts, and its wall time has an offset and may jump. Monotonic time starts with the
+ * process. Timers may fire late, but never early.
  */
 import type { Clock, Timer } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
@@ -9,16 +9,16 @@ import type { SimProcess } from './process.js';
 
 /** What the clocks of all processes on a machine have in common. */
 export interface TimeOfMachine {
-  /** Seconds of this machine in a second of the world. */
+  /** The speed of the machine's clock relative to simulated time. */
   rate: number;
-  /** Time of day when the world began, by this machine, milliseconds. Changing it is a jump. */
+  /** The machine's wall time at the start of the simulation, in milliseconds. Changing it makes the clock jump. */
   wallStartMs: number;
 }
 
-/** A turn of the event loop takes about so long. */
+/** The approximate duration of an event loop turn. */
 const TURN_US = 20;
 const TURN_SPREAD_US = 60;
-/** As setTimeout: never sooner. */
+/** The minimum timer delay, as for setTimeout. */
 const TIMER_MS_MIN = 1;
 const LATE_US_MAX = 200;
 

@@ -20,18 +20,18 @@ import { type World, WORLD_START_MS } from './world.js';
 export interface MachineOptions {
   /** Ahead of the world's time of day, milliseconds; may be negative. */
   readonly wallOffsetMs?: number;
-  /** Seconds too many in a million. */
+  /** The clock drift in parts per million. */
   readonly driftPpm?: number;
-  /** A sync takes so long, microseconds, and up to `syncSpreadUs` more. Default 500 and 1500. */
+  /** A sync takes `syncUs` microseconds plus up to `syncSpreadUs`. The defaults are 500 and 1500. */
   readonly syncUs?: number;
   readonly syncSpreadUs?: number;
-  /** What runs background jobs; absent: nobody has any. */
+  /** Starts background jobs. Absent if the machine's programs have none. */
   readonly startJob?: StartJob;
-  /** Default: a disk without end. */
+  /** The disk capacity. Default: unlimited. */
   readonly diskBytes?: number;
 }
 
-/** How a process may end: the program alone, or the whole machine, whose disk loses by `policy` what was not synced. */
+/** How a process dies: by a kill, or by a power loss, in which `policy` decides what unsynced data is lost. */
 export type Death =
   { readonly kind: 'kill' } | { readonly kind: 'power'; readonly policy: CrashPolicy };
 
@@ -40,7 +40,7 @@ interface Running {
   readonly executors: readonly InlineExecutor[];
 }
 
-/** One sync in so many takes up to SLOW_FACTOR times as long. */
+/** One in this many syncs takes up to SLOW_FACTOR times as long. */
 const SLOW_ONE_IN = 50;
 const SLOW_FACTOR = 40;
 
@@ -56,10 +56,10 @@ export class Machine implements NetHost {
   #running: Running | undefined;
   #isUp: boolean;
   #starts: number;
-  /** Calls of the disk until the death that was ordered; 0: none was. */
+  /** The number of disk calls left until a scheduled crash, or 0 if none is scheduled. */
   #callsLeft: number;
   #death: { readonly death: Death; readonly onDeath: () => void } | undefined;
-  /** What a sync takes on top, microseconds. */
+  /** The extra latency of a sync, in microseconds. */
   #syncDelayUs: number;
   /** A sync failed: the system may have dropped pages that programs still see. The machine boots before the next process. */
   #hasLostPages: boolean;
@@ -104,12 +104,15 @@ export class Machine implements NetHost {
     return this.#running?.process;
   }
 
-  /** As the next process will find it, or the present one sees it. */
+  /** The disk as the running process sees it, or as the next process will find it. */
   get disk(): MemFs {
     return this.#disk;
   }
 
-  /** Starts a process. Requires that none runs. `newEnv`: another one for it, since a database that is closed ends its jobs. */
+  /**
+   * Starts a process; none may be running. `newEnv` creates a further Env for it, because closing a database closes its Env's
+   * executor.
+   */
   start(): { env: Env; process: SimProcess; newEnv: () => Env } {
     this.#isUp = true;
     const life = ++this.#starts;
@@ -144,7 +147,7 @@ export class Machine implements NetHost {
     return { env: newEnv(), process, newEnv };
   }
 
-  /** The process ends now. */
+  /** Kills the process now. */
   die(death: Death): void {
     const running = this.#running;
     if (running === undefined) return;
@@ -152,7 +155,8 @@ export class Machine implements NetHost {
     this.#callsLeft = 0;
     const disk = this.#disk;
     const isPower = death.kind === 'power';
-    // Programs would go on to see the pages that a failed sync dropped, until a power cut takes them: nothing can mend that.
+    // After a failed sync, programs would still read the dropped pages from the cache until a power cut removed them. No program
+    // can defend against that, so the machine reboots.
     const isBooted = isPower || this.#hasLostPages;
     const policy = isPower ? death.policy : KEEP_UNSYNCED;
     this.#disk = isBooted ? disk.crashClone(policy) : disk.killClone();
@@ -165,7 +169,7 @@ export class Machine implements NetHost {
     this.#net.forget(running.process);
   }
 
-  /** The same at the `calls`-th call from now on that changes the disk, before that call has any effect. */
+  /** Kills the process at its `calls`-th mutating disk call from now, before that call has any effect. */
   dieAtCall(calls: number, death: Death, onDeath: () => void = () => undefined): void {
     this.#callsLeft = calls;
     this.#death = { death, onDeath };
@@ -233,7 +237,7 @@ export class Machine implements NetHost {
   }
 }
 
-/** What the programs log is part of the story. */
+/** Writes a program's log lines into the trace. */
 class StoryLog implements Log {
   readonly #world: World;
   readonly #name: string;

@@ -1,6 +1,6 @@
 /**
- * A simulated process: what its events need to know of it. Dead, none of them comes any more; busy (frozen, or in a call
- * that blocks), they come late.
+ * A simulated process. The events of a dead process are dropped. Those of a busy process (frozen, or in a blocking call) are
+ * delayed.
  */
 import type { Timer } from '../../base/env.js';
 
@@ -17,7 +17,7 @@ export class SimProcess {
   readonly id: number;
   readonly #world: Schedule;
   isDead: boolean;
-  /** Until then nothing of it runs. */
+  /** No event of the process runs before this time. */
   busyUntilUs: number;
 
   constructor(world: Schedule, name: string, id: number) {
@@ -32,12 +32,12 @@ export class SimProcess {
     return this.busyUntilUs > this.#world.nowUs;
   }
 
-  /** Runs `callback` in it after `delayUs`, or when it has time again. */
+  /** Runs `callback` in this process after `delayUs`, or later if the process is busy then. */
   post(delayUs: number, kind: number, callback: () => void): Timer {
     return this.#world.at(this.#world.nowUs + delayUs, this, kind, callback);
   }
 
-  /** Takes that long for what it does now. */
+  /** Keeps the process busy for `forUs`, as a blocking call would. */
   stall(forUs: number): void {
     this.busyUntilUs = Math.max(this.busyUntilUs, this.#world.nowUs) + forUs;
   }

@@ -1,6 +1,6 @@
 /**
- * What happened in a run: a 64-bit hash over every event, call of a disk and byte of the network, by which two runs
- * are known to be the same; and the last lines of its story, for people.
+ * The trace of a run. A 64-bit hash of every event, disk call and network byte shows whether two runs are identical. The most
+ * recent log lines are kept for debugging.
  */
 
 /** Lines that are kept. */
@@ -9,12 +9,12 @@ const LINES_MAX = 400;
 export class Trace {
   #low: number;
   #high: number;
-  /** A ring. */
+  /** A ring buffer. */
   readonly #lines: string[];
   #lineCount: number;
   readonly #onLine: ((line: string) => void) | undefined;
 
-  /** `onLine` hears every line as it comes. */
+  /** `onLine` is called with each new line. */
   constructor(onLine?: (line: string) => void) {
     this.#low = 0x811c9dc5;
     this.#high = 0x9e3779b9;
@@ -23,7 +23,7 @@ export class Trace {
     this.#onLine = onLine;
   }
 
-  /** Takes a number in: its lower 32 bits, and what is above them. */
+  /** Mixes a number into the hash, including the bits above the lower 32. */
   mix(value: number): void {
     const upper = (value / 4_294_967_296) | 0;
     this.#low = Math.imul(this.#low ^ value, 0x01000193) ^ (this.#high >>> 15);

@@ -1,6 +1,6 @@
 /**
- * A simulated world: one time for all machines, and the events that are due. Each runs alone, with all microtasks that it
- * leaves; then the next one comes, and time moves to it. The same seed gives the same trace.
+ * The discrete-event scheduler ("world") that all simulated machines share. It runs one event and all its microtasks, then
+ * advances the time to the next event. The same seed gives the same trace.
  */
 import type { Prng } from '../../base/prng.js';
 import type { SimulationHooks } from '../../base/simulation.js';
@@ -16,7 +16,7 @@ export const WORLD_START_MS = 1_704_067_200_000;
 export class World implements Schedule {
   readonly seed: number;
   readonly trace: Trace;
-  /** Hears what an event of a process threw; unset, run() throws it. */
+  /** Receives an error that an event of a process threw. If unset, `run` throws the error. */
   onUncaught: ((process: SimProcess, error: unknown) => void) | undefined;
   /** The hooks that every process gets in its Env. */
   simulation: SimulationHooks | undefined;
@@ -54,17 +54,17 @@ export class World implements Schedule {
     return new SimProcess(this, name, ++this.#processes);
   }
 
-  /** Runs `callback` at that time, in `process` or, without one, whatever becomes of the processes. */
+  /** Schedules `callback` at `atUs` in `process`. Without a process, the callback runs regardless of crashes and freezes. */
   at(atUs: number, process: SimProcess | undefined, kind: number, callback: () => void): SimEvent {
     return this.#queue.add(Math.max(atUs, this.#nowUs), process, kind, callback);
   }
 
-  /** A line of the story. */
+  /** Adds a line to the trace. */
   note(text: string): void {
     this.trace.note(`${(this.#nowUs / 1e6).toFixed(6)} ${text}`);
   }
 
-  /** Lets `ms` pass, or as much of it as it takes until `isDone`, which is asked between events. */
+  /** Advances the time by `ms`, or until `isDone` returns true. `isDone` is checked between events. */
   async run(ms: number, isDone?: () => boolean): Promise<void> {
     const endUs = this.#nowUs + Math.round(ms * 1000);
     let isStopped = false;
@@ -75,7 +75,7 @@ export class World implements Schedule {
     if (!isStopped) this.#nowUs = endUs;
   }
 
-  /** False when nothing more is due by `endUs`. */
+  /** Runs the next event. Returns false if none is due by `endUs`. */
   #step(endUs: number): boolean {
     for (;;) {
       const event = this.#queue.take(endUs);
@@ -98,7 +98,7 @@ export class World implements Schedule {
     }
   }
 
-  /** What an event of that process does. */
+  /** Runs `callback` as an event of `process`. */
   call(process: SimProcess | undefined, callback: () => void): void {
     try {
       callback();
