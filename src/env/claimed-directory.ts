@@ -1,9 +1,9 @@
 /**
- * The directories that a benchmark works in. It destroys what they hold, so it takes only what is empty, what an
- * earlier benchmark marked, or what it was told to overwrite; and never what somebody has open, as it empties a
- * directory under the lock of a database.
+ * Claims directories for benchmarks. A benchmark destroys the contents, so it accepts only a directory that is empty, that an
+ * earlier benchmark marked, or that the user said to overwrite. It empties a directory under the database lock, so it never
+ * destroys an open database.
  *
- *   DIR/BENCH.json  the mark: there before the first row is written, and never removed while the directory is one of ours
+ *   DIR/BENCH.json  the marker: written before the first row, and kept as long as the directory belongs to benchmarks
  */
 import {
   existsSync,
@@ -25,19 +25,19 @@ import { realPathOf } from './real-path.js';
 
 const MARKER = 'BENCH.json';
 const MARK = '{"madeBy":"nokv bench ycsb"}\n';
-/** A process that was killed leaves it behind, and what belongs to it. */
+/** Matches the lock file and its companion files, which a killed process leaves behind. */
 const LOCK_PATTERN = /^LOCK(?:\.|$)/;
 const ATTEMPTS_MAX = 3;
 
 /**
- * Takes a directory for benchmarks: from now on it is there, empty but for the mark.
- * @throws LockedError when somebody has it open; NokvError NOKV_INVALID when it holds data of something else
+ * Claims a directory, leaving it empty except for the marker. @throws LockedError if it is open elsewhere; NokvError NOKV_INVALID
+ * if it holds other data
  */
 export async function claimDirectory(directory: string, isOverwriting: boolean): Promise<void> {
   (await takeDirectory(directory, isOverwriting)).release();
 }
 
-/** Leaves the mark alone in a claimed directory. @throws LockedError when somebody has it open */
+/** Removes everything but the marker from a claimed directory. @throws LockedError if it is open elsewhere */
 export async function emptyDirectory(directory: string): Promise<void> {
   const path = realPathOf(directory);
   mkdirSync(path, { recursive: true });
@@ -49,7 +49,7 @@ export async function emptyDirectory(directory: string): Promise<void> {
   }
 }
 
-/** A claimed directory that nobody else takes meanwhile. */
+/** A claimed directory that stays locked until it is removed. */
 export class HeldDirectory {
   readonly #directory: string;
   readonly #lock: DirectoryLock;
@@ -59,13 +59,13 @@ export class HeldDirectory {
     this.#lock = lock;
   }
 
-  /** @throws as claimDirectory */
+  /** Claims and locks a directory. @throws the errors of `claimDirectory` */
   static async claim(directory: string, isOverwriting: boolean): Promise<HeldDirectory> {
     const path = realPathOf(directory);
     return new HeldDirectory(path, await takeDirectory(path, isOverwriting));
   }
 
-  /** Removes it. Once only. */
+  /** Removes the directory. Call it only once. */
   remove(): void {
     try {
       removeContent(this.#directory);
@@ -76,21 +76,21 @@ export class HeldDirectory {
     try {
       rmdirSync(this.#directory);
     } catch {
-      // Somebody else has it since the lock is free.
+      // Another process has taken the directory since the lock was released.
     }
   }
 }
 
-/** The lock of a directory that is empty but for the mark. */
+/** Empties and marks a directory, and returns its lock. */
 async function takeDirectory(directory: string, isOverwriting: boolean): Promise<DirectoryLock> {
   const path = realPathOf(directory);
   mkdirSync(path, { recursive: true });
-  // Also before the lock: a directory that is refused stays as it is.
+  // Check before locking too, so that a rejected directory is left untouched.
   if (!isOverwriting) checkFree(path);
   const lock = await lockOf(path);
   try {
     if (!isOverwriting) checkFree(path);
-    // What is destroyed only half is not marked: the next benchmark has to be told to overwrite it, too.
+    // The marker is written last, so a half-emptied directory still requires the overwrite option next time.
     removeContent(path);
     writeFileSync(join(path, MARKER), MARK);
     return lock;

@@ -11,7 +11,7 @@ type Timers = Pick<typeof realTimers, 'setTimeout' | 'clearTimeout' | 'setImmedi
 export class NodeClock implements Clock {
   readonly #timers: Timers;
 
-  /** `timers`: others than Node's, for tests. */
+  /** Tests may pass `timers` to replace Node's. */
   constructor(timers: Timers = realTimers) {
     this.#timers = timers;
   }

@@ -22,7 +22,7 @@ export interface NodeEnvOptions {
   readonly workerUrl?: URL;
 }
 
-/** Composes it; no thread is started and no file opened before something is asked of it. */
+/** Creates the Env. It starts no thread and opens no file until it is used. */
 export function createNodeEnv(options: NodeEnvOptions = {}): Env {
   const logLevel = options.logLevel ?? 'info';
   const log = options.log ?? new NodeLog({ level: logLevel });

@@ -34,15 +34,15 @@ import { errnoOf, toIoError } from './system-error.js';
 export interface NodeFsOptions {
   /** Leave the access times of files that are opened for reading alone, where the system can. Default false. */
   readonly keepAccessTimes?: boolean;
-  /** Who holds the locks this file system takes. Default: this process on this machine. */
+  /** The identity recorded in the locks that this file system takes. Default: this process on this machine. */
   readonly host?: Host;
-  /** Of those locks; for tests. */
+  /** Options for those locks, for tests. */
   readonly lock?: DirectoryLockOptions;
 }
 
 /**
- * As mkdirSync of Node with `recursive`, which never returns where a file system says ENOENT beside a parent that is
- * there, as /proc does.
+ * Creates a directory and its parents. Node's recursive mkdirSync loops forever if a file system such as /proc reports ENOENT
+ * although the parent exists.
  */
 function mkdirWithParents(directory: string): void {
   try {
@@ -66,9 +66,9 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, number>> = {
 export class NodeFs implements Fs {
   readonly #host: Host;
   readonly #lockOptions: DirectoryLockOptions;
-  /** Of workdirs on disks that other machines may have open. */
+  /** The leases of locked workdirs on shared disks. */
   readonly #leases: Set<LockLease>;
-  /** Of all workdirs that are locked here. */
+  /** The move detectors of all locked workdirs. */
   readonly #places: Set<HeldPlace>;
   #lastRemoval: Promise<void>;
   /** O_NOATIME, or 0. */
@@ -112,7 +112,7 @@ export class NodeFs implements Fs {
     for (const place of this.#places) place.mustLeadTo(path, op);
   }
 
-  /** Before a change. The lease of the workdir that `path` lies in, if it has one. @throws IoError when it is lost */
+  /** Checks and returns the lease that covers `path`, if any. Call it before each change. @throws IoError if the lease is lost */
   #mustHold(path: string): LockLease | undefined {
     if (this.#leases.size === 0) return undefined;
     for (const lease of this.#leases) {
@@ -151,7 +151,7 @@ export class NodeFs implements Fs {
       return { bytes, isDirectory, isFile: found.isFile(), modifiedMs: found.mtimeMs };
     } catch (error) {
       const errno = errnoOf(error);
-      // Of links that lead to each other none leads to anything.
+      // A symlink loop counts as a missing file.
       if (errno === 'ENOTDIR' || errno === 'ELOOP') return undefined;
       throw toIoError('stat', path, error);
     }
@@ -208,7 +208,7 @@ export class NodeFs implements Fs {
     }
   }
 
-  /** One after the other, so that they take one descriptor. */
+  /** Removes a file in the background. Removals run one at a time, so that they use only one descriptor. */
   removeLater(path: string): Promise<void> {
     const removal = this.#lastRemoval.then(() => this.#removeOpen(path));
     this.#lastRemoval = removal.catch(() => undefined);
@@ -216,8 +216,8 @@ export class NodeFs implements Fs {
   }
 
   /**
-   * The name goes in this thread: until the thread pool gets to it, the path may lead into another directory. Freeing the blocks
-   * takes the time, and that happens at the close.
+   * Unlinks the file in this thread, because the path could lead to another directory by the time the thread pool runs. The slow
+   * part, freeing the blocks, happens in the asynchronous close.
    */
   async #removeOpen(path: string): Promise<void> {
     let descriptor: number;

@@ -12,7 +12,7 @@ export function createNodeHost(): Host {
   };
 }
 
-/** Linux says so in a file; process.report knows it elsewhere, too, but takes milliseconds. */
+/** Reads the descriptor limit from /proc on Linux. process.report has it on other systems too, but takes milliseconds. */
 function readOpenFilesMax(): number | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');

@@ -1,6 +1,6 @@
 /**
- * Has threads of libuv's pool touch memory: they read zeros into it. Nothing else in Node reaches an ArrayBuffer from another
- * thread. Where there is no device of zeros, pages come at their first use.
+ * Prefaults memory in libuv's thread pool by reading zeros into it. Node has no other way to touch an ArrayBuffer from another
+ * thread. Without a zero device, pages are faulted in on first use.
  */
 import { closeSync, openSync, read } from 'node:fs';
 import type { Memory } from '../base/env.js';
@@ -14,7 +14,7 @@ export class NodeMemory implements Memory {
   #descriptor: number | undefined;
   #pending: number;
 
-  /** `device`: another one than the system's, for tests. */
+  /** Tests may pass another `device`. */
   constructor(device = ZEROS) {
     this.#device = device;
     this.#descriptor = undefined;

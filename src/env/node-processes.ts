@@ -5,7 +5,7 @@ import { createServer } from 'node:net';
 
 export interface KnownProcess {
   readonly pid: number;
-  /** The moment at which it began, as the system counts; '' where it does not say. Another process may have the number later. */
+  /** The process's start time as the system reports it, or ''. It tells the process from a later one with the same pid. */
   readonly start: string;
 }
 
@@ -16,7 +16,7 @@ const PS_TIMEOUT_MS = 5_000;
 /** The start times of this process's children, by pid. The system cannot reuse the pid of a child before its exit event. */
 const children = new Map<number, string>();
 
-/** Runs this program again with other arguments, on its own; what it prints goes behind `logPath`. */
+/** Starts this program as a detached process with other arguments. Its output is appended to `logPath`. */
 export function startDetached(
   args: readonly string[],
   logPath: string,
@@ -63,7 +63,7 @@ export function runAgain(args: readonly string[], signal: AbortSignal): Promise<
   });
 }
 
-/** Flags of the command that starts a process are not those of the process. */
+/** Removes the NOKV_* variables, because they set flags of the parent command and must not reach the child. */
 function withoutFlags(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(env).filter(([name]) => !name.startsWith('NOKV_')));
 }
@@ -123,7 +123,7 @@ function statOf(pid: number): readonly string[] {
   }
 }
 
-/** Ports of loopback that nobody has at the moment, ascending from `first`. */
+/** Returns `count` loopback ports that are free right now, ascending from `first`. */
 export async function freePorts(first: number, count: number): Promise<number[]> {
   const ports: number[] = [];
   for (let port = first; ports.length < count && port < 65_536; port++) {

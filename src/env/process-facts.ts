@@ -4,7 +4,7 @@ import { getHeapStatistics } from 'node:v8';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
 
 export interface MemoryFigures {
-  /** Bytes of the whole process. */
+  /** The resident set size of the process in bytes. */
   readonly rss: number;
   readonly heapTotal: number;
   readonly heapUsed: number;
@@ -60,11 +60,11 @@ export function processorFigures(): {
   return { userSeconds: user / 1e6, systemSeconds: system / 1e6 };
 }
 
-/** For metrics. */
+/** Returns the process statistics that the metrics endpoint exports. */
 export function processFigures(): {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
-  /** Since 1970. */
+  /** The start time in Unix seconds. */
   readonly startSeconds: number;
 } {
   const { userSeconds, systemSeconds } = processorFigures();

@@ -35,8 +35,8 @@ export class ProcessMeter {
   }
 
   /**
-   * Bytes the process made dirty in the page cache (write calls and memory maps alike), and bytes it gave to write
-   * calls, as Linux counts them. Which of them says what went to a disk, only their growth tells. Else null.
+   * Returns Linux's counts of the bytes dirtied in the page cache (by writes and memory maps) and of the bytes passed to write
+   * calls, or null elsewhere. Only their growth shows which of them reflects disk writes.
    */
   bytesWritten(): { readonly dirtied: number; readonly called: number } | null {
     let text: string;
@@ -58,7 +58,7 @@ export class ProcessMeter {
     return bytes;
   }
 
-  /** Fine when it is not there. */
+  /** Removes a directory, if it exists. */
   removeDirectory(directory: string): void {
     rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   }

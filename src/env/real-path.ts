@@ -1,9 +1,9 @@
-/** The path from the root and without links, that a path has at this moment. */
+/** Resolves a path to its current absolute form without symlinks. */
 import { realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { errnoOf } from './system-error.js';
 
-/** What is not there, or may not be looked at, keeps its name. */
+/** Path components that are missing or inaccessible are kept as they are. */
 export function realPathOf(path: string): string {
   const absolute = resolve(path);
   try {

@@ -1,6 +1,6 @@
 /**
- * The timers of Node, taken once: a test suite replaces those of globalThis, and everything that waits would stand still until
- * it turns the clock. The wall clock stays the one of globalThis, so that such a test can let keys expire.
+ * Node's real timers, captured once. An application's tests may install fake timers on globalThis, which would stall every wait.
+ * The wall clock still comes from globalThis, so that such tests can make keys expire.
  */
 import * as timers from 'node:timers';
 

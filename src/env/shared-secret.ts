@@ -1,4 +1,4 @@
-/** Proofs of a secret by the cryptography of Node. */
+/** Proves knowledge of a shared secret, using Node's crypto module. */
 import { createHash, createHmac, timingSafeEqual } from 'node:crypto';
 import type { SharedSecret } from '../base/env.js';
 import { NokvError } from '../base/errors.js';

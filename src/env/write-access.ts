@@ -1,4 +1,4 @@
-/** May this process change what is in a directory? The system is asked, and nothing is written. */
+/** Checks whether this process may change a directory's contents, without writing anything. */
 import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { IoError } from '../base/errors.js';
@@ -26,7 +26,7 @@ export function writeObstacle(directory: string): IoError | undefined {
   } catch (error) {
     const errno = errnoOf(error);
     if (errno === undefined) throw error;
-    // Whoever looks further says so.
+    // A missing path is reported by the code that opens it.
     if (errno === 'ENOENT' || errno === 'ENOTDIR') return undefined;
     return new IoError({ op: 'change', path, errno }, { cause: error });
   }

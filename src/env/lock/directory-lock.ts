@@ -1,16 +1,16 @@
 /**
- * The exclusive lock of a workdir. Node has no flock, so every mechanism at hand is taken, and one
- * that is held by someone else refuses the whole:
+ * The exclusive lock on a workdir. Node has no flock, so the lock combines all available mechanisms, and fails if any of them is
+ * held elsewhere:
  *
- * 1. this thread's own table (a second open in the process),
- * 2. a socket in Linux's abstract name space (socket-lock.ts),
- * 3. the LOCK file with the holder's name in it (lock-file.ts), and on it
- * 4. the kernel's file lock, where the optional native package is installed (kernel-lock.ts),
- * 5. without 4 a socket in the directory: containers do not see each other's pids (workdir-socket.ts),
- * 6. instead of 5 a heartbeat, on a disk that other machines may have open (lock-lease.ts).
+ *  1. this thread's own table, which catches a second open in the process;
+ *  2. a socket in Linux's abstract namespace (socket-lock.ts);
+ *  3. the LOCK file, which names the holder (lock-file.ts);
+ *  4. the kernel's lock on that file, if the optional native package is installed (kernel-lock.ts);
+ *  5. without 4, a socket in the directory, because containers cannot see each other's pids (workdir-socket.ts);
+ *  6. instead of 5, a heartbeat, on a disk that other machines may share (lock-lease.ts).
  *
- * All end with the process, kill -9 included. Nothing has to be deleted by hand, unless 3 to 6 leave it open whether the
- * holder lives: that is refused, and the error says so.
+ * All of them end with the process, even after kill -9. Manual cleanup is needed only if 3 to 6 cannot tell whether the holder is
+ * alive. The lock is then refused with an error that says so.
  */
 import { readdirSync, realpathSync, statSync } from 'node:fs';
 import type { Server } from 'node:net';
@@ -38,10 +38,10 @@ import { isSocketName, removeSocket, WorkdirSocket } from './workdir-socket.js';
 /** The name under which engine/file-names.ts knows it. */
 const LOCK_NAME = 'LOCK';
 
-/** A beat is a small write. Who dies is taken over from after DEAD_BEATS of them. */
+/** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */
 const BEAT_MS = 2000;
 
-/** What belongs to a process that is being refused just now is younger. */
+/** Younger stray files may belong to a process that is trying to take the lock right now. */
 const STRAY_AGE_MS = 10_000;
 
 /** Real paths of the workdirs this thread holds. */
@@ -51,15 +51,15 @@ const clock = new NodeClock();
 const witness = new HolderWitness(() => clock.monotonicMs());
 
 export interface DirectoryLockOptions {
-  /** Default: by the kind of its file system. */
+  /** Whether other machines may share the disk. By default this follows from the type of the file system. */
   readonly isShared?: boolean;
   /** Default BEAT_MS. */
   readonly beatMs?: number;
 }
 
 /**
- * @throws LockedError when anyone holds the directory. Its details have `retryMs` when it is not known yet whether the holder
- * lives: the same call, that much later, knows more (base/patient-lock.ts). IoError (op lock) when it cannot be written.
+ * Takes the lock. @throws LockedError if it is held. If the holder's liveness is not known yet, the details have `retryMs`, after
+ * which the call should be repeated (base/patient-lock.ts). IoError (op lock) if the directory is not writable.
  */
 export function takeDirectoryLock(
   directory: string,
@@ -69,7 +69,7 @@ export function takeDirectoryLock(
   const realPath = resolve(directory);
   const lockPath = join(realPath, LOCK_NAME);
   if (heldHere.has(realPath)) {
-    // The record says since when; somebody may have deleted the file.
+    // The record has the time of locking, but the file may have been deleted.
     const record = readLockRecord(lockPath) ?? ownLockRecord(host);
     throw new LockedError({ workdir: directory, holder: describeHolder(record) });
   }
@@ -87,7 +87,7 @@ export function takeDirectoryLock(
   }
 }
 
-/** Who has the workdir open, as far as its LOCK file tells; undefined: nobody. Takes and writes nothing. */
+/** Describes the holder according to the LOCK file, or returns undefined if there is none. It neither locks nor writes. */
 export function holderOf(directory: string, host: Host): string | undefined {
   const record = readLockRecord(join(directory, LOCK_NAME));
   if (record === undefined || holderState(record, host) === 'dead') return undefined;
@@ -114,7 +114,7 @@ export class HeldDirectory implements DirectoryLock {
     this.isOfCopy = false;
   }
 
-  /** Of a shared disk: what has to be asked before each change. */
+  /** The lease that must be checked before each write. It exists only on a shared disk. */
   get lease(): LockLease | undefined {
     return this.#lease;
   }
@@ -138,7 +138,7 @@ export class HeldDirectory implements DirectoryLock {
     };
     const lockPath = join(this.#realPath, LOCK_NAME);
     this.#file = takeLockFile(lockPath, workdir, site);
-    // Whoever has no kernel locks finds the socket alone.
+    // The lock file is empty, so a process without kernel locks can detect this holder only by its socket.
     if (this.#file.isNameless) listen();
     if (isShared) this.#lease = new LockLease(lockPath, this.#file.record, LEASE_CLOCK);
     removeLeftOvers(lockPath, workdir, site, this.#socket?.name);
@@ -188,8 +188,8 @@ function resolve(directory: string): string {
 }
 
 /**
- * Drafts, guards and sockets of processes that died while they took the lock. Requires: the lock file is ours.
- * @throws LockedError when somebody answers at a socket: a holder whose LOCK file was deleted
+ * Removes the drafts, guards and sockets of processes that died while taking the lock. The caller must hold the lock file.
+ * @throws LockedError if a socket has a listener, which is a holder whose LOCK file was deleted
  */
 function removeLeftOvers(
   lockPath: string,
@@ -209,7 +209,7 @@ function removeLeftOvers(
       } else if (isSocketName(name)) removeStray(path, name, workdir, site);
     } catch (error) {
       const isHeld = error instanceof LockedError && error.details['workdir'] === workdir;
-      // Held by a process that is being refused just now, or not removable: either way harmless.
+      // The file belongs to a competing process or cannot be removed. Both cases are harmless.
       if (isHeld || !(error instanceof NokvError || errnoOf(error) !== undefined)) throw error;
     }
   }
@@ -224,7 +224,7 @@ function namesIn(directory: string): string[] {
   }
 }
 
-/** A socket that no lock file names. @throws LockedError when somebody answers there, or may do so */
+/** Removes a socket that no lock file names. @throws LockedError if the socket has, or may have, a listener */
 function removeStray(path: string, name: string, workdir: string, site: LockSite): void {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined || Date.now() - found.mtimeMs < STRAY_AGE_MS) return;

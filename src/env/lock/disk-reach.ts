@@ -1,6 +1,6 @@
 /**
- * Can another machine have the disk of a directory open? What is dead on this one may live there, and what the kernel or a
- * socket say of holders is said of this machine alone.
+ * Detects whether other machines may share a directory's disk. If so, kernel locks and sockets cannot prove that a holder is
+ * dead, because they cover only this machine.
  */
 import { statfsSync } from 'node:fs';
 
@@ -26,8 +26,8 @@ const OWN_DISKS: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * True for network disks, and for all that is not known to be none: FUSE, and what a virtual machine shares with its host.
- * Outside Linux, where the system gives no such number, false.
+ * True unless the file system is known to be local. Network disks, FUSE and folders shared with a VM host count as shared.
+ * Outside Linux the type is unavailable, and the result is false.
  */
 export function isSharedDisk(directory: string): boolean {
   if (process.platform !== 'linux') return false;

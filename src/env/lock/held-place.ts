@@ -1,7 +1,7 @@
 /**
- * The place of a workdir that is open. Its files are found by their paths. Somebody may move the directory, though, and put
- * another one there: a copy that is restored, for instance. Files that were made, removed or read there from then on would destroy both.
- * So every look-up below asks first whether the path still leads to the directory that was opened. Moved back, it goes on.
+ * Detects that an open workdir was moved. The engine finds its files by path, so if the directory were replaced, for example by a
+ * restored backup, further file operations would corrupt both. Each lookup under the workdir therefore first checks that the path
+ * still leads to the directory that was opened. Operations resume if the directory is moved back.
  */
 import { closeSync, constants, openSync } from 'node:fs';
 import { join, sep } from 'node:path';
@@ -10,9 +10,9 @@ import { isFileAt } from './lock-file.js';
 
 export class HeldPlace {
   readonly #directory: string;
-  /** Of every path in the directory. */
+  /** The prefix of every path in the directory. */
   readonly #prefix: string;
-  /** Keeps the directory's number from being given to another one, and from changing where it is made up. */
+  /** The open descriptor keeps the inode number from being reused, or from changing on file systems that synthesize it. */
   readonly #descriptor: number;
 
   private constructor(directory: string, descriptor: number) {
@@ -21,7 +21,7 @@ export class HeldPlace {
     this.#descriptor = descriptor;
   }
 
-  /** undefined on Windows, which does not move a directory with open files, and where a directory cannot be opened. */
+  /** Returns undefined if the directory cannot be opened, and on Windows, which does not move a directory with open files. */
   static of(directory: string): HeldPlace | undefined {
     if (process.platform === 'win32') return undefined;
     try {
@@ -31,13 +31,13 @@ export class HeldPlace {
     }
   }
 
-  /** Before `path` is looked up. @throws IoError ESTALE when it lies in the directory, which is somewhere else now */
+  /** Call this before looking up `path`. @throws IoError ESTALE if `path` is in the directory and the directory has moved */
   mustLeadTo(path: string, op: string): void {
     if (!path.startsWith(this.#prefix) || isFileAt(this.#directory, this.#descriptor)) return;
     throw new IoError({ op, path, errno: 'ESTALE' });
   }
 
-  /** Once only. */
+  /** Call this only once. */
   close(): void {
     closeSync(this.#descriptor);
   }

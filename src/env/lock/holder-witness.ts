@@ -1,26 +1,26 @@
 /**
- * What is found out about holders of a lock over time: whether somebody answers at their socket, and whether their LOCK file
- * changes. Asking never waits: the first answer is `unsure`, and the same question, some moments later, has another one.
+ * Observes over time whether a lock holder is alive: whether its socket accepts connections, and whether its LOCK file changes.
+ * Queries never block. The first result is `unsure`, and the caller repeats the query later.
  *
- * No clock of another machine is looked at. A holder that has beaten `beatMs` is dead when its file stayed the same for
- * DEAD_BEATS beats while we looked, by our own clock.
+ * No other machine's clock is trusted. A holder with a heartbeat is dead if its file stays unchanged for DEAD_BEATS intervals of
+ * the local clock.
  */
 import { dirname } from 'node:path';
 import { askSocket, type SocketAnswer } from './workdir-socket.js';
 
-/** Beats that are missed by who is dead. A holder stops writing long before (lock-lease.ts). */
+/** The number of missed heartbeats after which a holder counts as dead. A holder stops writing long before that (lock-lease.ts). */
 export const DEAD_BEATS = 10;
 
 export interface Observation {
   readonly state: 'alive' | 'dead' | 'unknown' | 'unsure';
-  /** Of `unsure`: ask again after this. */
+  /** For the state `unsure`: the delay before the next query. */
   readonly retryMs: number;
 }
 
-/** An answer of the system on this machine takes no longer; the question is cheap. */
+/** A probe of a local socket is cheap and finishes within this time. */
 const SOCKET_RETRY_MS = 1;
 
-/** An answer is good for the steps of one attempt; the next one asks anew. */
+/** A probe result stays valid for the steps of one lock attempt. The next attempt probes again. */
 const ANSWER_MS = 1000;
 
 const STATES = { listening: 'alive', refused: 'dead', unknown: 'unknown' } as const;
@@ -37,7 +37,7 @@ interface SeenFile {
 
 export class HolderWitness {
   readonly #nowMs: () => number;
-  /** Of sockets that were asked, by directory and name. */
+  /** The results of socket probes, by directory and name. */
   readonly #answers: Map<string, Told>;
   /** LOCK files that are watched, by path. */
   readonly #files: Map<string, SeenFile>;
@@ -49,13 +49,13 @@ export class HolderWitness {
     this.#files = new Map();
   }
 
-  /** Does anybody answer at this socket? */
+  /** Probes whether the socket has a listener. */
   ask(directory: string, name: string): Observation {
     const key = `${directory}\0${name}`;
     const now = this.#nowMs();
     const told = this.#answers.get(key);
     if (told?.answer !== undefined && now - told.atMs < ANSWER_MS) {
-      // It ends the attempt, and the holder may be dead at the next one.
+      // This result ends the lock attempt. Do not cache it, because the holder may be dead by the next attempt.
       if (told.answer === 'listening') this.#answers.delete(key);
       return { state: STATES[told.answer], retryMs: 0 };
     }
@@ -70,7 +70,7 @@ export class HolderWitness {
     return { state: 'unsure', retryMs: SOCKET_RETRY_MS };
   }
 
-  /** Does the text of this file change, as it must every `beatMs`? */
+  /** Observes whether the file's text changes, as it must every `beatMs` while the holder lives. */
   watch(path: string, text: string, beatMs: number): Observation {
     const now = this.#nowMs();
     const seen = this.#files.get(path);
@@ -86,7 +86,7 @@ export class HolderWitness {
     return { state: 'unsure', retryMs: beatMs };
   }
 
-  /** The lock of a directory was taken: what was found out about its holder is of no more use. */
+  /** Discards the observations about a directory whose lock has been acquired. */
   forget(directory: string): void {
     for (const key of this.#answers.keys())
       if (key.startsWith(`${directory}\0`)) this.#answers.delete(key);

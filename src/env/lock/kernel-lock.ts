@@ -32,8 +32,8 @@ export function tryKernelLock(descriptor: number): KernelLock {
 }
 
 /**
- * Locks a new file, and proves that this keeps others out: some systems, and some of their file systems, grant every lock to
- * everybody. False when it does not.
+ * Locks a new file and verifies that the lock excludes others, because some systems and file systems grant every lock request.
+ * Returns false if it does not.
  */
 export function takeKernelLock(path: string, descriptor: number): boolean {
   if (tryKernelLock(descriptor) !== 'taken') return false;
@@ -45,12 +45,12 @@ export function takeKernelLock(path: string, descriptor: number): boolean {
   }
 }
 
-/** undefined: looked for and absent. null: not looked for yet. */
+/** Null before the first attempt to load the package, and undefined if the package is absent. */
 let loaded: TryLock | undefined | null = null;
 
 function loadTryLock(): TryLock | undefined {
   if (loaded !== null) return loaded;
-  // Deno and Bun lack functions of libuv that the package calls, and end without a word at the first of them.
+  // Deno and Bun lack libuv functions that the package calls, and exit silently at the first such call.
   const isNode = !('Deno' in globalThis) && process.versions['bun'] === undefined;
   const native = (isNode ? loadOptional('fs-native-extensions') : undefined) as
     { tryLock?: TryLock } | undefined;

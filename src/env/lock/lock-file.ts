@@ -1,14 +1,12 @@
 /**
- * A lock file that never has to be deleted by hand: it names its holder, and one whose holder is
- * dead is replaced.
+ * A lock file that names its holder and is replaced automatically when that holder is dead.
  *
- * - It appears whole: written and kernel-locked under a temporary name, then linked to its own. So one that is torn was
- *   torn by a power loss, except where there are no links, or where another machine sees our writes late.
- * - It is replaced only under a guard, a lock file of the same kind beside it (`LOCK.takeover`).
- *   Without the guard: 1. A and B both read the file of the dead C. 2. A replaces it. 3. B, acting
- *   on what it read, replaces the file of the living A.
- * - Whoever can not tell whether the holder lives refuses, and says what to do.
- * - It is removed by its holder only, before the descriptor (and with it the kernel lock) is closed.
+ *  - The file appears atomically: it is written and kernel-locked under a temporary name (the draft), then hard-linked. A torn file
+ *    therefore means a power loss, unless the file system has no links or another machine sees the writes late.
+ *  - The file is replaced only under a guard, a second lock file of the same kind (`LOCK.takeover`). Without the guard, A and B could
+ *    both read the file of the dead C, A could replace it, and B could then replace the file of the living A.
+ *  - A process that cannot tell whether the holder is alive refuses the lock, and its error says what to do.
+ *  - Only the holder removes the file, before it closes the descriptor and thereby releases the kernel lock.
  */
 import {
   closeSync,
@@ -50,39 +48,39 @@ import { isSocketName, removeSocket } from './workdir-socket.js';
 const TORN_AGE_MS_MAX = 10_000;
 const TORN_RETRY_MS = 250;
 
-/** Someone else is in the middle of taking or releasing: look again, this often and after this pause. */
+/** How often, and after what pause, to retry while another process is taking or releasing the lock. */
 const ATTEMPTS_MAX = 40;
 const PAUSE_MS = 2;
 
-/** Elsewhere a disk that is not said to be shared may be so all the same (disk-reach.ts). */
+/** Only Linux reveals whether a disk is shared (disk-reach.ts). Elsewhere any disk may be. */
 export const IS_DISK_KNOWN = process.platform === 'linux';
 
-/** A guard of a guard of a guard: each level needs a crash within a replacement. */
+/** The maximum nesting of guards. Each further level requires a crash during a takeover. */
 const GUARD_DEPTH_MAX = 3;
 
 /** No hard links on this file system: the file is then created in place. */
 const NO_LINKS = new Set(['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EMLINK', 'EXDEV']);
 
-/** The directory of a lock file, and who asks for the lock. */
+/** The directory of a lock file, and the process that requests the lock. */
 export interface LockSite {
   readonly host: Host;
   /** Another machine may have the directory open (disk-reach.ts). */
   readonly isShared: boolean;
-  /** How often this process beats, milliseconds; 0: it does not. */
+  /** This process's heartbeat interval in milliseconds, or 0 for no heartbeat. */
   readonly beatMs: number;
-  /** Listens in the directory, for who can not see a kernel lock; tells the name of the socket, '' when there is none. */
+  /** Opens a socket in the directory for processes that cannot see kernel locks. Returns its name, or '' if there is none. */
   readonly listen: () => string;
   readonly witness: HolderWitness;
-  /** Told when the file of a dead holder is a copy: the directory was copied while it was open, or had been left by a kill. */
+  /** Called if the stale lock file is a copy, which means that the directory was copied while open or after a kill. */
   readonly onCopy?: () => void;
 }
 
 /** A held lock file. Owns a descriptor, which carries the kernel lock where there is one. */
 export class LockFile {
   readonly #path: string;
-  /** What it says, unless it is nameless. */
+  /** The contents of the file, unless `isNameless` is true. */
   readonly record: LockRecord;
-  /** The disk is full: the file is empty, and the kernel lock on it has to do. */
+  /** True if the disk was full, so the file is empty and only the kernel lock protects it. */
   readonly isNameless: boolean;
   #descriptor: number;
 
@@ -195,8 +193,8 @@ function writeDraft(path: string, { host, isShared, beatMs, listen }: LockSite):
 }
 
 /**
- * False when the disk is full and the kernel lock does without: a database that has filled its disk is opened to delete.
- * @throws IoError ENOSPC where it does not
+ * Writes the record. Returns false if the disk is full and the kernel lock suffices, so that a full database can still be opened
+ * to delete data. @throws IoError ENOSPC if the kernel lock does not suffice
  */
 function maybeWriteRecord(
   path: string,
@@ -211,7 +209,7 @@ function maybeWriteRecord(
     if (errno !== 'ENOSPC' && errno !== 'EDQUOT') throw error;
   }
   if (!isFull) return true;
-  // A lock on a shared disk may be this machine's affair.
+  // On a shared disk, a kernel lock may be visible only on this machine.
   const isEnough = record.kernelLock && record.beatMs === 0;
   if (!isEnough) throw new IoError({ op: 'lock', path, errno: 'ENOSPC' });
   ftruncateSync(descriptor, 0);
@@ -231,7 +229,10 @@ function publish(draft: Draft, path: string): boolean {
   }
 }
 
-/** Without links: an empty file reserves the name (young and torn, so respected), the draft replaces it. */
+/**
+ * Publishes the draft without hard links. An empty file reserves the name, which others respect as a recently torn file, and the
+ * draft is renamed over it.
+ */
 function reserveAndRename(draft: Draft, path: string): boolean {
   try {
     closeSync(openSync(path, 'wx'));
@@ -243,7 +244,10 @@ function reserveAndRename(draft: Draft, path: string): boolean {
   return true;
 }
 
-/** busy: somebody is in the middle of taking or releasing it. unsure: ask again. unknown: nobody can say, now or later. */
+/**
+ * The state of a holder. `busy`: another process is taking or releasing the lock. `unsure`: retry later. `unknown`: retrying will
+ * not help.
+ */
 interface Finding {
   readonly state: Observation['state'] | 'busy' | 'gone';
   readonly retryMs: number;
@@ -257,12 +261,12 @@ const BUSY: Finding = { state: 'busy', retryMs: 0 };
 /** A lock file that is in the way and may be replaced, or will be gone soon. */
 interface Judged {
   readonly isDead: boolean;
-  /** It says that it is another file. */
+  /** True if the record names another inode, so the file is a copy. */
   readonly isCopy?: boolean;
   readonly record?: LockRecord | undefined;
 }
 
-/** Puts the draft in place of a dead holder's file; false to look again. */
+/** Replaces a dead holder's file with the draft. Returns false if the caller should try again. */
 function replaceDead(
   draft: Draft,
   path: string,
@@ -320,7 +324,7 @@ function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft):
   }
 }
 
-/** By the power that went, unless somebody may be writing it at this moment. */
+/** Judges a torn file. It results from a power loss, unless another process may be writing it right now. */
 function judgeTorn(descriptor: number, kernel: KernelLock, site: LockSite, draft: Draft): Finding {
   // Its holder found the disk full, or someone else is judging it at this moment.
   if (kernel === 'held') return BUSY;
@@ -351,7 +355,10 @@ interface FoundFile {
   readonly kernel: KernelLock;
 }
 
-/** Any witness of life is believed; of death only who would have seen the holder live. */
+/**
+ * Judges the holder of a complete record. Any sign of life is trusted. A sign of death counts only if it comes from a mechanism
+ * that would have detected a living holder.
+ */
 function judgeRecord(found: FoundFile, site: LockSite): Finding {
   const { path, text, record, kernel } = found;
   const state = holderState(record, site.host);
@@ -359,13 +366,14 @@ function judgeRecord(found: FoundFile, site: LockSite): Finding {
   if (kernel === 'held') return state === 'dead' ? BUSY : ALIVE;
   if (state === 'dead') return DEAD;
   if (!site.isShared && record.beatMs === 0) return judgeNeighbour(found, state, site);
-  // A living process whose file does not change holds another one, of which this is a copy.
+  // If the process lives but the file is not kernel-locked as its record claims, the process holds another file, and this is a
+  // copy.
   const isCopy = kernel === 'taken' && record.kernelLock;
   if (state === 'alive' && !isCopy) return ALIVE;
   return record.beatMs === 0 ? UNKNOWN : site.witness.watch(path, text, record.beatMs);
 }
 
-/** Of a holder on this machine, or on none any more: nobody else has the disk. `state` is what its pid says. */
+/** Judges a holder on a disk that no other machine shares. `state` is the result of the pid check. */
 function judgeNeighbour(
   { path, descriptor, record, kernel }: FoundFile,
   state: 'alive' | 'unknown',
@@ -373,19 +381,19 @@ function judgeNeighbour(
 ): Finding {
   // A copy of the workdir, made while the holder had it open.
   if (isCopied(record, descriptor)) return DEAD;
-  // Also of a process that is seen to live: the thread that had the database open may have ended.
+  // Probe the socket even if the process is alive, because the thread that had the database open may have ended.
   if (isSocketName(record.socket) && IS_DISK_KNOWN) {
     const answer = witness.ask(dirname(path), record.socket);
     if (answer.state !== 'unknown') return answer;
   }
   if (kernel === 'taken' && record.kernelLock) return DEAD;
   if (state === 'alive') return ALIVE;
-  // Some containers have boot ids of their own; what sees all processes sees the machine's.
+  // Some containers have their own boot ids. Only a process that sees all pids is sure to see the machine's boot id.
   const isOfBefore = isFromPidSpace(record) && isOtherBoot(record, host) && seesAllPids();
   return isOfBefore ? DEAD : UNKNOWN;
 }
 
-/** What an operator can do depends on what is known. */
+/** Builds the error for a refused lock, with a hint that depends on what is known about the holder. */
 function refusal(
   path: string,
   workdir: string,

@@ -1,12 +1,11 @@
 /**
- * The lock of a workdir that other machines may have open, too: there a kernel lock may be this machine's affair, and
- * nobody sees another machine's processes. The holder counts `beat` up in its LOCK file; who finds the file the same for
- * DEAD_BEATS beats takes it over (holder-witness.ts).
+ * A lease on a workdir that other machines may share, where neither kernel locks nor pids are reliable. The holder increments
+ * `beat` in its LOCK file. Another process takes over if the file stays unchanged for DEAD_BEATS intervals (holder-witness.ts).
  *
- * A holder that was stopped (a suspended machine, a debugger, a long calculation) must not go on writing beside its
- * successor. So each change of the disk asks `mustHold`, and when the last beat is STALE_BEATS beats old, that looks first
- * whether the file is still ours. STALE_BEATS is below DEAD_BEATS: what was begun with a fresh beat has time to end. Jobs in
- * workers do not ask: they make files that nobody knows until the manifest, which does, names them.
+ * A holder that was paused (by a suspend, a debugger or a long computation) must not keep writing after a takeover. Every disk
+ * write therefore calls `mustHold`, which verifies ownership of the file if the last heartbeat is STALE_BEATS intervals old.
+ * STALE_BEATS is below DEAD_BEATS, so a write that began under a fresh lease has time to finish. Jobs in worker threads skip the
+ * check: their files are unused until the manifest names them, and the manifest write is checked.
  */
 import { openSync, readFile, readFileSync } from 'node:fs';
 import { dirname, join, sep } from 'node:path';
@@ -17,16 +16,16 @@ import { NodeFile } from '../node-file.js';
 const STALE_BEATS = 4;
 
 export interface LeaseClock {
-  /** Monotonic, and the wall clock: one of them stands still while a machine sleeps, the other one may be set. */
+  /** Both clocks are needed: the monotonic clock stops while the machine sleeps, and the wall clock can be set. */
   monotonicMs(): number;
   nowMs(): number;
-  /** Calls `beat` again and again, and does not keep the process alive; returns what ends that. */
+  /** Calls `beat` periodically without keeping the process alive. Returns a function that stops the timer. */
   every(ms: number, beat: () => void): () => void;
 }
 
 export class LockLease {
   readonly #path: string;
-  /** Of every path in the workdir. */
+  /** The prefix of every path in the workdir. */
   readonly #prefix: string;
   readonly #record: LockRecord;
   readonly #clock: LeaseClock;
@@ -58,7 +57,7 @@ export class LockLease {
     return path.startsWith(this.#prefix);
   }
 
-  /** Called by the clock. A beat that is slow is waited for. Never rejects. */
+  /** Writes one heartbeat, unless the previous one is still in progress. Never rejects. */
   async beat(): Promise<void> {
     if (this.#isBeating || this.#isLost) return;
     this.#isBeating = true;
@@ -84,7 +83,7 @@ export class LockLease {
     }
   }
 
-  /** Before a change of the disk at `path`. @throws IoError ESTALE when the lock is somebody else's by now */
+  /** Call this before changing the disk at `path`. @throws IoError ESTALE if another process has taken over the lock */
   mustHold(path: string): void {
     if (!this.#isLost && this.#isFresh()) return;
     const [monotonicMs, wallMs] = [this.#clock.monotonicMs(), this.#clock.nowMs()];
@@ -96,7 +95,7 @@ export class LockLease {
     this.#beatWallMs = wallMs;
   }
 
-  /** Before the file is removed. Idempotent. */
+  /** Stops the heartbeat. Call it before removing the file. Idempotent. */
   end(): void {
     this.#stop();
     this.#isLost = true;
@@ -139,7 +138,7 @@ function readNow(path: string): string | undefined {
   }
 }
 
-/** A file of such a workdir, open for writing. */
+/** A writable file in a leased workdir. Its changes check the lease. */
 export class LeasedFile extends NodeFile {
   readonly #lease: LockLease;
 
@@ -159,7 +158,7 @@ export class LeasedFile extends NodeFile {
     super.truncate(size);
   }
 
-  /** What a successor did not find may not be called durable. */
+  /** Syncs under the lease, because data that a successor may have missed must not be reported as durable. */
   override async sync(): Promise<void> {
     this.#lease.mustHold(this.path);
     await super.sync();

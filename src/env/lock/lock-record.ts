@@ -24,22 +24,22 @@ export interface LockRecord {
   readonly since: string;
   /** The holder also had the kernel lock on the LOCK file. */
   readonly kernelLock: boolean;
-  /** The name space that the pid is from (Linux): that of a container, or the machine's. '' elsewhere, or not known. */
+  /** The pid namespace of the holder (Linux), or '' if it is unknown. */
   readonly pidSpace: string;
-  /** Number of the LOCK file itself: a copy of the workdir has another. '' when not known. */
+  /** The inode number of the LOCK file, which differs in a copy of the workdir. '' if unknown. */
   readonly inode: string;
   /** Name of a socket beside the file that the holder listens at; '' for none. */
   readonly socket: string;
-  /** The holder counts `beat` up this often, milliseconds; 0: it does not. */
+  /** The holder's heartbeat interval in milliseconds, or 0 for no heartbeat. */
   readonly beatMs: number;
   /** Ten digits, so that the file keeps its length. */
   readonly beat: string;
 }
 
-/** Where a holder can be seen from outside, beside its pid. */
+/** The signs, besides its pid, by which other processes can detect a living holder. */
 export type LifeSigns = Pick<LockRecord, 'kernelLock' | 'inode' | 'socket' | 'beatMs'>;
 
-/** In place of a start time. */
+/** The start time reported for a zombie process. */
 const ENDED = 'dead';
 
 const COMMAND_CHARS_MAX = 200;
@@ -111,7 +111,7 @@ export function describeHolder(record: LockRecord | undefined): string {
 
 export type HolderState = 'alive' | 'dead' | 'unknown';
 
-/** What the pid says. unknown: it is one of another machine or container. */
+/** Checks the holder by its pid. The result is `unknown` if the pid belongs to another machine or container. */
 export function holderState(record: LockRecord, host: Host): HolderState {
   if (isFromPidSpace(record)) {
     if (record.bootId !== host.bootId || record.pidSpace !== ownPidSpace()) return 'unknown';
@@ -132,8 +132,8 @@ export function isOtherBoot({ bootId }: LockRecord, host: Host): boolean {
 }
 
 /**
- * Says exactly whose pid it has. Host names do not: two containers may have the same one, and the next of a service has
- * another. Elsewhere, and in files of older versions, there is nothing better.
+ * True if the record identifies its pid namespace exactly. Host names are only a fallback for other systems and older files: two
+ * containers may share a name, and a restarted container may get a new one.
  */
 export function isFromPidSpace({ bootId, pidSpace }: LockRecord): boolean {
   return bootId !== '' && pidSpace !== '';
@@ -143,7 +143,7 @@ export function isFromPidSpace({ bootId, pidSpace }: LockRecord): boolean {
 let pidSpace: string | undefined;
 let startTime: string | undefined;
 
-/** Of the processes that this one sees; '' where the system does not say. */
+/** Returns this process's pid namespace, or '' if the system does not report it. */
 export function ownPidSpace(): string {
   pidSpace ??= readPidSpace();
   return pidSpace;
@@ -163,7 +163,7 @@ function ownStartTime(pid: number): string {
   return startTime;
 }
 
-/** Of the machine itself (PROC_PID_INIT_INO in the kernel's proc_ns.h). */
+/** The machine's root pid namespace (PROC_PID_INIT_INO in the kernel's proc_ns.h). */
 const MACHINE_PID_SPACE = 'pid:[4026531836]';
 
 /** Not in a container, or in one that shares the pids of the machine. */

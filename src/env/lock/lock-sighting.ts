@@ -1,4 +1,4 @@
-/** What the LOCK file of a workdir tells somebody who only looks. No lock is taken, not even for a moment, and nothing is written. */
+/** Inspects the LOCK file of a workdir without taking any lock or writing anything. */
 import { statSync } from 'node:fs';
 import type { Host } from '../../base/env.js';
 import { IS_DISK_KNOWN, readLockRecord } from './lock-file.js';
@@ -10,7 +10,7 @@ export interface LockSighting {
   readonly state: HolderState | 'copied';
 }
 
-/** `path`: of the LOCK file. undefined: there is none, or it names nobody. */
+/** Inspects the LOCK file at `path`. Returns undefined if the file is missing or names no holder. */
 export function sightLock(path: string, host: Host): LockSighting | undefined {
   const stat = statSync(path, { bigint: true, throwIfNoEntry: false });
   const record = stat?.isFile() === true ? readLockRecord(path) : undefined;

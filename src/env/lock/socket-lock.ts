@@ -1,11 +1,9 @@
 /**
- * A lock that the kernel releases with the process: listening on a Unix socket in Linux's abstract
- * name space, where a name exists only while its socket is open. It covers the processes of one
- * network name space, so not two containers.
+ * A lock that the kernel releases when the process ends: a listening Unix socket in Linux's abstract namespace, where a name
+ * exists only while its socket is open. It covers one network namespace, so it does not work between containers.
  *
- * `listen` with `exclusive` binds before it returns (also in a cluster worker) and `listening` says
- * at once whether it could; only the error with its reason comes later. Why it could not is found
- * out by binding a name that nobody else uses.
+ * `listen` with `exclusive` binds synchronously, even in a cluster worker, and `listening` shows the result at once. The error
+ * arrives only later, so the reason for a failure is determined by binding a second, unique name.
  */
 import { createHash, randomUUID } from 'node:crypto';
 import { createServer } from 'node:net';

@@ -1,12 +1,12 @@
 /**
- * A Unix socket in the workdir at which the holder of its lock listens (Linux). Containers that share a directory see neither
- * each other's pids nor the abstract sockets of each other's network, but any process of the machine can connect to this
- * one as long as the holder lives, and is refused afterwards: the file of a dead process stays, and nobody answers.
+ * A Unix socket in the workdir on which the lock holder listens (Linux). Containers that share a directory see neither each
+ * other's pids nor abstract sockets, but any process on the machine can connect to this socket while the holder lives. After the
+ * holder's death the file remains and connections are refused.
  *
- * Node removes the file that a server was bound to when the process ends, so that it would be missing after a process that
- * ended without closing, as after somebody who deleted it by hand. So it has its name from a rename, of which Node knows nothing.
+ * Node removes a server's socket file when the process exits, which would look the same as a manual deletion. The socket is
+ * therefore renamed after binding, so that Node does not know its final name.
  *
- * The system takes socket paths of 107 bytes. Longer ones go through an open descriptor of the directory.
+ * Socket paths are limited to 107 bytes. Longer paths are reached through an open descriptor of the directory.
  */
 import { randomUUID } from 'node:crypto';
 import { closeSync, constants, openSync, renameSync, unlinkSync } from 'node:fs';
@@ -18,12 +18,12 @@ import { errnoOf } from '../system-error.js';
 const PATH_BYTES_MAX = 107;
 const NAME_PATTERN = /^LOCK\.socket-[0-9a-f]{8}$/;
 
-/** Is it the name of such a socket? Names come from a file that anybody may have written. */
+/** True for a valid socket name. Names come from the lock file, which is untrusted input. */
 export function isSocketName(name: string): boolean {
   return NAME_PATTERN.test(name);
 }
 
-/** A socket that is listened at. */
+/** A listening socket in a workdir. */
 export class WorkdirSocket {
   readonly name: string;
   readonly #path: string;
@@ -53,27 +53,30 @@ export class WorkdirSocket {
     }
   }
 
-  /** Removes the file, too. Once only. */
+  /** Closes the socket and removes its file. Call it only once. */
   close(): void {
     this.#server.close();
     removeSocket(this.#path);
   }
 }
 
-/** Of a dead holder, or one that ends. */
+/** Removes the socket file of a holder that is dead or closing. */
 export function removeSocket(path: string): void {
   try {
     unlinkSync(path);
   } catch (error) {
-    // Somebody removed it by hand.
+    // The file was removed manually.
     if (errnoOf(error) === undefined) throw error;
   }
 }
 
-/** listening: somebody lives there. refused: nobody does any more. unknown: no such file, or no right to connect. */
+/**
+ * The result of a probe. `listening`: the holder lives. `refused`: it is dead. `unknown`: the file is missing or access is
+ * denied.
+ */
 export type SocketAnswer = 'listening' | 'refused' | 'unknown';
 
-/** Calls `tell` once, in a later turn of the event loop. */
+/** Probes a socket, and calls `tell` once with the result in a later turn of the event loop. */
 export function askSocket(
   directory: string,
   name: string,
@@ -92,7 +95,7 @@ export function askSocket(
   });
   socket.on('error', (error) => {
     const errno = errnoOf(error);
-    // EAGAIN: more wait there than the system keeps, because the holder is busy or stopped.
+    // EAGAIN means that the accept backlog is full, because the holder is busy or stopped.
     if (errno === 'EAGAIN') tell('listening');
     else tell(errno === 'ECONNREFUSED' ? 'refused' : 'unknown');
   });

@@ -1,17 +1,16 @@
 /**
- * Connections to a TLS server that have not agreed upon TLS yet. They are nobody's clients, so that no limit on clients
- * counts them; but each takes a descriptor. When there are too many, the oldest gives way if it has had time enough, and
- * else the newest.
+ * Limits the connections that have not finished their TLS handshake. No client limit counts them yet, but each uses a descriptor.
+ * When there are too many, the oldest is closed if it has had enough time, and otherwise the newest.
  */
 import type { Server, Socket } from 'node:net';
 import { performance } from 'node:perf_hooks';
 import { descriptorLimit } from '../process-facts.js';
 
-/** Of the descriptors of the process. */
+/** The share of the process's descriptors that pending handshakes may use. */
 const SHARE = 1 / 8;
 const COUNT_MIN = 16;
 const COUNT_MAX = 1024;
-/** A client that is there has answered by then. */
+/** A live client finishes its handshake within this time. */
 const GIVEN_MS = 1000;
 
 interface Waiting {

@@ -1,7 +1,6 @@
 /**
- * Where sockets read into: one buffer for all of them, since each read is taken before the next one begins. What was read
- * is copied into slabs and handed out from there, which costs less than memory of its own for every read, and leaves an
- * idle connection without any.
+ * The read buffer that all sockets share, which is safe because each read is consumed before the next begins. The data is copied
+ * into slabs. That is cheaper than one allocation per read, and an idle connection holds no memory.
  */
 import { bufferOver, copyBytes } from '../../base/bytes.js';
 
@@ -22,7 +21,7 @@ export class NetInput {
     this.#end = 0;
   }
 
-  /** What was read, `length` bytes; it is the caller's, and keeps a slab for as long as it is kept. */
+  /** Returns a copy of the `length` bytes just read. The caller owns it, and it keeps its slab alive. */
   take(length: number): Buffer {
     let taken: Buffer;
     if (length > PIECE_BYTES_MAX) {

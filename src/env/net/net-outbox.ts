@@ -1,18 +1,17 @@
 /**
- * Gathers what is written to sockets while input is being read, and hands it to the system when all input of this turn
- * of the event loop has been read. The clients then wake up once, and not between any two of them: with 50 clients
- * that write 16 commands at a time a write costs a sixth, because it need not wake the receiver.
+ * Batches the socket writes made while input is being read, and flushes them after all input of this event loop turn. Clients
+ * then wake up once per turn. With 50 clients that pipeline 16 commands, this cuts the cost of a write to a sixth.
  *
- * Small pieces are copied into one buffer, so that writers may reuse theirs at once. What is written outside of the
- * reading of input (the answers of a commit come together anyway) goes out as it comes, behind what is gathered.
+ * Small writes are copied into one buffer, so callers may reuse theirs at once. Writes made at other times, such as the responses
+ * to a group commit, go out immediately after any batched data.
  *
- * A socket whose descriptor is known, and in which nothing waits, is written to past its stream, whose layers cost a
- * fifth as much as the system call. What the system does not take at once, and every error, is left to the stream.
+ * If a socket's descriptor is known and its stream has nothing queued, the write bypasses the stream, whose overhead is a fifth
+ * of the system call. Partial writes and all errors are left to the stream.
  */
 import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 
-/** Gathered at most; then it goes out. */
+/** The batch is flushed when it reaches this size. */
 const BYTES_MAX = 512 * 1024;
 /** Longer pieces are not copied. */
 const PIECE_BYTES_MAX = 16 * 1024;
@@ -22,7 +21,7 @@ export type OutboxSocket = Pick<
   'write' | 'writable' | 'writableLength' | 'writableNeedDrain'
 >;
 
-/** Of a socket that has to be written to as a stream. */
+/** The descriptor value of a socket that must be written through its stream. */
 export const NO_DESCRIPTOR = -1;
 
 /** Writes bytes[start, start + length); returns how many the system has taken. */
@@ -38,7 +37,7 @@ export class NetOutbox {
   readonly #writeNow: WriteNow;
   #buffer: Buffer;
   #end: number;
-  /** Pieces in order: of sockets[i], up to ends[i]. */
+  /** The batched writes in order: write i goes to sockets[i] and ends at ends[i] in the buffer. */
   readonly #sockets: OutboxSocket[];
   readonly #ends: number[];
   readonly #descriptors: number[];
@@ -47,7 +46,7 @@ export class NetOutbox {
   #isScheduled: boolean;
   readonly #flushLater: () => void;
 
-  /** `later` calls back when the input of this turn has been read. `writeNow`: another one than the system's, for tests. */
+  /** `later` schedules a callback for after this turn's input has been read. Tests may replace `writeNow`. */
   constructor(later: (callback: () => void) => void, writeNow: WriteNow = writeSync) {
     this.#later = later;
     this.#writeNow = writeNow;
@@ -65,8 +64,8 @@ export class NetOutbox {
   }
 
   /**
-   * False when the socket has enough to do; its 'drain' tells when it has not any more. The bytes may be reused.
-   * `descriptor`: of the socket, while it may be written to past its stream.
+   * Writes to a socket; the caller may reuse `bytes`. Returns false if the caller should wait for 'drain'. Pass `descriptor` only
+   * while the socket's stream may be bypassed.
    */
   write(socket: OutboxSocket, bytes: Uint8Array, descriptor = NO_DESCRIPTOR): boolean {
     const isGathered =
@@ -89,7 +88,7 @@ export class NetOutbox {
     return !socket.writableNeedDrain;
   }
 
-  /** Hands over everything gathered. Before a socket is ended or corked. */
+  /** Sends all batched writes. Call it before ending or corking a socket. */
   flush(): void {
     const sockets = this.#sockets;
     if (sockets.length === 0) return;
@@ -107,7 +106,7 @@ export class NetOutbox {
     this.#ends.length = 0;
     this.#descriptors.length = 0;
     this.#end = 0;
-    // A slow socket keeps its part of the buffer until it is gone.
+    // A slow socket still references the buffer, so the buffer cannot be reused.
     if (isKept) this.#buffer = Buffer.allocUnsafeSlow(0);
   }
 
@@ -124,7 +123,7 @@ export class NetOutbox {
       try {
         at += this.#writeNow(descriptor, bytes, start, end - start);
       } catch {
-        // No room, or the client is gone: the stream meets the same, and knows what to do.
+        // The socket is full or closed. The stream will hit the same condition and handle it.
       }
       if (at === end) return true;
     }

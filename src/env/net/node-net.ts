@@ -1,7 +1,6 @@
 /**
- * The network of a real process: TCP, TLS and Unix sockets. The system does not wait for more behind a write
- * (TCP_NODELAY): who has many small pieces gathers them, as the outbox does for a turn of the event loop. The modules
- * of Node are loaded when somebody listens or connects: commands that do not would start later.
+ * The real network: TCP, TLS and Unix sockets. Sockets use TCP_NODELAY, so callers must batch small writes themselves, as the
+ * outbox does. Node's network modules are loaded on first use, to keep the start of other commands fast.
  */
 import type { OnReadOpts, Server, Socket } from 'node:net';
 import { basename, dirname, join } from 'node:path';
@@ -23,9 +22,9 @@ import { clearTimeout, setImmediate, setTimeout } from '../real-timers.js';
 
 /** A client that does not finish its TLS handshake is cut off after this. */
 const HANDSHAKE_MS_MAX = 10_000;
-/** Of the path of a socket, without its NUL. */
+/** The maximum length of a socket path, without its terminating NUL. */
 const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
-/** A connection that is silent for so long is asked whether its other end is still there, as Redis does. */
+/** The idle time before TCP keepalive probes start. Redis uses keepalive too. */
 export const KEEP_ALIVE_MS = 60_000;
 /** Connections that the system holds ready for us. */
 const BACKLOG = 511;
@@ -38,7 +37,7 @@ const SOCKET_OPTIONS = {
 };
 
 export class NodeNet implements Net {
-  /** What the sockets that we connected share. */
+  /** The buffers that all outgoing connections share. */
   #dialed: { readonly input: NetInput; readonly outbox: NetOutbox } | undefined;
 
   constructor() {
@@ -101,7 +100,7 @@ async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Pr
       ? {}
       : { key: Buffer.from(key), cert: Buffer.from(cert) };
   const { isIP } = await import('node:net');
-  // A server behind a shared address is found by this name.
+  // Send the host name by SNI, which selects the server behind a shared address.
   const name = 'host' in address && isIP(address.host) === 0 ? { servername: address.host } : {};
   const options = { ...address, ...DIAL_OPTIONS, ...own, ...name };
   try {
@@ -113,7 +112,7 @@ async function tlsSocket(address: ListenAddress, { ca, key, cert }: DialTls): Pr
   }
 }
 
-/** Calls `attachIt` in the event in which the socket opens: nothing of it is missed. */
+/** Calls `attachIt` synchronously in the socket's open event, so that no later event is missed. */
 function connected(
   socket: Socket,
   address: ListenAddress,
@@ -130,7 +129,7 @@ function connected(
     };
     const timer = setTimeout(() => fail('ETIMEDOUT'), timeoutMs);
     const onError = (error: NodeJS.ErrnoException): void => fail(error.code ?? 'EIO', error);
-    // The other side may go before TLS is agreed upon, without an error.
+    // The peer may close the connection during the TLS handshake without an error.
     const onClose = (): void => fail('ECONNRESET');
     socket.once('error', onError).once('close', onClose);
     socket.once(event, () => {
@@ -142,7 +141,7 @@ function connected(
   });
 }
 
-/** Codes of system calls are in capitals without "ERR_", CERT_HAS_EXPIRED and its like are verdicts of TLS. */
+/** Converts a dial error. System error codes are capitals without "ERR_"; codes such as CERT_HAS_EXPIRED come from TLS. */
 function dialFailure(path: string, errno: string, cause: Error | undefined): Error {
   if (/^E(?!RR_)[A-Z]+$/.test(errno)) {
     const hint = 'Check the address, and whether a node runs there';
@@ -156,8 +155,8 @@ function dialFailure(path: string, errno: string, cause: Error | undefined): Err
 }
 
 /**
- * The file of a socket is removed by its path when the server closes: one from the root, where the system takes one of that
- * length. A name in Linux's abstract space begins with NUL and is no path.
+ * Makes a socket path absolute if the result fits the length limit, because the server removes the file by its path when it
+ * closes. A name in Linux's abstract namespace begins with NUL and is left alone.
  */
 function settledAddress(address: ListenAddress): ListenAddress {
   if (!('path' in address) || process.platform === 'win32' || /^(?:\0|$)/.test(address.path))
@@ -195,7 +194,7 @@ async function tlsServer(
     handshakeTimeout: HANDSHAKE_MS_MAX,
   };
   try {
-    // A file without a certificate would be taken for an authority that nobody has a certificate of.
+    // Reject a CA file without a certificate now. Node would accept it and then refuse every client.
     if (ca !== undefined) new X509Certificate(Buffer.from(ca));
     const server = createServer(options, open);
     server.on('tlsClientError', (_error, socket) => socket.destroy());
@@ -218,13 +217,13 @@ function badCertificate(call: 'listen' | 'connect', cause: unknown): NokvError {
 }
 
 /**
- * A process that was killed leaves its socket behind: nobody answers there, and nobody can listen either. It goes.
- * @throws NokvError NOKV_INVALID for what the system would misunderstand or blame on something else
+ * Removes the stale socket file of a killed process, which would prevent listening. @throws NokvError NOKV_INVALID for a path
+ * that the system would misinterpret or reject with a misleading error
  */
 async function preparePath(path: string): Promise<void> {
   if (process.platform === 'win32') return;
   const bytes = Buffer.byteLength(path);
-  // The system's structure ends there, and libuv would cut the path.
+  // The path must fit in sockaddr_un, or libuv would truncate it.
   if (bytes > SOCKET_PATH_BYTES_MAX) {
     throw new NokvError('NOKV_INVALID', `Cannot listen at ${path}: the path is too long`, {
       hint: `The path of a socket has up to ${SOCKET_PATH_BYTES_MAX} bytes: choose a shorter one, or a relative one`,
@@ -297,7 +296,7 @@ class NodeListener implements Listener {
   }
 
   close(): Promise<void> {
-    // The callback comes when the last connection has ended; not listening any more is at once.
+    // The server stops listening at once. Its callback would also wait for the last connection to end.
     this.#closing ??= Promise.resolve(void this.#server.close());
     return this.#closing;
   }
@@ -317,14 +316,14 @@ function attachStream(socket: Socket, outbox: NetOutbox, accept: Accept): void {
   socket.resume();
 }
 
-/** The part of a socket that belongs to the system, as Node calls it. */
+/** Node's internal handle of a socket. */
 type SystemHandle = Readonly<Record<'useUserBuffer' | 'readStart' | 'fd', unknown>>;
 
 /**
- * Takes a socket apart, to read from it without the layers of a stream: half of the time that a small request spends in
- * Node goes there. `new Socket({ onread })` is the documented way to have input without them, but a server makes
- * its sockets itself and has no such option. undefined when this Node builds its sockets in another way, or on Windows,
- * where a read may be given its memory before it ends: then the socket is as it was.
+ * Detaches the handle from a socket, so that it can be read without the stream layers, which take half of a small request's time
+ * in Node. `new Socket({ onread })` is the documented way, but a server creates its own sockets and has no such option. Returns
+ * undefined and leaves the socket intact if this Node version has different internals, or on Windows, where a read may claim its
+ * buffer before it completes.
  */
 function takeHandle(socket: Socket): SystemHandle | undefined {
   const holder = socket as unknown as { _handle?: SystemHandle | null };
@@ -371,7 +370,7 @@ function readInto(
   return { buffer: input.buffer, callback };
 }
 
-/** `descriptor`: of a socket that may be written to past its stream. */
+/** Attaches a handler to a socket. `descriptor` is given if writes may bypass the socket's stream. */
 function attach(
   socket: Socket,
   outbox: NetOutbox,

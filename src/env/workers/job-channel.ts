@@ -57,7 +57,7 @@ export function serveJobs(
     try {
       port.postMessage(reply);
     } catch (error) {
-      // The result cannot be cloned: a bug of the job, told like any other error of it.
+      // The result cannot be cloned. That is a bug in the job, and is reported like its other errors.
       port.postMessage({ kind: 'error', error: errorToPlain(error) });
     }
     collectGarbage();

@@ -17,7 +17,7 @@ import { NodeClock } from '../node-clock.js';
 const IDLE_MS = 10_000;
 const THREADS_MIN = 2;
 
-/** A job, and who wants to hear of it. */
+/** A job with the callbacks that receive its result. */
 export interface Task {
   readonly job: unknown;
   readonly log: Log;
@@ -34,7 +34,7 @@ export class JobThreads {
   /** Threads there are, idle or not. */
   #count: number;
 
-  /** `lane`: for errors. */
+  /** `lane` is used in error messages. */
   constructor(lane: string, startWorker: () => Worker) {
     this.#lane = lane;
     this.#startWorker = startWorker;
@@ -49,7 +49,7 @@ export class JobThreads {
     this.#startNext();
   }
 
-  /** Takes back a task that has not begun; false when it has. It hears nothing. */
+  /** Withdraws a task without calling its callbacks. Returns false if the task has already started. */
   withdraw(task: Task): boolean {
     const at = this.#waiting.indexOf(task);
     if (at >= 0) this.#waiting.splice(at, 1);
@@ -60,11 +60,11 @@ export class JobThreads {
     while (this.#waiting.length > 0 && (this.#idle.length > 0 || this.#count < this.#threadsMax)) {
       const task = this.#waiting.shift() as Task;
       try {
-        // The one used last: the others come to their end.
+        // Reuse the most recently used thread, so that the others can time out.
         const thread = this.#idle.pop() ?? this.#newThread();
         thread.start(task);
       } catch (error) {
-        // No worker file, or no thread to be had.
+        // The worker file is missing, or no thread could be created.
         task.reject(error);
       }
     }
@@ -89,9 +89,9 @@ export class JobThreads {
 }
 
 interface ThreadEvents {
-  /** It takes a task again. */
+  /** Called when the thread is ready for another task. */
   readonly onIdle: () => void;
-  /** It takes none any more. Called once. */
+  /** Called once, when the thread accepts no more tasks. */
   readonly onEnd: () => void;
 }
 

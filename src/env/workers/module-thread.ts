@@ -20,10 +20,10 @@ export class ModuleThread {
   readonly #worker: Worker;
   /** In the order in which they are answered. */
   readonly #calls: Call[];
-  /** Why it answers no more. */
+  /** The error that ended the thread. */
   #failure: unknown;
 
-  /** `module`: its URL. */
+  /** `module` is the URL of the module to run. */
   constructor(module: string, name: string) {
     this.#worker = new Worker(START, { eval: true, workerData: module, name });
     this.#calls = [];
@@ -46,7 +46,7 @@ export class ModuleThread {
     });
   }
 
-  /** Whatever it is doing. */
+  /** Terminates the thread, even in the middle of a call. */
   async terminate(): Promise<void> {
     await this.#worker.terminate();
   }

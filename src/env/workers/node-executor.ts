@@ -91,7 +91,7 @@ class Lane {
   readonly #threads: JobThreads;
   readonly #log: Log;
   readonly #queue: Task[];
-  /** With the threads. */
+  /** The task that was handed to the thread pool. */
   #current: Task | undefined;
   /** Set by close; called when the current task has ended. */
   #onIdle: (() => void) | undefined;

@@ -8,11 +8,11 @@ import type { ThreadChannel, Threads } from '../../base/env.js';
 
 const TASKS = '/proc/self/task';
 
-/** Of the calling thread, whatever environment they were joined in: each hears what waits on one channel. */
+/** The listeners of the calling thread, across all Envs. Each is notified of the messages on one channel. */
 const listeners = new Set<() => void>();
 
 export class NodeThreads implements Threads {
-  /** As the system numbers it; undefined where it does not say. Read at the first use. */
+  /** The kernel's id of this thread, read on first use. Undefined if the system does not report it. */
   #task: number | undefined;
   #isRead: boolean;
 
@@ -57,7 +57,7 @@ export class NodeThreads implements Threads {
   }
 }
 
-/** Of the calling thread. */
+/** Returns the kernel's id of the calling thread. */
 function readTask(): number | undefined {
   try {
     return Number(/\/task\/(\d+)$/.exec(readlinkSync('/proc/thread-self'))?.[1]) || undefined;

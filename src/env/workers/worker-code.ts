@@ -1,6 +1,6 @@
 /**
- * The code of the worker thread, as text: a thread that starts from text needs no file, which a bundler would leave behind.
- * The build puts the text itself in place of this module. From source, that of the last build is read.
+ * Provides the worker thread's code as text, because a bundler would leave a separate file behind. The build replaces this module
+ * with the text. When run from source, it reads the last build.
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';

@@ -10,7 +10,7 @@ const GARBAGE_BYTES_MIN = 2 * 1024 * 1024;
 
 /** A function to be called now and then: collects garbage when the array buffers of this thread have grown. */
 export function garbageCollection(): () => void {
-  // At once, and not during a job: a thread that is ended while it looks makes V8 complain on standard error.
+  // Get the collector now and not during a job: V8 prints an error if the thread is terminated during the lookup.
   let collect = collector();
   // What a thread leaves behind when it starts is a third of its heap: the first call always collects.
   let left = Number.NEGATIVE_INFINITY;
@@ -26,7 +26,7 @@ export function garbageCollection(): () => void {
   };
 }
 
-/** undefined when there is no descriptor left for it: the figures come from files of the system. */
+/** Returns undefined if no descriptor is free, because Node reads the memory statistics from system files. */
 function arrayBufferBytes(): number | undefined {
   try {
     return process.memoryUsage().arrayBuffers;
@@ -36,9 +36,9 @@ function arrayBufferBytes(): number | undefined {
 }
 
 /**
- * V8's own function. The application may have asked for it, for all threads: then it is there, and the flag stays alone. Else V8
- * only shows it to a context that is made while the flag is set: undefined when another thread has just taken the flag back; the
- * next call tries again. Undefined also where there is no V8.
+ * Returns V8's `gc` function. If the application has exposed it, the flag is left alone. Otherwise V8 exposes it only to a
+ * context created while the flag is set. The result is undefined without V8, or if another thread has just reset the flag; the
+ * next call tries again.
  */
 function collector(): (() => void) | undefined {
   const { gc } = globalThis as { gc?: () => void };
