@@ -1,10 +1,10 @@
 /**
- * What cannot be right in a message, whoever sent it: looked at before it reaches the state of a
- * replica, so that no message turns into NaN in a log or an exception in the middle of a step.
+ * Validates a message before it reaches the state of a replica, so that a malformed message cannot put NaN into the log or throw
+ * in the middle of a step.
  *
- * Refused: numbers that are no index, term or id; entries that are no run after `index`, or whose
- * terms sink or pass the sender's; messages between nodes without a sender or a term; proposals and
- * reads without an entry. Not refused, because it is no mistake of the sender: old terms, repeats.
+ * The check rejects invalid indexes, terms and ids; entries that do not follow `index` consecutively, or whose terms decrease or
+ * exceed the sender's; messages between nodes without a sender or a term; and proposals and reads without an entry. It accepts
+ * stale terms and duplicates, which a correct sender can cause.
  */
 import { ENTRY_CONF_CHANGE_V2, type Entry } from './entry.js';
 import { INDEX_MAX, isCount, isLocalTarget, NONE, TERM_MAX } from './ids.js';
@@ -30,7 +30,7 @@ import type { Snapshot } from './state.js';
 
 const ID_MAX = Number.MAX_SAFE_INTEGER;
 
-/** What is wrong with the message, or undefined. `ownTerm`: once there are terms, nobody sends without. */
+/** Returns what is wrong with the message, or undefined. Once `ownTerm` is above 0, messages between nodes must carry a term. */
 export function messageProblem(m: Message, ownId: number, ownTerm: number): string | undefined {
   if (!isCount(m.type, MESSAGE_TYPE_NAMES.length - 1)) return 'unknown type';
   if (!isCount(m.from, ID_MAX) || !isCount(m.to, ID_MAX)) return 'no node id';
@@ -82,7 +82,7 @@ function problemOfSender(m: Message): string | undefined {
   return m.term === 0 ? 'no term' : undefined;
 }
 
-/** The entries follow (index, logTerm) without a gap; terms never sink, nor pass the leader's. */
+/** Checks that the entries follow (index, logTerm) without a gap, and that their terms neither decrease nor exceed the leader's. */
 function problemOfRun(m: Message): string | undefined {
   let index = m.index;
   let term = m.logTerm;

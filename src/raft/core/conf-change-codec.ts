@@ -17,7 +17,7 @@ const WIRE_FIXED64 = 1;
 const WIRE_BYTES = 2;
 const WIRE_FIXED32 = 5;
 
-/** Owned by the caller. @throws RaftError when a node id or a type is no number of ours. */
+/** Encodes a change into a new array. @throws RaftError if a node id or a type is out of range. */
 export function encodeConfChange(change: AnyConfChange): Uint8Array {
   return change.version === 1 ? encodeV1(change) : encodeV2(change);
 }
@@ -124,7 +124,7 @@ class FieldWriter {
     this.#put(length);
   }
 
-  /** Nothing when `bytes` is empty. */
+  /** Writes a length-delimited field, unless `bytes` is empty. */
   bytes(field: number, bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.header(field, bytes.length);
@@ -145,7 +145,7 @@ class FieldWriter {
   }
 }
 
-/** Walks the fields of one message. number() and payload() are of the field that next() found. */
+/** Iterates over the fields of one message. `number` and `payload` read the field that `next` found. */
 class FieldReader {
   readonly #source: Uint8Array;
   readonly #end: number;

@@ -25,12 +25,12 @@ export interface Membership {
   readonly progress: ProgressMap;
 }
 
-/** The new membership, or why there is none. */
+/** The new membership, or the reason why the change was rejected. */
 export type ChangeResult = Membership | string;
 
 /**
- * `lastIndex`: last entry of the log; newcomers are probed from there.
- * @throws AssertionError when the tracker breaks an invariant to begin with.
+ * Computes configuration changes. New peers are probed from `lastIndex`, the last index of the log. @throws AssertionError if the
+ * tracker already violates an invariant.
  */
 export class ConfChanger {
   readonly #tracker: ProgressTracker;
@@ -89,7 +89,7 @@ export class ConfChanger {
     return checked({ config: config.clone(), progress: progress.clone() });
   }
 
-  /** Applies to the incoming half; the outgoing one keeps what was. Returns why not, if so. */
+  /** Applies the changes to the incoming half and leaves the outgoing half alone. Returns the reason if they are rejected. */
   #apply(next: Membership, changes: readonly ConfChangeSingle[]): string | undefined {
     for (const { type, nodeId } of changes) {
       if (nodeId === 0) continue;
@@ -112,8 +112,8 @@ export class ConfChanger {
   }
 
   /**
-   * A voter of the outgoing half stays a voter until the joint configuration is left, and is only
-   * noted as a learner to be; anybody else becomes one at once.
+   * Makes a node a learner. A voter of the outgoing half is only recorded in `learnersNext`, and stays a voter until the joint
+   * configuration is left.
    */
   #makeLearner(next: Membership, id: number): void {
     const { config, progress } = next;
@@ -139,7 +139,7 @@ export class ConfChanger {
   }
 }
 
-/** Who still votes in the outgoing half keeps its progress. */
+/** Removes a node. A node that still votes in the outgoing half keeps its progress. */
 function remove({ config, progress }: Membership, id: number): void {
   if (progress.get(id) === undefined) return;
   config.voters.incoming.delete(id);
@@ -154,7 +154,7 @@ function differences(a: IdSet, b: IdSet): number {
   return missing(a, b) + missing(b, a);
 }
 
-/** Members and progress belong together; the roles do not overlap. */
+/** Asserts that the configuration and the progress map agree, and that no node has two roles. */
 function checked(next: Membership): Membership {
   const { config, progress } = next;
   const must = (holds: boolean, what: string, id: number): void => {

@@ -10,11 +10,11 @@ export interface RaftConfig {
   /** This node, 1 .. NODE_ID_MAX. */
   readonly id: number;
   readonly storage: RaftStorage;
-  /** Spreads election timeouts. */
+  /** Randomizes the election timeouts. */
   readonly random: Random;
   /** A follower campaigns after this many ticks without its leader, up to twice as many. Above heartbeatTicks. */
   readonly electionTicks: number;
-  /** The leader sends heartbeats every so many ticks. */
+  /** The heartbeat interval in ticks. */
   readonly heartbeatTicks: number;
   /** Applied before the restart: entries up to here are not handed out again. Default 0. */
   readonly applied?: number;
@@ -30,9 +30,12 @@ export interface RaftConfig {
   readonly inflightMessagesMax?: number;
   /** Data bytes in flight to one follower. At least messageBytesMax. Default NO_LIMIT. */
   readonly inflightBytesMax?: number;
-  /** A leader that hears of no quorum for electionTicks steps down. Default false. */
+  /** If true, a leader steps down when no quorum has responded for `electionTicks`. Default false. */
   readonly checkQuorum?: boolean;
-  /** Ask before raising the term, so that a node that was cut off does not disturb. Default false. */
+  /**
+   * If true, a candidate runs a pre-vote before it raises its term, so that a partitioned node cannot disrupt the group. Default
+   * false.
+   */
   readonly preVote?: boolean;
   /** How reads are confirmed. Default READ_ONLY_SAFE; READ_ONLY_LEASE_BASED requires checkQuorum. */
   readonly readOnly?: ReadOnlyOption;
@@ -43,14 +46,14 @@ export interface RaftConfig {
   /** A leader that is removed or demoted steps down at once. Default false. */
   readonly stepDownOnRemoval?: boolean;
   /**
-   * Does as etcd's raft does also where that can break a promise or hang a group (docs/internals/raft-core.md lists the places):
-   * for scripts that are compared with it, never for data. Default false.
+   * Matches etcd's raft even where that can violate safety or stall a group (docs/internals/raft-core.md lists the differences).
+   * Use it only for tests that compare with etcd, never for real data. Default false.
    */
   readonly likeEtcd?: boolean;
   readonly logger?: RaftLogger;
 }
 
-/** Every option decided. */
+/** A configuration with all defaults filled in. */
 export type CheckedConfig = Required<RaftConfig>;
 
 /** @throws RaftError `invalid` naming the option. */

@@ -21,7 +21,7 @@ import { STATE_LEADER, STATE_PRE_CANDIDATE } from './state.js';
 /** First phase of an election with preVote. */
 export const CAMPAIGN_PRE_ELECTION = 0;
 export const CAMPAIGN_ELECTION = 1;
-/** On behalf of the leader: votes are asked for without regard to its lease. */
+/** A campaign for a leader transfer. Voters ignore the current leader's lease. */
 export const CAMPAIGN_TRANSFER = 2;
 export type CampaignType =
   typeof CAMPAIGN_PRE_ELECTION | typeof CAMPAIGN_ELECTION | typeof CAMPAIGN_TRANSFER;
@@ -53,10 +53,10 @@ export function hup(r: Raft, campaignType: CampaignType): void {
   campaign(r, campaignType);
 }
 
-/** A committed conf change that is not applied: this node does not know its own quorum. */
+/** True if a committed conf change is not applied yet. The node then does not know its own quorum, and must not campaign. */
 function hasUnappliedConfChanges(r: Raft): boolean {
   for (let lo = r.log.applied + 1; lo <= r.log.committed;) {
-    // In pages of what may be applied at a time: the tail may be long.
+    // Scan in pages, because the unapplied tail may be long.
     const page = r.log.slice(lo, r.log.committed + 1, r.log.applyingBytesMax);
     if (page === undefined || page.length === 0) {
       throw fatal(
@@ -77,13 +77,13 @@ export function campaign(r: Raft, campaignType: CampaignType): void {
   if (isPreVote) r.becomePreCandidate();
   else r.becomeCandidate();
   const type = isPreVote ? MSG_PRE_VOTE : MSG_VOTE;
-  // A pre-vote asks about the term it would raise.
+  // A pre-vote carries the term that the candidate would campaign in.
   const term = isPreVote ? r.term + 1 : r.term;
   const lastIndex = r.log.lastIndex();
   const lastTerm = r.log.lastTerm();
   for (const id of r.tracker.config.voters.ids()) {
     if (id === r.id) {
-      // Our own vote counts once it is durable, like everybody's.
+      // The candidate's own vote, like any other, counts only once it is durable.
       const vote = new Message(voteResponseType(type), id);
       vote.term = term;
       r.send(vote);
@@ -102,7 +102,7 @@ export function campaign(r: Raft, campaignType: CampaignType): void {
   }
 }
 
-/** Candidate: a vote came in. */
+/** Handles a vote response on a candidate. */
 export function handleVoteResponse(r: Raft, m: Message): void {
   const type = messageTypeName(m.type);
   const isGranted = !m.reject;
@@ -120,14 +120,14 @@ export function handleVoteResponse(r: Raft, m: Message): void {
     `${hex(r.id)} has received ${granted} ${type} votes and ${rejected} vote rejections`,
   );
   if (result === VOTE_LOST) {
-    // A granted pre-vote carries the term after ours; ours stays.
+    // A pre-vote response may carry the next term, so keep the current one.
     r.becomeFollower(r.term, NONE);
   } else if (result === VOTE_WON) {
     if (r.state === STATE_PRE_CANDIDATE) {
       campaign(r, CAMPAIGN_ELECTION);
     } else if (r.likeEtcd || r.tracker.hasVoted(r.id)) {
-      // Not before our own vote is durable, whatever the others say (asynchronous writes): led and
-      // forgotten, the term could be won once more, and its entries appended a second time.
+      // With asynchronous writes, the candidate must wait for its own vote to be durable even if the others form a quorum.
+      // Otherwise it could lead, crash, forget the term, win it again and append different entries in it.
       r.becomeLeader();
       broadcastAppend(r);
     }
@@ -139,7 +139,7 @@ export function awaitedVoteType(r: Raft): number {
   return r.state === STATE_PRE_CANDIDATE ? MSG_PRE_VOTE_RESP : MSG_VOTE_RESP;
 }
 
-/** Any role: somebody asks for our vote, at our term or, for a pre-vote, at a later one. */
+/** Handles a vote request in any role. The request has this node's term or, for a pre-vote, possibly a later one. */
 export function handleVoteRequest(r: Raft, m: Message): void {
   const canVote =
     r.vote === m.from ||
@@ -150,7 +150,7 @@ export function handleVoteRequest(r: Raft, m: Message): void {
   // Learners vote, too: the candidate may know of a promotion that has not reached this node.
   if (canVote && r.log.isUpToDate(m.index, m.logTerm)) {
     r.logger.info(`${line.before} cast ${messageTypeName(m.type)} for ${line.after}`);
-    // The term of the request: a candidate that asks for a later one ignores answers of ours.
+    // Respond with the term of the request, because a pre-candidate ignores responses with an older term.
     response.term = m.term;
     r.send(response);
     if (m.type === MSG_VOTE) {
@@ -163,17 +163,17 @@ export function handleVoteRequest(r: Raft, m: Message): void {
   response.term = r.term;
   response.reject = true;
   if (!r.likeEtcd && !r.isPromotable()) {
-    // Removed, perhaps, by a change that the candidate does not know to be committed. With a longer
-    // log we refuse it for ever, and cannot lead ourselves: so it learns what we know.
+    // This node may have been removed by a change that the candidate does not know to be committed. With the longer log it would
+    // reject the candidate forever, yet it cannot lead. So the rejection carries its commit index.
     response.index = r.log.committed;
     response.logTerm = r.log.termOrZero(r.log.committed);
-    // A pre-vote asks for the term after its own, and ignores answers of older ones.
+    // A pre-candidate requests the term after its own, and ignores responses with a term older than its own.
     response.term = Math.max(r.term, m.term - 1);
   }
   r.send(response);
 }
 
-/** Candidate: who cannot lead refuses, and says what is committed. That may end the campaign. */
+/** Adopts the commit index from the rejection of a node that cannot lead. If that commits a conf change, the campaign ends. */
 function learnCommit(r: Raft, m: Message): void {
   if (r.log.maybeCommit(m.index, m.logTerm) && hasUnappliedConfChanges(r)) {
     r.becomeFollower(r.term, NONE);

@@ -3,12 +3,12 @@
  * exact and one above is refused, never rounded. Two ids at the top name the local storage threads.
  */
 
-/** No node: the vote of who has not voted, the leader of who knows none. */
+/** The id that means no node: no vote was cast, or no leader is known. */
 export const NONE = 0;
 
-/** Target of MSG_STORAGE_APPEND: whoever makes log, hard state and snapshots durable. */
+/** The target of MSG_STORAGE_APPEND: the local thread that persists entries, hard state and snapshots. */
 export const LOCAL_APPEND_THREAD = Number.MAX_SAFE_INTEGER;
-/** Target of MSG_STORAGE_APPLY: whoever applies committed entries. */
+/** The target of MSG_STORAGE_APPLY: the local thread that applies committed entries. */
 export const LOCAL_APPLY_THREAD = Number.MAX_SAFE_INTEGER - 1;
 
 /** Largest id of a node. */

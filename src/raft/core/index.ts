@@ -27,7 +27,7 @@
  * to and from LOCAL_APPEND_THREAD and LOCAL_APPLY_THREAD.
  *
  * Ids, indexes and terms are safe integers. Data, contexts, entries and snapshots are shared by
- * reference and must not be changed by anybody. The duties in full, with what goes wrong without
+ * reference and must never be modified. The duties in full, with what goes wrong without
  * them: docs/internals/raft-core.md. Errors: RaftError and ProposalDroppedError of src/base/errors.ts.
  */
 export { RaftNode, type Peer } from './raft-node.js';

@@ -13,7 +13,7 @@ import type { Snapshot } from './state.js';
 import type { RaftStorage } from './storage.js';
 import { Unstable } from './unstable.js';
 
-/** Answers of term(): the index is before, or behind, what the log knows. */
+/** Special results of `term`: the index is before the first entry of the log, or after the last. */
 export const TERM_COMPACTED = -1;
 export const TERM_UNAVAILABLE = -2;
 
@@ -96,7 +96,7 @@ export class RaftLog {
     throw fatal(this.#logger, `storage: no term at index ${index}`);
   }
 
-  /** 0 where term() knows none. */
+  /** Works like `term`, but returns 0 if the term is unknown. */
   termOrZero(index: number): number {
     return Math.max(0, this.term(index));
   }
@@ -105,7 +105,7 @@ export class RaftLog {
     return this.term(index) === term;
   }
 
-  /** A log that ends with (index, term) holds everything that ours holds, as far as votes care. */
+  /** True if a log that ends with (index, term) is at least as up to date as this one (Raft's election restriction). */
   isUpToDate(index: number, term: number): boolean {
     const lastTerm = this.lastTerm();
     return term > lastTerm || (term === lastTerm && index >= this.lastIndex());
@@ -160,8 +160,8 @@ export class RaftLog {
   }
 
   /**
-   * The largest index up to `index` where a log with `term` there may match ours: terms never sink
-   * along a log, so entries of a later term are passed over. Stops where our term is not known.
+   * Returns the largest index up to `index` at which a log with `term` there could match this one. Terms never decrease along a
+   * log, so entries with a later term are skipped. The search stops at an entry whose term is unknown.
    */
   findConflictByTerm(index: number, term: number): number {
     let at = index;
@@ -169,14 +169,14 @@ export class RaftLog {
     return at;
   }
 
-  /** `committed` is the majority's, at `term`: only entries of the leader's own term commit directly. */
+  /** Commits `index` if its entry has `term`, because a leader may directly commit only entries of its own term. */
   maybeCommit(index: number, term: number): boolean {
     if (term === 0 || index <= this.committed || !this.matchTerm(index, term)) return false;
     this.commitTo(index);
     return true;
   }
 
-  /** Never sinks. */
+  /** Advances the commit index, which never decreases. */
   commitTo(index: number): void {
     if (index <= this.committed) return;
     const lastIndex = this.lastIndex();
@@ -221,13 +221,13 @@ export class RaftLog {
       this.#applyingBytes >= this.applyingBytesMax || index < this.#appliableIndex(allowUnstable);
   }
 
-  /** Committed entries may be handed out. Never beside a snapshot: what would be applied first? */
+  /** True if committed entries are ready to be applied. A pending snapshot must be applied first. */
   hasNextCommitted(allowUnstable: boolean): boolean {
     if (this.#isApplyingPaused || this.unstable.snapshot !== undefined) return false;
     return this.applying < this.#appliableIndex(allowUnstable);
   }
 
-  /** The next committed entries, within the limit. `allowUnstable`: not yet durable here is fine. */
+  /** Returns the next committed entries within the size limit. `allowUnstable` includes entries that are not yet durable locally. */
   nextCommitted(allowUnstable: boolean): Entry[] {
     if (!this.hasNextCommitted(allowUnstable)) return [];
     const lo = this.applying + 1;
@@ -244,7 +244,7 @@ export class RaftLog {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }
 
-  /** undefined: none can be had now. */
+  /** Returns the latest snapshot, or undefined if it is temporarily unavailable. */
   snapshot(): Snapshot | undefined {
     return this.unstable.snapshot ?? this.storage.snapshot();
   }
@@ -278,7 +278,7 @@ export class RaftLog {
     const size = bytesMax === Number.POSITIVE_INFINITY ? 0 : entriesSize(entries);
     if (size >= bytesMax) return entries;
     const rest = cut(this.unstable.slice(offset, hi), bytesMax - size);
-    // One entry is always returned, but here it is not the first.
+    // The size limit always admits one entry, but here the result already has one from storage.
     if (rest.length === 1 && size + entriesSize(rest) > bytesMax) return entries;
     for (const entry of rest) entries.push(entry);
     return entries;

@@ -1,4 +1,4 @@
-/** Who is in the group: taking conf changes and snapshots into force. */
+/** Applies configuration changes and snapshots to the membership of a group. */
 import { RaftError } from '../../base/errors.js';
 import {
   entersJoint,
@@ -32,7 +32,7 @@ export function applyConfChange(r: Raft, change: ConfChangeV2): ConfState {
   return switchTo(r, result);
 }
 
-/** Puts a membership into force, with what follows from it for a leader. */
+/** Switches to a new membership. A leader then acts on the new quorum and peers. */
 export function switchTo(r: Raft, membership: Membership): ConfState {
   r.tracker.config = membership.config;
   r.tracker.progress = membership.progress;
@@ -59,7 +59,7 @@ export function switchTo(r: Raft, membership: Membership): ConfState {
   return state;
 }
 
-/** Follower. Answers with how far the log reaches now, whether the snapshot was taken or not. */
+/** Handles a snapshot on a follower. The response reports the follower's log position, whether or not the snapshot was restored. */
 export function handleSnapshot(r: Raft, m: Message): void {
   const snapshot = m.snapshot ?? NO_SNAPSHOT;
   const isRestored = restore(r, snapshot);
@@ -74,7 +74,7 @@ export function handleSnapshot(r: Raft, m: Message): void {
 
 const NO_SNAPSHOT = new Snapshot(0, 0, new ConfState(), NO_DATA);
 
-/** False when the snapshot is ignored: old, not for us, or what it holds is in our log. */
+/** Restores a snapshot. Returns false if it is ignored because it is stale, excludes this node, or is already covered by the log. */
 function restore(r: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot;
   if (index <= r.log.committed) return false;
@@ -93,7 +93,7 @@ function restore(r: Raft, snapshot: Snapshot): boolean {
     return false;
   }
   if (!r.likeEtcd && isChangeBeingApplied(r)) {
-    // It would be made on top of the snapshot's members. The leader sends a snapshot again.
+    // The pending change would be applied on top of the snapshot's configuration. The leader will send another snapshot.
     r.logger.info(`${hex(r.id)} ignored snapshot while a conf change is being applied`);
     return false;
   }

@@ -73,7 +73,7 @@ export class Message {
   term: number;
   /** Term of the entry at `index`. */
   logTerm: number;
-  /** MSG_APP: the entry before `entries`. Acknowledgements: the last entry that is there. */
+  /** In MSG_APP, the index of the entry before `entries`. In an acknowledgement, the last matching index. */
   index: number;
   entries: Entries;
   commit: number;
@@ -110,7 +110,7 @@ export function messageTypeName(type: MessageType): string {
   return MESSAGE_TYPE_NAMES[type] ?? String(type);
 }
 
-/** Never comes from another node. */
+/** True for message types that never come from another node. */
 export function isLocalMessage(type: MessageType): boolean {
   switch (type) {
     case MSG_HUP:
@@ -128,7 +128,7 @@ export function isLocalMessage(type: MessageType): boolean {
   }
 }
 
-/** Only a known peer may answer. */
+/** True for responses, which are accepted only from known peers. */
 export function isResponseMessage(type: MessageType): boolean {
   switch (type) {
     case MSG_APP_RESP:

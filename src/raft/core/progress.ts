@@ -5,11 +5,11 @@
 import { unreachable } from '../../base/assert.js';
 import type { Inflights } from './inflights.js';
 
-/** Where the follower's log ends is not known: one message per heartbeat interval, to find out. */
+/** The follower's last matching index is unknown. The leader sends one append per heartbeat interval to find it. */
 export const PROGRESS_PROBE = 0;
 /** The log is known to match: entries are sent ahead of their acknowledgement. */
 export const PROGRESS_REPLICATE = 1;
-/** What it needs is compacted away: a snapshot was sent, nothing else is. */
+/** The entries that the follower needs were compacted. The leader has sent a snapshot and pauses replication. */
 export const PROGRESS_SNAPSHOT = 2;
 export type ProgressState =
   typeof PROGRESS_PROBE | typeof PROGRESS_REPLICATE | typeof PROGRESS_SNAPSHOT;
@@ -26,12 +26,12 @@ export class Progress {
   match: number;
   /** The next entry to send; everything between match and next is in flight. */
   next: number;
-  /** The highest commit index sent, as far as it matters: it may sink when sending starts over. */
+  /** The highest commit index sent to the follower. It may decrease when replication restarts. */
   sentCommit: number;
   state: ProgressState;
   /** Index of the snapshot that was sent; 0 unless in PROGRESS_SNAPSHOT. Then next is one above. */
   pendingSnapshot: number;
-  /** Heard of since the last check of the quorum. Always true for the leader itself. */
+  /** True if the follower has responded since the last quorum check. Always true for the leader itself. */
   recentActive: boolean;
   /** Nothing more is sent until a heartbeat is answered: set by a probe, or by a full window. */
   isFlowPaused: boolean;
@@ -73,7 +73,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that was sent is taken to have arrived: go on behind it.
+    // Assume that a pending snapshot has arrived, and probe after it.
     const after = this.state === PROGRESS_SNAPSHOT ? this.pendingSnapshot + 1 : 0;
     this.#resetState(PROGRESS_PROBE);
     this.next = Math.max(this.match + 1, after);
@@ -111,12 +111,12 @@ export class Progress {
     }
   }
 
-  /** Sending this commit index may move the follower: none that reaches `next` was sent yet. */
+  /** True if sending `commit` could advance the follower's commit index beyond what earlier messages allow. */
   canBumpCommit(commit: number): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }
 
-  /** Takes an acknowledgement up to `index`; false when it is old news. */
+  /** Records an acknowledgement up to `index`. Returns false if it is stale. */
   maybeUpdate(index: number): boolean {
     if (index <= this.match) return false;
     this.match = index;

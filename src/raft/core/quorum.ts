@@ -72,7 +72,7 @@ export class IdSet {
 
 /** Voters that decide by majority. */
 export class MajorityConfig extends IdSet {
-  /** Sorting room of committedIndex(), so that it allocates nothing. */
+  /** Scratch space for `committedIndex`, so that it allocates nothing. */
   readonly #sorted: number[] = [];
 
   override clone(): MajorityConfig {
@@ -113,7 +113,7 @@ export class MajorityConfig extends IdSet {
     return granted + missing >= quorum ? VOTE_PENDING : VOTE_LOST;
   }
 
-  /** A bar per voter, for tests and people. */
+  /** Draws one bar per voter, for tests and debugging. */
   describe(acked: AckedIndexer): string {
     const count = this.size;
     if (count === 0) return '<empty majority quorum>';

@@ -63,7 +63,7 @@ export class RaftNode {
   readonly id: number;
   readonly #raft: Raft;
   readonly #isAsync: boolean;
-  /** As last handed out. */
+  /** The states as of the last Ready. */
   #softState: SoftState;
   #hardState: HardState;
   /** Acknowledgements of the Ready that was handed out; advance() steps them. */
@@ -190,9 +190,9 @@ export class RaftNode {
   }
 
   /**
-   * Takes a committed change into force: to be called when its entry is applied, unless the
-   * application rejects the change. Returns the members, to be stored with the next snapshot.
-   * @throws RaftError `invalid` when it does not fit; then reject it on every node.
+   * Applies a committed conf change. Call it when the entry is applied, unless the application rejects the change. Returns the
+   * new configuration, to be stored with the next snapshot. @throws RaftError `invalid` if the change does not fit; the
+   * application must then reject it on every node.
    */
   applyConfChange(change: AnyConfChange): ConfState {
     this.#mustLive();
@@ -218,8 +218,8 @@ export class RaftNode {
   }
 
   /**
-   * Follower: there is no leader any more, as far as this node is concerned; it may then vote at
-   * once. For when the leader is known to be dead. Not with READ_ONLY_LEASE_BASED.
+   * Makes a follower forget its leader, so that it can grant votes at once. Use it when the leader is known to be dead. It has no
+   * effect with READ_ONLY_LEASE_BASED.
    */
   forgetLeader(): void {
     this.#request(MSG_FORGET_LEADER, NONE, NO_ENTRIES);
@@ -230,7 +230,7 @@ export class RaftNode {
     this.#request(MSG_UNREACHABLE, id, NO_ENTRIES);
   }
 
-  /** A snapshot reached this peer, or did not: without a report no more is sent to it. */
+  /** Reports whether a snapshot reached the peer. Replication to the peer stays paused until this report. */
   reportSnapshot(id: number, isReceived: boolean): void {
     this.#request(MSG_SNAP_STATUS, id, NO_ENTRIES, !isReceived);
   }
@@ -280,7 +280,7 @@ export class RaftNode {
     return new Status(this.#raft);
   }
 
-  /** Without members and their progress: cheap enough for every tick. */
+  /** Returns the status without the members and their progress, which is cheap enough for every tick. */
   basicStatus(): BasicStatus {
     return new BasicStatus(this.#raft);
   }
@@ -290,7 +290,7 @@ export class RaftNode {
     return this.#failure;
   }
 
-  /** For simulations and scripts: when the next campaign is due. Chosen anew at every change of role. */
+  /** Overrides the randomized election timeout, for simulations and tests. Every change of role draws a new one. */
   setRandomizedElectionTicks(ticks: number): void {
     this.#raft.randomizedElectionTicks = ticks;
   }

@@ -54,7 +54,7 @@ export class Raft {
   readonly likeEtcd: boolean;
 
   term = 0;
-  /** Who got our vote in `term`. */
+  /** The node that this node voted for in `term`. */
   vote = NONE;
   state: StateType = STATE_FOLLOWER;
   lead = NONE;
@@ -68,13 +68,13 @@ export class Raft {
   messages: Message[] = [];
   /** Votes and acknowledgements: sent, also to ourselves, once what is unstable now is durable. */
   messagesAfterAppend: Message[] = [];
-  /** Whom the leader hands its leadership to, or NONE. */
+  /** The target of a leader transfer in progress, or NONE. */
   leadTransferee = NONE;
   /** At or above the index of the latest conf change that may not be applied yet. */
   pendingConfIndex = 0;
   /** Data bytes appended and not committed; an estimate that is never too high. */
   #uncommittedBytes = 0;
-  /** Ticks since the last election timeout; on a follower, since its leader was heard of. */
+  /** The ticks since the last election timeout or, on a follower, since the last message from its leader. */
   electionElapsed = 0;
   /** Leader only. */
   heartbeatElapsed = 0;
@@ -120,7 +120,7 @@ export class Raft {
           `term should not be set when sending ${messageTypeName(type)} (was ${m.term})`,
         );
       }
-      // Proposals and reads are forwarded to whoever leads when they arrive: they have no term.
+      // Proposals and reads carry no term, because they are forwarded to whichever node is the leader when they arrive.
       if (type !== MSG_PROP && type !== MSG_READ_INDEX) m.term = this.term;
     }
     if (type === MSG_APP_RESP || type === MSG_VOTE_RESP || type === MSG_PRE_VOTE_RESP) {
@@ -137,7 +137,7 @@ export class Raft {
     this.messages.push(m);
   }
 
-  /** A request on its way to the leader. It may have been forwarded before, with a term of then. */
+  /** Forwards a request to the leader. It may have been forwarded before and still carry an old term. */
   forwardToLeader(m: Message): void {
     m.to = this.lead;
     m.term = 0;
@@ -162,7 +162,7 @@ export class Raft {
     this.logger.info(`${hex(this.id)} became candidate at term ${this.term}`);
   }
 
-  /** Keeps term and vote: asking binds nobody. */
+  /** Starts a pre-vote, which changes neither the term nor the vote. */
   becomePreCandidate(): void {
     if (this.state === STATE_LEADER) {
       throw fatal(this.logger, 'invalid transition [leader -> pre-candidate]');
@@ -193,7 +193,7 @@ export class Raft {
     this.logger.info(`${hex(this.id)} became leader at term ${this.term}`);
   }
 
-  /** A new term, or a new role in the old one. */
+  /** Resets the volatile state for a new term, or for a new role in the same term. */
   #reset(term: number): void {
     if (this.term !== term) {
       this.term = term;
@@ -238,7 +238,7 @@ export class Raft {
       entries.push(entry);
     }
     this.log.append(entries);
-    // The leader acknowledges its own entries like everybody else: once they are durable.
+    // The leader's own entries, like a follower's, count towards the quorum only once they are durable.
     const ack = new Message(MSG_APP_RESP, this.id);
     ack.index = index;
     this.send(ack);
@@ -263,7 +263,7 @@ export class Raft {
     return this.log.maybeCommit(this.tracker.committed(), this.term);
   }
 
-  /** Only then does a leader know what is committed. */
+  /** True if an entry of the current term is committed. Only then does a new leader know the true commit index. */
   hasCommittedInTerm(): boolean {
     return this.log.termOrZero(this.log.committed) === this.term;
   }
@@ -275,7 +275,7 @@ export class Raft {
   }
 }
 
-/** What stands in the log for a proposal that was refused at its place. */
+/** Returns the empty entry that replaces a rejected proposal in the log. */
 export function refusedEntry(): Entry {
   return new Entry(ENTRY_NORMAL, 0, 0, EMPTY_DATA);
 }

@@ -45,7 +45,7 @@ export class ReadIndexQueue implements AckedIndexer {
     return context;
   }
 
-  /** `from` has confirmed what its context says. A context that is none of ours is ignored. */
+  /** Records that `from` has acknowledged the reads up to the number in `context`. An unknown context is ignored. */
   receiveAck(from: number, context: Uint8Array): void {
     if (context.length !== CONTEXT_SIZE) return;
     const view = new DataView(context.buffer, context.byteOffset, CONTEXT_SIZE);

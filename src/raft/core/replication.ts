@@ -1,4 +1,4 @@
-/** How a leader brings its log to the others, and what they answer. */
+/** Log replication: the leader's appends, snapshots and heartbeats, and the followers' responses. */
 import { hex } from './ids.js';
 import { fatal } from './logger.js';
 import {
@@ -26,7 +26,7 @@ export function maybeSendAppend(r: Raft, progress: Progress, sendIfEmpty: boolea
   const previousTerm = r.log.term(previous);
   if (previousTerm < 0) return maybeSendSnapshot(r, progress);
 
-  // Into a full window only empty messages go: should all in flight be lost, one still gets through.
+  // With a full window, send only empty appends. They let replication recover if all messages in flight were lost.
   let entries: Entries | undefined = NO_ENTRIES;
   if (progress.state !== PROGRESS_REPLICATE || !progress.inflights.isFull) {
     entries = r.log.entriesFrom(progress.next, r.messageBytesMax);
@@ -45,7 +45,7 @@ export function maybeSendAppend(r: Raft, progress: Progress, sendIfEmpty: boolea
   return true;
 }
 
-/** What the follower needs is compacted away. */
+/** Sends a snapshot to a follower that needs compacted entries. */
 function maybeSendSnapshot(r: Raft, progress: Progress): boolean {
   const to = hex(progress.id);
   if (!progress.recentActive) {
@@ -84,7 +84,7 @@ export function broadcastHeartbeat(r: Raft): void {
   for (const progress of r.tracker.progress.all) {
     if (progress.id === r.id) continue;
     const m = new Message(MSG_HEARTBEAT, progress.id);
-    // Never beyond what the follower is known to hold: its tail may not be ours.
+    // The commit index must not exceed the follower's match index, because its log may diverge after that.
     m.commit = Math.min(progress.match, r.log.committed);
     m.context = context;
     r.send(m);
@@ -96,7 +96,7 @@ export function sendTimeoutNow(r: Raft, to: number): void {
   r.send(new Message(MSG_TIMEOUT_NOW, to));
 }
 
-/** Follower. */
+/** Handles an append on a follower. */
 export function handleAppendEntries(r: Raft, m: Message): void {
   const response = new Message(MSG_APP_RESP, m.from);
   if (m.index < r.log.committed) {
@@ -123,7 +123,7 @@ export function handleAppendEntries(r: Raft, m: Message): void {
   r.send(response);
 }
 
-/** Follower. */
+/** Handles a heartbeat on a follower. */
 export function handleHeartbeat(r: Raft, m: Message): void {
   r.log.commitTo(m.commit);
   const response = new Message(MSG_HEARTBEAT_RESP, m.from);

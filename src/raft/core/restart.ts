@@ -1,4 +1,4 @@
-/** A replica taking up what is in storage: members, hard state, what is applied. */
+/** Restores a replica from storage: its configuration, hard state and applied index. */
 import type { CheckedConfig } from './config.js';
 import { hex, INDEX_MAX, isCount, NODE_ID_MAX, NONE, TERM_MAX } from './ids.js';
 import { fatal } from './logger.js';

@@ -100,7 +100,7 @@ export function stateName(state: StateType): string {
   return STATE_NAMES[state];
 }
 
-/** Volatile; for routing and for people. */
+/** Volatile state, used for routing and diagnostics. */
 export class SoftState {
   /** The leader as far as known, or NONE. */
   readonly lead: number;

@@ -1,4 +1,4 @@
-/** A replica as plain data, for people, tests and schedulers. Copies: nothing here changes later. */
+/** The status of a replica as plain data, for diagnostics, tests and schedulers. All values are copies. */
 import { hex } from './ids.js';
 import { progressStateName, ProgressMap, type Progress } from './progress.js';
 import type { Raft } from './raft.js';
@@ -10,7 +10,7 @@ export class BasicStatus {
   readonly hardState: HardState;
   readonly softState: SoftState;
   readonly applied: number;
-  /** Whom leadership is being handed to, or NONE. */
+  /** The target of a leader transfer in progress, or NONE. */
   readonly leadTransferee: number;
 
   constructor(r: Raft) {

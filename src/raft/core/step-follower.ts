@@ -30,7 +30,7 @@ export function stepCandidate(r: Raft, m: Message): boolean {
     case MSG_APP:
     case MSG_HEARTBEAT:
     case MSG_SNAP:
-      // Somebody won this term.
+      // Another node has won this term.
       r.becomeFollower(m.term, m.from);
       handleFromLeader(r, m);
       return true;
@@ -76,7 +76,7 @@ export function stepFollower(r: Raft, m: Message): boolean {
         `${hex(r.id)} [term ${r.term}] received MsgTimeoutNow from ${hex(m.from)} ` +
           'and starts an election to get leadership.',
       );
-      // Never with a pre-vote: the leader asked, so this node was not cut off.
+      // Skip the pre-vote: the leader requested the transfer, so this node is not partitioned.
       hup(r, CAMPAIGN_TRANSFER);
       return true;
     case MSG_READ_INDEX:

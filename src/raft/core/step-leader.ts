@@ -77,7 +77,7 @@ function stepFromPeer(r: Raft, m: Message): void {
       handleSnapshotStatus(r, m, progress);
       return;
     case MSG_UNREACHABLE:
-      // What was sent ahead is probably lost: find out where the follower is.
+      // The pipelined appends were probably lost, so go back to probing.
       if (progress.state === PROGRESS_REPLICATE) progress.becomeProbe();
       r.logger.debug(
         `${hex(r.id)} failed to send message to ${hex(m.from)} because it is unreachable ` +
@@ -91,7 +91,7 @@ function stepFromPeer(r: Raft, m: Message): void {
   }
 }
 
-/** Steps down when no quorum was heard of since the last check. */
+/** Steps down if no quorum has responded since the last check. */
 function checkQuorum(r: Raft): void {
   if (!r.tracker.isQuorumActive()) {
     r.logger.warning(`${hex(r.id)} stepped down to follower since quorum is not active`);
@@ -103,7 +103,7 @@ function checkQuorum(r: Raft): void {
 }
 
 function propose(r: Raft, proposed: Entries): boolean {
-  // Removed while leading: what it appends now, nobody would wait for.
+  // A leader that was removed from the group drops new proposals.
   if (r.tracker.progress.get(r.id) === undefined) return false;
   if (r.leadTransferee !== NONE) {
     r.logger.debug(
@@ -141,7 +141,7 @@ function admitChanges(r: Raft, proposed: Entries): Entries {
   });
 }
 
-/** One change at a time, and out of a joint configuration before the next. '' when it may be made. */
+/** Returns why a conf change must be rejected now, or ''. Only one may be pending, and a joint configuration must be left first. */
 function refusalOf(r: Raft, change: AnyConfChange): string {
   const isJoint = r.tracker.config.voters.isJoint;
   const isEmpty = asV2(change).changes.length === 0;
@@ -199,7 +199,8 @@ function advanceState(r: Raft, m: Message, progress: Progress): void {
   } else if (progress.state === PROGRESS_REPLICATE) {
     progress.inflights.freeUpTo(m.index);
   } else if (progress.match + 1 >= r.log.firstIndex()) {
-    // Whatever brought it there, the follower is back within our log: go on from the log.
+    // The follower's match index is within the leader's log again, with or without the snapshot, so resume replication from the
+    // log.
     r.logger.debug(
       `${hex(r.id)} recovered from needing snapshot, resumed sending replication messages ` +
         `to ${hex(m.from)} [${String(progress)}]`,
@@ -260,7 +261,7 @@ function transferLeader(r: Raft, progress: Progress): void {
     return;
   }
   r.logger.info(`${hex(r.id)} [term ${r.term}] starts to transfer leadership to ${hex(to)}`);
-  // It has one election timeout from here on.
+  // The transfer must finish within one election timeout.
   r.electionElapsed = 0;
   r.leadTransferee = to;
   if (progress.match === r.log.lastIndex()) {

@@ -1,6 +1,6 @@
 /**
- * The entry of every message: terms first, then what any role does, then the role. And ticks, which
- * are messages to oneself.
+ * Dispatches every message: first the term checks, then the handling common to all roles, then the current role's. Ticks become
+ * local messages.
  */
 import { RaftError } from '../../base/errors.js';
 import { ENTRY_CONF_CHANGE_V2, entriesSize, Entry, NO_DATA, payloadsSize } from './entry.js';
@@ -66,12 +66,12 @@ export function step(r: Raft, m: Message): boolean {
   }
 }
 
-/** A message of a later term: usually we follow. False when it is ignored. */
+/** Handles a message with a later term, which usually makes this node a follower. Returns false if the message is ignored. */
 function stepLaterTerm(r: Raft, m: Message): boolean {
   if (m.type === MSG_VOTE || m.type === MSG_PRE_VOTE) {
     const hasLease = r.checkQuorum && r.lead !== NONE && r.electionElapsed < r.electionTicks;
     if (hasLease && !isTransferCampaign(m)) {
-      // The leader was heard of within an election timeout: whoever asks is cut off from it.
+      // The leader's lease still holds, because it sent a message within the election timeout. Ignore the disruptive candidate.
       const line = voteLine(r, m);
       r.logger.info(
         `${line.before} ignored ${messageTypeName(m.type)} from ${line.after}: ` +
@@ -80,7 +80,7 @@ function stepLaterTerm(r: Raft, m: Message): boolean {
       return false;
     }
   }
-  // A pre-vote binds nobody. A granted one carries the term that we asked about, in our future.
+  // A pre-vote does not change the term. A granted response carries the future term that this node requested.
   if (m.type === MSG_PRE_VOTE || (m.type === MSG_PRE_VOTE_RESP && !m.reject)) return true;
   r.logger.info(
     `${hex(r.id)} [term: ${r.term}] received a ${messageTypeName(m.type)} message ` +
@@ -99,7 +99,7 @@ function stepOlderTerm(r: Raft, m: Message): void {
     // term could never come back: this answer makes the leader of the earlier term step down.
     r.send(new Message(MSG_APP_RESP, m.from));
   } else if (m.type === MSG_PRE_VOTE || isVoteToAnswer(r, m)) {
-    // Silence could lock the group: the candidate may have the longer log and an old term.
+    // Ignoring the request could deadlock the group, because the candidate may have the longer log but an old term.
     const line = voteLine(r, m);
     r.logger.info(`${line.before} rejected ${messageTypeName(m.type)} from ${line.after}`);
     const response = new Message(voteResponseType(m.type), m.from);
@@ -125,15 +125,15 @@ function stepOlderTerm(r: Raft, m: Message): void {
   }
 }
 
-/** It will learn our term from a campaign of ours, if from nothing else. */
+/** True if node `id` will learn this node's term from its vote requests. */
 function isReachedByOurCampaigns(r: Raft, id: number): boolean {
   if (r.likeEtcd) return true;
   return r.isPromotable() && r.tracker.config.voters.has(id);
 }
 
 /**
- * Its candidate would never learn our term, and may need our vote. With a leader we keep silent: who
- * was removed shall not learn how to depose it.
+ * True if a vote request with an old term needs a rejection: the candidate would never learn the term otherwise, and may need
+ * this vote. A node that has a leader stays silent, so that a removed node cannot learn the term and depose that leader.
  */
 function isVoteToAnswer(r: Raft, m: Message): boolean {
   return m.type === MSG_VOTE && r.lead === NONE && !isReachedByOurCampaigns(r, m.from);
@@ -172,7 +172,7 @@ function appliedTo(r: Raft, index: number, bytes: number): void {
   }
 }
 
-/** As step(); a limit counts as dropped. */
+/** Works like `step`, but treats a `limit` error as a dropped proposal. */
 function tryStep(r: Raft, m: Message): boolean {
   try {
     return step(r, m);
@@ -191,7 +191,7 @@ export function tick(r: Raft): void {
 /** Followers and candidates campaign when their time is over. */
 function tickElection(r: Raft): void {
   r.electionElapsed++;
-  // Compared first: asking whether we are promotable is the dearer half.
+  // Compare the ticks first, because `isPromotable` costs more.
   if (r.electionElapsed < r.randomizedElectionTicks || !r.isPromotable()) return;
   r.electionElapsed = 0;
   if (!tryStep(r, fromSelf(r, MSG_HUP))) {
@@ -206,7 +206,7 @@ function tickHeartbeat(r: Raft): void {
   if (r.electionElapsed >= r.electionTicks) {
     r.electionElapsed = 0;
     if (r.checkQuorum) step(r, fromSelf(r, MSG_CHECK_QUORUM));
-    // A transfer that took longer than an election timeout has failed: lead on.
+    // Abort a leader transfer that has taken longer than an election timeout.
     if (r.state === STATE_LEADER) r.leadTransferee = NONE;
   }
   if (r.state !== STATE_LEADER || r.heartbeatElapsed < r.heartbeatTicks) return;

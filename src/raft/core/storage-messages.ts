@@ -44,8 +44,7 @@ export function storageAppendMessage(
   m.snapshot = snapshot;
   m.responses = r.messagesAfterAppend;
   if (needsAppendResponse(r, snapshot)) {
-    // Last: acknowledgements to ourselves find the terms of their entries in memory before this
-    // one takes the entries out of it.
+    // This response comes last, so that the self-addressed acknowledgements still find their entries' terms in the unstable log.
     m.responses = [...r.messagesAfterAppend, storageAppendResponse(r, snapshot)];
   }
   return m;

@@ -36,6 +36,6 @@ export interface RaftStorage {
   /** Index of the first entry that is there; what is before it is in the snapshot. */
   firstIndex(): number;
 
-  /** The latest snapshot; undefined: none can be had now, ask again later. */
+  /** Returns the latest snapshot, or undefined if it is temporarily unavailable. */
   snapshot(): Snapshot | undefined;
 }

@@ -8,7 +8,7 @@ import { IdSet, JointConfig, MajorityConfig, VOTE_WON, type AckedIndexer } from 
 import type { VoteResult } from './quorum.js';
 import { ConfState } from './state.js';
 
-/** Who is a member, in which role. Voters and learners never intersect, joint or not. */
+/** The members of a group and their roles. Voters and learners never intersect, even in a joint configuration. */
 export class TrackerConfig {
   readonly voters: JointConfig;
   readonly learners: IdSet;
@@ -81,7 +81,7 @@ export class ProgressTracker implements AckedIndexer {
   newProgress(id: number, next: number, isLearner: boolean): Progress {
     const inflights = new Inflights(this.#inflightCountMax, this.#inflightBytesMax);
     const progress = new Progress(id, next, inflights, isLearner);
-    // A newcomer counts as heard of, or a check of the quorum could depose the leader before it spoke.
+    // A new peer counts as active, because otherwise a quorum check could depose the leader before the peer has responded.
     progress.recentActive = true;
     return progress;
   }
@@ -91,7 +91,10 @@ export class ProgressTracker implements AckedIndexer {
     return new ProgressTracker(this.#inflightCountMax, this.#inflightBytesMax);
   }
 
-  /** The one voter, and no change under way. A leader that was removed is none, though one may be left. */
+  /**
+   * True if `id` is the only voter and no joint change is in progress. A removed leader does not qualify, even if one voter
+   * remains.
+   */
   isOnlyVoter(id: number): boolean {
     const { incoming, isJoint } = this.config.voters;
     return incoming.size === 1 && incoming.has(id) && !isJoint;
@@ -107,7 +110,7 @@ export class ProgressTracker implements AckedIndexer {
     return this.config.voters.committedIndex(this);
   }
 
-  /** A quorum of voters was heard of since the last check. */
+  /** True if a quorum of voters has responded since the last check. */
   isQuorumActive(): boolean {
     const votes = new Map<number, boolean>();
     for (const progress of this.progress.all) {

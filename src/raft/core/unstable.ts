@@ -56,7 +56,7 @@ export class Unstable {
     return this.offset + this.#entries.length > this.#offsetInProgress;
   }
 
-  /** Entries nobody writes yet; the array is the caller's. */
+  /** Returns a new array of the entries that are not yet being written. */
   nextEntries(): Entry[] {
     return this.#entries.slice(this.#offsetInProgress - this.offset);
   }
@@ -84,7 +84,7 @@ export class Unstable {
       return;
     }
     if (known !== term) {
-      // Replaced between the moment they were handed out and the moment they were written.
+      // The entries were replaced while they were being written.
       this.#logger.info(
         `entry at (index,term)=(${index},${term}) mismatched with ` +
           `entry at (${index},${known}) in unstable log; ignoring`,

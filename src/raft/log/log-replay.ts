@@ -35,7 +35,7 @@ export interface ReplayedSegment extends SegmentUse {
   readonly tail: Tail;
 }
 
-/** How the log leaves a region. */
+/** The state of a region at the end of the log. */
 export interface ReplayedRegion {
   readonly regionId: number;
   readonly hardState: HardState;
@@ -43,14 +43,14 @@ export interface ReplayedRegion {
   readonly offsetTerm: number;
   /** From offset + 1 on, without a gap. */
   readonly slots: readonly Slot[];
-  /** An entry that should be there and is not; 0: none. */
+  /** The index of an entry that should exist but does not, or 0. */
   readonly missing: number;
 }
 
 export interface ReplayedLog {
   readonly segments: readonly ReplayedSegment[];
   readonly regions: readonly ReplayedRegion[];
-  /** Files whose creation a crash cut: nothing was in them. */
+  /** Segment files whose creation a crash interrupted. They hold no records. */
   readonly torn: readonly string[];
 }
 
@@ -58,7 +58,7 @@ export interface ReplayContext {
   readonly bootId: string;
   /** What the engine knows of the log: it was synced at least up to here. */
   readonly synced: LogPosition | undefined;
-  /** For those who print records. */
+  /** Called for each record, for tools that print the log. */
   readonly onRecord?:
     ((segment: number, offset: number, parts: readonly LogPart[]) => void) | undefined;
 }
@@ -166,13 +166,13 @@ function takePart(regions: Map<number, RegionBuilder>, part: LogPart, place: Rec
     return;
   }
   let region = regions.get(part.regionId);
-  // The first segment that is there says how every region stood; in the later ones that is known.
+  // Only the first surviving segment's state is needed. Later state parts repeat what the replay already knows.
   if (part.kind === PART_STATE && region !== undefined) return;
   if (region === undefined) regions.set(part.regionId, (region = new RegionBuilder(part.regionId)));
   region.take(part, place);
 }
 
-/** Entries by index: those written once more come behind newer ones. */
+/** Collects a region's entries by index, because entries rewritten to free a segment appear after newer ones. */
 class RegionBuilder {
   readonly #regionId: number;
   readonly #slots = new Map<number, Slot>();

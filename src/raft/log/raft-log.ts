@@ -1,11 +1,12 @@
 /**
- * The raft log of a store: one for all of its regions, beside the engine, in segments. A turn of the store is one record and at most
- * one sync. Page: docs/internals/formats/raft-log.md. One owner, one thread; only sync() leaves it.
+ * The Raft log of a store: a segmented log that all its regions share, separate from the engine. Each turn of the store's loop
+ * writes one record and syncs at most once. The format is in docs/internals/formats/raft-log.md. One thread owns the log; only
+ * `sync` runs in the thread pool.
  *
- * A record that finds no room is kept and written unchanged before any other. After a failed sync nothing more is accepted: nobody can
- * say what the disk holds; the store stops, and its next start reads what is there.
+ * A record that fails for lack of space is kept, and written unchanged before any other. After a failed sync the log accepts
+ * nothing more, because the contents of the disk are unknown. The store then stops, and its next start replays what is there.
  *
- * Invariant: what a region's view shows is written, or in the record that is being made.
+ * Invariant: every entry in a RegionLog is either written or part of the record being built.
  */
 import { assert } from '../../base/assert.js';
 import { ByteWriter } from '../../base/byte-writer.js';
@@ -59,9 +60,9 @@ export const DEFAULT_RAFT_LOG_OPTIONS: RaftLogOptions = {
   cacheBytes: 64 * MIB,
 };
 
-/** An old segment is given up by writing what is left of it once more, when that is no more than this. */
+/** An old segment is freed by rewriting its live entries if they take at most this many bytes. */
 const COPY_BYTES_MAX = MIB;
-/** So many cost nobody anything. */
+/** This many segments are tolerated without counting as waste. */
 const SPARE_SEGMENTS = 8;
 
 type LogEnv = Pick<Env, 'fs' | 'host' | 'random'>;
@@ -79,10 +80,10 @@ export class RaftLog {
   /** Ascending; the last one is written to. */
   readonly #segments: Segment[];
   #active: RecordLogWriter;
-  /** The record being made, behind room for its header. */
+  /** The record being built, after the space reserved for its header. */
   readonly #record: ByteWriter;
   #recordView: DataView;
-  /** Where its entries lie: to be finished when it is written. */
+  /** The location of the record being built. It is filled in when the record is written. */
   #place: RecordPlace;
   readonly #slots: { readonly slot: Slot; readonly dataStart: number }[];
   /** Records written, and those of them that are synced. */
@@ -163,7 +164,7 @@ export class RaftLog {
     return region;
   }
 
-  /** Has the log anything of this region? */
+  /** True if the log has any state for the region. */
   knows(regionId: number): boolean {
     return this.#regions.has(regionId);
   }
@@ -194,7 +195,7 @@ export class RaftLog {
     record.varint(term);
   }
 
-  /** The log of a region begins anew behind (index, term). */
+  /** Restarts the log of a region after (index, term). */
   reset(regionId: number, index: number, term: number, hardState: HardState): void {
     const region = this.region(regionId);
     region.hardState = hardState;
@@ -205,7 +206,7 @@ export class RaftLog {
     putHardState(record, hardState);
   }
 
-  /** Nobody needs the entries of a region any more, as long as it gets no others. Its term and vote stay. */
+  /** Drops the entries of a region that no longer needs them, provided that it gets no new ones. Its term and vote remain. */
   dropEntries(regionId: number): void {
     const region = this.#regions.get(regionId);
     if (region === undefined || region.lastIndex() === 0) return;
@@ -213,14 +214,14 @@ export class RaftLog {
     this.reset(regionId, 0, 0, new HardState(term, vote, 0));
   }
 
-  /** The region is not here any more, nor are its votes. */
+  /** Forgets a region that has left this store, including its vote. */
   forget(regionId: number): void {
     this.region(regionId).reset(0, 0);
     this.#regions.delete(regionId);
     this.#beginPart(PART_GONE, regionId);
   }
 
-  /** Is there a record to be written? */
+  /** True if a record is waiting to be written. */
   get hasRecord(): boolean {
     return this.#record.length > RECORD_HEADER_BYTES;
   }
@@ -254,7 +255,7 @@ export class RaftLog {
     return this.#active.syncedPosition();
   }
 
-  /** Should a new segment be begun? */
+  /** True if the active segment should be rotated. */
   get isSegmentFull(): boolean {
     return this.#active.bytes >= this.#options.segmentBytes;
   }
@@ -292,15 +293,15 @@ export class RaftLog {
     return this.#segments.length;
   }
 
-  /** Little of what the segments hold is needed, and the oldest one keeps them all. */
+  /** True if most of the log is garbage that cannot be freed because the oldest segment still has live entries. */
   get isWasteful(): boolean {
     const needed = this.#segments.reduce((sum, { entryBytes }) => sum + entryBytes, 0);
     return (this.#segments.length - SPARE_SEGMENTS) * this.#options.segmentBytes > 2 * needed;
   }
 
   /**
-   * Removes old segments that nothing needs; what little is left in the oldest one is written once more, and more than that step by step,
-   * when the log is wasteful. Copies and truncations are synced before a file goes. @throws IoError
+   * Removes old segments. If the oldest has few live entries, they are rewritten first; if the log is wasteful, larger amounts
+   * are rewritten in steps. Rewrites and truncations are synced before a file is removed. @throws IoError
    */
   async free(): Promise<void> {
     for (;;) {
@@ -317,7 +318,7 @@ export class RaftLog {
       this.#readers.delete(oldest.fileNumber);
       if (this.#lastRead?.place.segment === oldest) this.#lastRead = undefined;
       await this.#env.fs.removeLater(oldest.path);
-      // In their order: a power loss must not bring back an older one alone.
+      // Sync each removal, so that a power loss cannot bring back an older segment without the newer ones.
       this.#env.fs.syncDirectory(this.#directory);
     }
   }
@@ -329,13 +330,13 @@ export class RaftLog {
     this.#readers.clear();
   }
 
-  /** About COPY_BYTES_MAX of it. */
+  /** Rewrites about COPY_BYTES_MAX of a segment's live entries. */
   #copyFrom(segment: Segment): void {
     const least = segment.entryBytes - COPY_BYTES_MAX;
     for (const [regionId, region] of this.#regions) {
       if (least > 0 && segment.entryBytes <= least) return;
       const found = region.slotsIn(segment, segment.entryBytes - least);
-      // Others may lie between them: a part has entries that follow each other.
+      // A part must hold consecutive entries, so split the list at each gap.
       for (let [from, to] = [0, 1]; from < found.length; from = to++) {
         while (isNext(found[to - 1], found[to])) to++;
         this.#copy(regionId, found.slice(from, to));
@@ -435,8 +436,8 @@ const isNext = (one: FoundSlot | undefined, other: FoundSlot | undefined): boole
   other?.entry.index === (one?.entry.index ?? 0) + 1;
 
 /**
- * Cuts what a crash tore off, and makes the rest durable: after a kill it may hold what never was, and its sync may have failed, so that
- * only writing it again reaches the disk.
+ * Truncates a torn tail and makes the rest of the segment durable. After a kill the segment may hold unsynced data. If its sync
+ * had failed, only writing that data again gets it to the disk.
  */
 function finishSegment({ fs, host }: LogEnv, { path, tail, header }: ReplayedSegment): void {
   const file = fs.open(path, 'update');

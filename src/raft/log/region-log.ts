@@ -16,7 +16,7 @@ import {
   type Snapshot,
 } from '../core/index.js';
 
-/** A record of a segment: what it takes to read it again, and to know that it is still right. */
+/** The location of a record in a segment, with what is needed to verify it when it is read back. */
 export interface RecordPlace {
   segment: SegmentUse;
   start: number;
@@ -28,7 +28,7 @@ export interface RecordPlace {
 /** How much of a segment is still needed. */
 export interface SegmentUse {
   readonly fileNumber: number;
-  /** Entries that are nowhere else. */
+  /** The number of live entries that only this segment holds. */
   entries: number;
   entryBytes: number;
 }
@@ -56,7 +56,7 @@ export class RegionLog implements RaftStorage {
   hardState: HardState;
   /** Set before the replica is built. */
   members: ConfState;
-  /** Asked when a member is too far behind for the log. */
+  /** Called when a follower needs entries that were truncated. */
   snapshotSource: () => Snapshot | undefined;
   #offset: number;
   #offsetTerm: number;
@@ -130,12 +130,12 @@ export class RegionLog implements RaftStorage {
     return this.#offsetTerm;
   }
 
-  /** Is `index` an entry of the log, or the one right before it, and of this term? */
+  /** True if the entry at `index` has `term`. The entry just before the first one counts too. */
   matches(index: number, term: number): boolean {
     return index >= this.#offset && index <= this.lastIndex() && this.term(index) === term;
   }
 
-  /** The first entries whose data adds up to `bytes` at most: the last index of them. */
+  /** Returns the last index of the longest prefix whose data fits in `bytes`. */
   indexWithin(bytes: number): number {
     let left = bytes;
     let at = 0;
@@ -146,7 +146,7 @@ export class RegionLog implements RaftStorage {
     return this.#offset + at;
   }
 
-  /** Takes up what a recovery found. */
+  /** Adopts the state that the replay found. */
   restore(offset: number, offsetTerm: number, hardState: HardState, slots: readonly Slot[]): void {
     this.#offset = offset;
     this.#offsetTerm = offsetTerm;
@@ -189,14 +189,14 @@ export class RegionLog implements RaftStorage {
     this.#offsetTerm = term;
   }
 
-  /** Begins anew behind `index`. */
+  /** Discards all entries and restarts the log after `index`. */
   reset(index: number, term: number): void {
     this.#cut(0);
     this.#offset = index;
     this.#offsetTerm = term;
   }
 
-  /** Entries that lie in this segment; in memory from now on, since they are about to lie elsewhere. */
+  /** Returns the entries stored in `segment` and loads them into memory, because they are about to be rewritten elsewhere. */
   slotsIn(segment: SegmentUse, bytesMax: number): FoundSlot[] {
     const found: FoundSlot[] = [];
     let bytes = 0;
@@ -213,7 +213,7 @@ export class RegionLog implements RaftStorage {
     return found;
   }
 
-  /** Leaves the data of the older half of what is in memory to the disk. Entries that are not written yet must stay. */
+  /** Evicts the older half of the cached entries. Entries that are not yet written stay in memory. */
   evictHalf(writtenThrough: number): void {
     const end = Math.min(
       this.#cachedFrom + Math.ceil((this.#slots.length - this.#cachedFrom) / 2),
@@ -245,7 +245,7 @@ export class RegionLog implements RaftStorage {
   }
 }
 
-/** Type, term, length of an entry, about. */
+/** The approximate encoded size of an entry's type, term and length. */
 const ENTRY_OVERHEAD_BYTES = 12;
 
 function slotOf(entry: Entry, place: RecordPlace): Slot {
