@@ -19,7 +19,7 @@ export interface Operation extends WriteOptions {
   readonly value?: Data;
 }
 
-/** For the engine. A `ttlMs` counts from `nowMs`. @throws RangeError */
+/** Converts an operation for the engine. A `ttlMs` counts from `nowMs`. @throws RangeError */
 export function batchOperation(operation: Operation, nowMs: number): BatchOperation {
   const { type, key, value } = operation;
   const isPut = type === 'put';
@@ -43,7 +43,7 @@ export class ChainedBatch extends AbstractChainedBatch<BatchWriter, unknown, unk
   #operations: Operation[];
 
   constructor(level: BatchWriter) {
-    // The declaration leaves out what only implementations see.
+    // The type declarations omit the constructor arguments for implementations.
     super(...([level, { add: true }] as unknown as [BatchWriter]));
     this.#operations = [];
   }

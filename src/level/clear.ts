@@ -4,13 +4,10 @@ import { isEmptyRange, keyRangeOf } from '../engine/key-range.js';
 import type { Snapshot } from '../engine/read/snapshot.js';
 import type { Range } from './rows.js';
 
-/** Of one batch, where each key is deleted by itself. */
+/** The maximum batch size when keys are deleted individually. */
 const KEYS_MAX = 10_000;
 
-/**
- * Deletes the rows of a range: at one moment, or key by key where only some of them go, because of a limit or as they were in a
- * snapshot.
- */
+/** Deletes the rows of a range atomically. With a limit or a snapshot only some rows qualify, so they are deleted key by key. */
 export async function clearRange(
   db: Db,
   range: Range,

@@ -1,4 +1,4 @@
-/** Errors as programs on classic-level know them: by `code`. The error of nokv is the `cause`. */
+/** Maps errors to the codes that classic-level uses. The NoKV error becomes the `cause`. */
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
 
 const CODES: Partial<Readonly<Record<NokvErrorCode, string>>> = {
@@ -19,14 +19,14 @@ export class LevelError extends Error {
   }
 }
 
-/** What to throw in the place of an error of nokv: the same one when there is no code for it. */
+/** Converts a NoKV error to a LevelError, or returns it unchanged if no code corresponds. */
 export function levelError(error: unknown): unknown {
   const code = error instanceof NokvError ? CODES[error.code] : undefined;
   if (code === undefined) return error;
   return new LevelError((error as NokvError).message, code, error);
 }
 
-/** Of promises: rejects with it. */
+/** A promise `catch` handler that throws the converted error. */
 export function rethrow(error: unknown): never {
   throw levelError(error);
 }

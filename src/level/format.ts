@@ -1,11 +1,11 @@
 /**
- * The three forms in which abstract-level hands over keys and values, and takes them: text, Buffer, Uint8Array. The engine takes the
- * first as it is, and the others are bytes; what it returns is the receiver's own, so that a Buffer is another view of it.
+ * Converts keys and values between the engine and abstract-level's three formats: string, Buffer and Uint8Array. The engine
+ * returns arrays that the caller owns, so a Buffer can be a view without a copy.
  */
 import { TextDecoder } from 'node:util';
 
 export type Format = 'utf8' | 'buffer' | 'view';
-/** In any of the three. */
+/** A key or value in any of the three formats. */
 export type Data = string | Uint8Array;
 export type Decode = (bytes: Uint8Array) => Data;
 
@@ -21,7 +21,7 @@ export function decodeTo(format: string | undefined): Decode {
   return DECODERS[format as Format];
 }
 
-/** A text with half of a surrogate pair is written as readers of UTF-8 see it, as classic-level does. */
+/** Encodes a value. A lone surrogate becomes the replacement character, as in classic-level. */
 export function valueOf(value: Data): Uint8Array {
   return typeof value === 'string' ? Buffer.from(value, 'utf8') : value;
 }

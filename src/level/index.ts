@@ -10,6 +10,6 @@
 import { Level } from './level.js';
 
 export { Level };
-/** The name that programs on classic-level have. */
+/** The class name that programs written for classic-level import. */
 export { Level as ClassicLevel };
 export type { LevelOpenOptions, LevelOptions } from './options.js';

@@ -44,7 +44,7 @@ class LevelSnapshot extends AbstractSnapshot {
   readonly pinned: Snapshot;
 
   constructor(options: object, pinned: Snapshot) {
-    // The declaration leaves out what only implementations see.
+    // The type declarations omit the constructor arguments for implementations.
     super(...([options] as unknown as []));
     this.pinned = pinned;
   }
@@ -72,8 +72,8 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 
   /**
-   * The database below, for what abstract-level has not: backups, transactions, watching. Its keys are those of the root: with the
-   * prefix of their sublevel. @throws LevelError LEVEL_DATABASE_NOT_OPEN
+   * The underlying database, for features that abstract-level lacks: backups, transactions and watches. Its keys include their
+   * sublevel prefix. @throws LevelError LEVEL_DATABASE_NOT_OPEN
    */
   get nokv(): Db {
     if (this.#open === undefined) {
@@ -93,7 +93,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
       .bytes;
   }
 
-  /** Rewrites the whole database, so that what was deleted takes no room; the range only has to be there. */
+  /** Compacts the whole database to reclaim space. The range arguments are required but do not limit the compaction. */
   async compactRange(start: K, end: K, options?: { keyEncoding?: string }): Promise<void> {
     if (arguments.length < 2) throw new TypeError("The arguments 'start' and 'end' are required");
     if (this.status === 'opening') {
@@ -115,7 +115,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
     await Promise.resolve(location).then(destroyAt).catch(rethrow);
   }
 
-  /** Puts what can be read of a damaged database in its place; the old one stays beside it as LOCATION.damaged. */
+  /** Replaces a corrupt database with the data that can be recovered. The original is kept as LOCATION.damaged. */
   static repair(location: string): Promise<void> {
     return repairAt(location).catch(rethrow);
   }
@@ -243,7 +243,7 @@ export class Level<K = string, V = string> extends AbstractLevel<Data, K, V> {
   }
 }
 
-/** Where both bounds of an end are given, abstract-level takes the one that includes. */
+/** Normalizes a range. If one end has both kinds of bound, abstract-level uses the inclusive one. */
 function rangeOf({ gte, gt, lte, lt, reverse, limit }: Range): Range {
   return {
     ...(gte !== undefined ? { gte } : gt !== undefined ? { gt } : {}),

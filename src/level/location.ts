@@ -27,7 +27,7 @@ export interface OpenLocation {
   readonly close: () => Promise<void>;
 }
 
-/** @throws as `open`; LevelError for a database of LevelDB */
+/** Opens the database at a location. @throws the errors of `open`; LevelError for a LevelDB directory */
 export async function openAt(
   env: Env,
   location: string,
@@ -55,7 +55,10 @@ export async function openAt(
   }
 }
 
-/** The one thing that everybody does who changes the import: LevelDB has a file of the same name that says something else. */
+/**
+ * Rejects a LevelDB directory, the usual mistake after switching the import. LevelDB also has a CURRENT file, with different
+ * contents.
+ */
 export function refuseLevelDb(fs: Fs, location: string): void {
   const current = fs.join(location, CURRENT_NAME);
   const stat = fs.stat(current);
@@ -99,7 +102,7 @@ function removeFiles({ fs }: Env, location: string): void {
   removeDataFiles(fs, changes);
   removeIfEmpty(fs, changes);
   removeDataFiles(fs, location);
-  // Last: as long as it is there, what is left of the others is known to be of a database.
+  // Remove these files last, so that an interrupted removal still leaves a recognizable database directory.
   for (const name of [CURRENT_TEMP_NAME, MODE_NAME, CURRENT_NAME]) {
     const path = fs.join(location, name);
     if (fs.stat(path) !== undefined) fs.remove(path);
@@ -122,7 +125,7 @@ function removeIfEmpty(fs: Fs, directory: string): void {
   }
 }
 
-/** @throws as `nokv repair` */
+/** Repairs the database at a location. @throws the errors of `nokv repair` */
 export async function repairAt(given: string): Promise<void> {
   mustBePath(given);
   const { fs } = createNodeEnv();

@@ -1,6 +1,6 @@
 /**
- * Options of a `Level`: those of abstract-level, those of nokv's `open`, and those of classic-level that have a meaning here. Others
- * are passed over, as everywhere in that family: one object of options serves several databases there.
+ * The options of a `Level`: those of abstract-level, those of NoKV's `open`, and the applicable ones of classic-level. Unknown
+ * options are ignored, as usual in the Level ecosystem, where one options object may serve several databases.
  */
 import type { AbstractDatabaseOptions, AbstractOpenOptions } from 'abstract-level';
 import { GIB, KIB, MIB } from '../base/limits.js';
@@ -12,13 +12,13 @@ export interface LevelOpenOptions
     AbstractOpenOptions {
   /** true stands for `lz4`. Default `none`. */
   readonly compression?: Compression | boolean | undefined;
-  /** As `cacheBytes`. */
+  /** An alias of `cacheBytes`. */
   readonly cacheSize?: number | undefined;
-  /** As `memtableBytes`. */
+  /** An alias of `memtableBytes`. */
   readonly writeBufferSize?: number | undefined;
-  /** As `blockBytes`. */
+  /** An alias of `blockBytes`. */
   readonly blockSize?: number | undefined;
-  /** As `tableBytes`. */
+  /** An alias of `tableBytes`. */
   readonly maxFileSize?: number | undefined;
   /** Several `Level` of one thread may have the same location open; the options are those of the first. Default false. */
   readonly multithreading?: boolean | undefined;
@@ -26,7 +26,7 @@ export interface LevelOpenOptions
 
 export type LevelOptions<K, V> = AbstractDatabaseOptions<K, V> & Omit<LevelOpenOptions, 'passive'>;
 
-/** What `open` takes, of what was given. */
+/** Translates the given options to those of `open`. */
 export function openOptionsOf(given: LevelOpenOptions): OpenOptions {
   const { compression, cacheSize, writeBufferSize, blockSize, maxFileSize } = given;
   const options: Record<string, unknown> = {
@@ -44,7 +44,7 @@ export function openOptionsOf(given: LevelOpenOptions): OpenOptions {
   return options;
 }
 
-/** The nearest size that nokv takes: LevelDB takes others. */
+/** Clamps a size to NoKV's limits, which differ from LevelDB's. */
 function within(size: number | undefined, min: number, max: number): number | undefined {
   return size === undefined ? undefined : Math.min(Math.max(size, min), max);
 }

@@ -1,4 +1,4 @@
-/** What LevelDB tells of itself as text, from the stats of a database. */
+/** Emulates LevelDB's text properties from the database's statistics. */
 import type { Db } from '../api/open.js';
 import { MIB } from '../base/limits.js';
 

@@ -1,6 +1,6 @@
 /**
- * What the three iterators of a `Level` read from: rows as of the moment of its making, some ahead of the caller. Between two such
- * readings the event loop has a turn, so that a long loop over `next()` starves nobody.
+ * The row source of a `Level`'s three iterators. It reads ahead from a snapshot taken at its creation, and yields to the event
+ * loop between batches, so that a long loop over `next()` does not starve other work.
  */
 import type { Db } from '../api/open.js';
 import { compareArrays } from '../base/bytes.js';
@@ -11,31 +11,31 @@ import type { Snapshot } from '../engine/read/snapshot.js';
 import { LevelError, levelError } from './errors.js';
 import type { Data } from './format.js';
 
-/** As abstract-level gives it, encoded, with at most one bound at either end. */
+/** An encoded range from abstract-level, with at most one bound at each end. */
 export interface Range {
   readonly gte?: Data;
   readonly gt?: Data;
   readonly lte?: Data;
   readonly lt?: Data;
   readonly reverse: boolean;
-  /** -1: all. */
+  /** -1 means no limit. */
   readonly limit: number;
 }
 
 export interface RowsOptions<T> {
   readonly range: Range;
   readonly keysOnly: boolean;
-  /** Of the caller; it stays open as long as it is read from. */
+  /** The caller's snapshot, which stays open while it is being read. */
   readonly snapshot: Snapshot | undefined;
   readonly signal: AbortSignal | undefined;
-  /** Bytes read ahead, or at once. */
+  /** The maximum number of bytes in one batch. */
   readonly bytesMax: number | undefined;
   readonly itemOf: (row: Row) => T;
-  /** `itemOf` keeps no memory of the row. */
+  /** True if `itemOf` copies what it needs and keeps no reference to the row's memory. */
   readonly isCopied: boolean;
 }
 
-/** Rows ahead of `next()`: it is common to want only one at first. */
+/** The growth factor of the read-ahead. It starts small, because callers often want only one row. */
 const AHEAD_GROWTH = 16;
 const AHEAD_MAX = 256;
 const AHEAD_BYTES = 64 * KIB;
@@ -47,13 +47,13 @@ export class Rows<T> {
   readonly #snapshot: Snapshot;
   /** From where to read on; undefined at the end. */
   #range: Range | undefined;
-  /** Opened by the first reading: a seek often comes before. */
+  /** The scan is opened by the first read, because a seek often comes first. */
   #scan: Scan | undefined;
   /** Items [#at, length) are read and not handed out. */
   #items: T[];
   #at: number;
   #ahead: number;
-  /** Nothing was read yet that the event loop would have to wait for; and nobody may abort it. */
+  /** True if the next batch may be read without yielding: nothing was read yet, and the iterator cannot be aborted. */
   #isFresh: boolean;
 
   constructor(db: Db, options: RowsOptions<T>) {
@@ -155,7 +155,7 @@ export class Rows<T> {
   }
 }
 
-/** All that are asked for, if they are few. */
+/** Returns the size of the first batch: the whole limit if it is small, and otherwise one row. */
 function firstAhead({ limit }: Range): number {
   return limit > 0 && limit <= AHEAD_MAX ? limit : 1;
 }
@@ -166,7 +166,7 @@ function aborted(): Error {
   return error;
 }
 
-/** The range from somewhere on. */
+/** Returns the range with one bound replaced. */
 function without(range: Range, bound: 'gt' | 'lt', by: Partial<Range>): Range {
   const { [bound]: _, ...others } = range;
   return { ...others, ...by };
