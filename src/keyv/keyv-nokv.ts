@@ -13,7 +13,7 @@ import { refuseLevelDb } from '../level/location.js';
 import { givenKey, Namespace, prefixOf } from './namespace.js';
 import { fromBytes, toBytes } from './stored-value.js';
 
-/** One of `setMany`. */
+/** An entry of `setMany`. */
 export interface KeyvNokvEntry {
   readonly key: string;
   readonly value: unknown;
@@ -21,7 +21,7 @@ export interface KeyvNokvEntry {
   readonly ttl?: number | undefined;
 }
 
-/** What keyv looks at. */
+/** The adapter properties that keyv inspects. */
 export interface KeyvNokvOptions {
   [name: string]: unknown;
   readonly url: string;
@@ -45,7 +45,7 @@ export class KeyvNokv {
   #hasServedKeys: boolean;
   #hasSeveralNamespaces: boolean;
 
-  /** In a directory, which is created when it is not there; or in a database that is open, which stays so at the end. */
+  /** `place` is a directory, which is created if missing, or an open database, which the adapter never closes. */
   constructor(place: string | Db, options: OpenOptions = {}) {
     if (!(place instanceof ByteDb) && (typeof place !== 'string' || place === '')) {
       throw new TypeError(
@@ -53,7 +53,7 @@ export class KeyvNokv {
       );
     }
     const directory = typeof place === 'string' ? place : place.workdir;
-    // keyv iterates over those only whose dialect it knows, and asks no more of them.
+    // keyv enables iteration only for dialects that it knows, and does not otherwise use the dialect.
     this.opts = { url: `nokv:${directory}`, dialect: 'sqlite' };
     this.#namespace = new Namespace();
     this.#listeners = new Set();
@@ -63,7 +63,7 @@ export class KeyvNokv {
     this.#isKeyv6 = false;
     this.#hasServedKeys = false;
     this.#hasSeveralNamespaces = false;
-    // Whoever calls first hears of it, too, and tries again.
+    // If opening fails, the first call gets the error too, and opening is retried.
     this.#database().catch((error: unknown) => this.#tell(error));
   }
 
@@ -100,7 +100,7 @@ export class KeyvNokv {
     return undefined;
   }
 
-  /** `listener` is told what goes wrong; there is only the event `error`. */
+  /** Adds a listener. The only event is `error`. */
   on(event: string, listener: Listener): this {
     if (event === 'error') this.#listeners.add(listener);
     return this;
@@ -129,14 +129,14 @@ export class KeyvNokv {
     return true;
   }
 
-  /** All or none. */
+  /** Writes all entries atomically. */
   async setMany(entries: readonly KeyvNokvEntry[]): Promise<boolean[]> {
     const db = await this.#database();
     await db.batch(entries.map(({ key, value, ttl }) => operationOf(this.#keyOf(key), value, ttl)));
     return entries.map(() => true);
   }
 
-  /** Was it there? */
+  /** Deletes a key, and resolves with whether it existed. */
   async delete(key: string): Promise<boolean> {
     return (await this.#deleteEach([key])).includes(true);
   }
@@ -157,7 +157,7 @@ export class KeyvNokv {
       seen.add(key);
       return isFirst && db.has(this.#keyOf(key));
     });
-    // Also those that are not there: a write of them may be under way.
+    // Delete absent keys too, because a write to them may be in flight.
     await db.batch(keys.map((key) => ({ type: 'del', key: this.#keyOf(key) })));
     return existed;
   }
@@ -169,7 +169,7 @@ export class KeyvNokv {
     await db.clear({ prefix: prefixOf(this.namespace) });
   }
 
-  /** Rows in the order of their keys, as of one moment. */
+  /** Iterates over a snapshot of the rows in key order. */
   async *iterator(namespace?: string): AsyncGenerator<[string, unknown], void> {
     const db = await this.#database();
     const rows = db.scan({ prefix: prefixOf(namespace) });
@@ -191,7 +191,7 @@ export class KeyvNokv {
     return this.#namespace.storedKey(key);
   }
 
-  /** keyv makes nothing of an error of a read: it is an event. */
+  /** Runs a read and also emits its error as an event, because keyv swallows read errors. */
   async #read<T>(read: (db: Db) => T): Promise<T> {
     try {
       return read(await this.#database());
@@ -246,7 +246,7 @@ function valueAt(db: Db, key: Key): unknown {
   return bytes === undefined ? undefined : fromBytes(bytes);
 }
 
-/** What would be over at once is not written; without a number there is no end. */
+/** Builds the write for an entry. An already expired value is not stored, and a missing or infinite TTL means no expiry. */
 function operationOf(key: Key, value: unknown, ttl: number | undefined): BatchInput {
   if (ttl === undefined || !Number.isFinite(ttl) || ttl > TTL_MS_MAX)
     return { type: 'put', key, value: toBytes(value) };

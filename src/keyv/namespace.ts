@@ -9,7 +9,7 @@ const BARE = 0xff;
 
 export class Namespace {
   #name: string | undefined;
-  /** Of every name that it had: several `Keyv` may share one adapter, and each sets its own. */
+  /** The prefixes of all namespaces set so far. Several `Keyv` instances may share one adapter, and each sets its own. */
   readonly #prefixes: Set<string>;
 
   constructor() {

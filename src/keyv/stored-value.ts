@@ -1,6 +1,6 @@
 /**
- * What keyv hands to its stores, as bytes: text as UTF-8; anything else, as there is without a serializer, as V8 writes it, which
- * begins with a byte that no UTF-8 has.
+ * Encodes keyv's values. Strings are stored as UTF-8. Other values, which occur without a serializer, use V8's serialization,
+ * whose first byte never occurs in UTF-8.
  */
 import { TextDecoder } from 'node:util';
 import { deserialize, serialize } from 'node:v8';
