@@ -8,17 +8,20 @@ import { compareArrays } from '../base/bytes.js';
 import { NokvError } from '../base/errors.js';
 import { type AttemptCounts, runCounted, type Transactional } from './counted-transaction.js';
 
-/** Nobody else has such keys. A byte 0 comes first, so that they are in the region whose first key is before them. */
+/**
+ * A key prefix that applications do not use. Its leading 0 byte keeps each account in the region whose start key precedes the
+ * prefix.
+ */
 const PREFIX = '\0nokv bench transfer ';
 const START = 1000;
-/** Rows of a run that was killed are gone by themselves after a day. */
+/** The TTL of the accounts, so that the rows of a killed run expire after a day. */
 const LIFE_MS = 86_400_000;
 const ROWS_AT_ONCE = 10_000;
 const SPACE = 0x20;
 
 type Found = (Uint8Array | undefined)[];
 
-/** What is used of a transaction: of both kinds. */
+/** The methods that the benchmark needs from an embedded or a cluster transaction. */
 export interface MoneyTransaction {
   getMany(keys: readonly Uint8Array[]): Found | Promise<Found>;
   put(key: Uint8Array, value: Uint8Array, options: { readonly ttlMs: number }): void;
@@ -46,15 +49,15 @@ export interface AccountRegion {
 }
 
 export class Accounts {
-  /** One after the other from each region: account i is in region i mod `regions`. */
+  /** The account keys, assigned to regions round robin: account i is in region i mod `regions`. */
   readonly keys: readonly Uint8Array[];
   readonly regions: number;
   readonly #db: MoneyDb;
   readonly #valueBytes: number;
-  /** By what has been acknowledged. */
+  /** The expected balances, according to the acknowledged transfers. */
   readonly #balances: Float64Array;
 
-  /** `run` tells its rows from those of others. Regions without room for accounts have none. */
+  /** `run` distinguishes this run's rows from others. A region whose range cannot hold the keys gets no accounts. */
   constructor(
     db: MoneyDb,
     regions: readonly AccountRegion[],
@@ -74,7 +77,7 @@ export class Accounts {
     this.#balances = new Float64Array(accounts).fill(START);
   }
 
-  /** Of a row. */
+  /** The size of one row. */
   get rowBytes(): number {
     return (this.keys[0] as Uint8Array).length + this.#valueBytes;
   }
@@ -99,7 +102,7 @@ export class Accounts {
     const keys = [this.keys[from] as Uint8Array, this.keys[to] as Uint8Array] as const;
     await runCounted(this.#db, counts, async (transaction) => {
       const reading = transaction.getMany(keys);
-      // A database answers at once.
+      // An embedded database returns the result synchronously.
       const found = Array.isArray(reading) ? reading : await reading;
       const put = (key: Uint8Array, balance: number): void => {
         transaction.put(key, this.#valueOf(balance), { ttlMs: LIFE_MS });
@@ -111,7 +114,7 @@ export class Accounts {
     this.#balances[to] = (this.#balances[to] as number) + amount;
   }
 
-  /** Adds up all accounts as of one moment. @throws (rejects) NokvError NOKV_UNHEALTHY when money has come or gone */
+  /** Checks the total of all accounts in one snapshot. @throws (rejects) NokvError NOKV_UNHEALTHY if the total has changed */
   async checkSum(): Promise<void> {
     const balances = await this.#readAll();
     const sum = balances.reduce((total, balance) => total + balance, 0);
@@ -120,7 +123,10 @@ export class Accounts {
     throw lost(`all accounts have ${sum} together, not ${expected}`, { sum, expected });
   }
 
-  /** Once no transfer is under way. @throws (rejects) likewise when an account has something else than was acknowledged */
+  /**
+   * Checks every balance; no transfer may be in flight. @throws (rejects) NokvError NOKV_UNHEALTHY if one differs from the
+   * expected value
+   */
   async checkAll(): Promise<void> {
     const balances = await this.#readAll();
     const account = balances.findIndex((balance, i) => balance !== this.#balances[i]);

@@ -1,6 +1,6 @@
 /**
- * Rows of benchmarks in a cluster. Their keys begin with "user", and the first of them, that word alone, says that a
- * benchmark made them: others are let be. Rows are deleted before a load, as a directory is emptied.
+ * Manages the benchmark rows in a cluster. Their keys begin with "user", and the key "user" itself marks them as a benchmark's.
+ * They are deleted before each load; other rows are left alone.
  */
 import type { ClusterClient } from '../client/cluster-client.js';
 import { NokvError } from '../base/errors.js';

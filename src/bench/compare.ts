@@ -1,6 +1,6 @@
 /**
- * A run against an older one: the JSON of `nokv bench ycsb --json`, or any document with its rows.
- * Rows meet by engine and workload; what only one side has is reported and fails nothing, unless no row meets another.
+ * Compares a run with a baseline: the output of `nokv bench ycsb --json`, or any document with such rows. Rows are matched by
+ * engine and workload. Unmatched rows are reported, and fail the comparison only if no row matches.
  */
 import { NokvError } from '../base/errors.js';
 import type { BenchRow } from './rows.js';
@@ -32,7 +32,7 @@ export interface Comparison {
   readonly onlyInBase: readonly string[];
 }
 
-/** Settings that need not be the same: rows meet by name. */
+/** The settings that may differ from the baseline, because rows are matched by name. */
 const OF_ROWS: ReadonlySet<string> = new Set(['workloads', 'engines', 'rounds']);
 
 /** Share from "10%", "10 %" or "0.1". @throws NokvError NOKV_INVALID. */
@@ -64,8 +64,8 @@ export function parseBase(text: string): BaseRow[] {
 }
 
 /**
- * "records: 1000, in the base 2000" of every setting that makes rows differ and is another one in the base. `settings`
- * as --json prints them. A base without settings differs in none.
+ * Describes each relevant setting that differs from the baseline, as in "records: 1000, in the base 2000". `settings` has the
+ * form that --json prints. A baseline without settings has no differences.
  */
 export function differentSettings(text: string, settings: unknown): string[] {
   const document = field(parseJson(text), 'data') ?? parseJson(text);
@@ -98,7 +98,7 @@ export function compareRows(
   return { limit, rows: compared, onlyHere, onlyInBase: [...baseByLabel.keys()] };
 }
 
-/** The error that a slower run ends with, or one that met no row of the base; undefined when all is well. */
+/** Returns the error for a run that was too slow or matched no baseline row, and otherwise undefined. */
 export function comparisonFailure(comparison: Comparison): NokvError | undefined {
   if (comparison.rows.length === 0) {
     return new NokvError('NOKV_INVALID', 'Cannot compare: the base has no row of this run', {

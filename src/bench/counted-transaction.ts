@@ -1,11 +1,11 @@
-/** A transaction that is repeated until nobody is in its way, and how often that was. Of a database, or of a cluster. */
+/** Runs a transaction on a database or a cluster, retries it after conflicts, and counts the retries. */
 import { RETRIES_MAX } from '../engine/txn/attempts.js';
 
-/** Added to by every transaction that is over. */
+/** Counters that each finished transaction adds to. */
 export interface AttemptCounts {
   /** Transactions that were refused at least once. */
   conflicts: number;
-  /** Attempts behind the first one, of all transactions. */
+  /** The total number of retries. */
   retries: number;
 }
 

@@ -1,7 +1,6 @@
 /**
- * Operation streams, drawn before the timed part: one per client, in typed arrays. Drawing knows
- * how many records are loaded and how many the whole workload inserts, not who is first; what
- * depends on that (the number of an inserted record, the newest record) is left to the runner.
+ * Generates one operation stream per client, in typed arrays, before timing starts. Values that depend on the order of execution,
+ * such as the number of an inserted record or the newest record, are left to the runner.
  */
 import { assert } from '../base/assert.js';
 import { Prng } from '../base/prng.js';

@@ -74,7 +74,7 @@ export interface BenchEngine {
   /** Resolves when no background work is left, as far as the engine tells: before the next workload. */
   idle(): Promise<void>;
   stats(): EngineStats;
-  /** What threads attach to that read beside this one; absent where they cannot. */
+  /** The handle to which reader threads attach. Absent if the engine does not support them. */
   readonly handle?: unknown;
   close(): Promise<void>;
 }

@@ -63,10 +63,7 @@ export function checkTransactions(names: readonly EngineName[]): void {
   throw invalid(`${without} has no transactions`, 'Leave it out of --engines');
 }
 
-/**
- * Those that read on one thread whatever is asked for.
- * @throws NokvError NOKV_INVALID when there is no other
- */
+/** Returns the engines that do not support reader threads. @throws NokvError NOKV_INVALID if no engine supports them */
 export function withoutReaders(names: readonly EngineName[]): EngineName[] {
   const without = names.filter((name) => !isNokv(name));
   if (without.length < names.length) return without;
@@ -87,7 +84,7 @@ export async function checkInstalled(
 }
 
 export interface EngineSurroundings {
-  /** Of the engine `cluster`. */
+  /** Connects the engine `cluster`. */
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
   readonly machine: BenchMachine;
   /** Where packages are looked for besides nokv's own surroundings. */

@@ -1,4 +1,4 @@
-/** Two counters of the system, of which a file system may leave out the first. */
+/** The system's two counters of written bytes. Some file systems do not update the first. */
 export interface WrittenBytes {
   /** Made dirty in the page cache, by write calls and memory maps alike. */
   readonly dirtied: number;
@@ -45,7 +45,7 @@ export const SILENT_PROGRESS: Progress = {
 /** Below this share of what write calls were given, the file system does not account for what is made dirty: tmpfs. */
 const ACCOUNTED_SHARE = 0.01;
 
-/** Bytes written between two readings, by one of the counters; null where nobody counts. */
+/** Returns the bytes written between two readings, or null if the platform does not count them. */
 export function writtenBetween(
   before: WrittenBytes | null,
   after: WrittenBytes | null,

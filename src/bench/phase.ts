@@ -1,15 +1,15 @@
 /**
- * One timed phase: N clients walk their drawn streams against an engine, each with one operation
- * under way. Everything runs on one thread; a client gives the loop a turn after a bounded run, so
- * that an engine that answers at once starves neither its own background messages nor the others.
+ * Runs one timed phase: N clients execute their operation streams against an engine, each with one operation in flight. All
+ * clients share one thread and yield to the event loop regularly, so that a synchronous engine starves neither its background
+ * messages nor other clients.
  *
- * Time per operation: closed loop, from the end of the client's last one (one clock reading per
- * operation); at a fixed rate, from the moment the operation was due, whether or not it could start
- * then, so a stall is charged to every operation it delayed (no coordinated omission).
+ * In a closed loop, latency is measured from the end of the client's previous operation, which takes one clock reading per
+ * operation. At a fixed rate it is measured from the time the operation was due, so a stall is charged to every operation that it
+ * delays (no coordinated omission).
  *
- * Reads go to acknowledged records only. A record counts as acknowledged when it and all before it are.
+ * Reads go only to acknowledged records. A record counts as acknowledged once its insert and all earlier ones are.
  *
- * With `operations` the streams are dealt out anew, a write or a few reads at a time, and `readers` take part in the reads.
+ * With `operations`, the work comes from a shared queue, one write or a few reads at a time, and `readers` share the reads.
  */
 import { assert } from '../base/assert.js';
 import { Histogram } from '../base/histogram.js';
@@ -51,7 +51,7 @@ export interface PhaseInput {
   readonly isTransactional?: boolean;
   /** Operations per second of all clients; 0 = as fast as they go. */
   readonly rate: number;
-  /** All of the streams, for several threads; requires no rate. */
+  /** All streams as one queue that several threads share. Requires that `rate` is 0. */
   readonly operations?: SharedOperations | undefined;
   /** The other threads. */
   readonly readers?: ReaderThreads | undefined;
@@ -79,7 +79,7 @@ export class PhaseTally implements AttemptCounts {
   bytesWritten = 0;
   /** Values read, bytes, scans excluded. */
   bytesRead = 0;
-  /** Of values touched; only there so that reading them cannot be optimised away. */
+  /** A checksum of the values read, which keeps the compiler from optimizing the reads away. */
   checksum = 0;
 
   get operations(): number {
@@ -128,7 +128,7 @@ export async function runPhase(input: PhaseInput): Promise<PhaseResult> {
   };
 }
 
-/** The part of another thread: one client, which takes reads until none is left. `keys` as in PhaseInput. */
+/** Runs a reader thread's part: one client that takes reads until none is left. `keys` is the same as in PhaseInput. */
 export async function runReads(
   engine: BenchEngine,
   machine: BenchMachine,
@@ -152,7 +152,7 @@ export async function runReads(
   return { latency, reads, scans, scanItems, misses, mismatches, bytesRead };
 }
 
-/** Never rejects, as a client. */
+/** Runs the reader threads. Like a client, it never rejects. */
 async function runReaders(shared: Shared, input: PhaseInput): Promise<void> {
   const { operations, readers, records, isLatest } = input;
   assert(operations !== undefined && readers !== undefined, 'phase: nothing to share');
@@ -285,7 +285,7 @@ class Client {
     }
   }
 
-  /** As #runClosed, on what all threads share. */
+  /** Works like `#runClosed`, but takes operations from the queue that all threads share. */
   async #runShared(operations: SharedOperations): Promise<void> {
     const { count } = this.#stream;
     const shared = this.#shared;
@@ -296,7 +296,7 @@ class Client {
       first < count && shared.failure === undefined;
       first = operations.next()
     ) {
-      // Those of the thread that writes, where this is another one.
+      // A reader thread learns from the writer thread which records are acknowledged.
       shared.acknowledged = operations.acknowledged;
       const end = operations.endOf(first);
       for (let i = first; i < end; i++) {
@@ -470,7 +470,7 @@ class Client {
     if (rows === 0) this.#tally.misses++;
   }
 
-  /** A drawn record as one that is there: see OperationStream.records. */
+  /** Maps a drawn record number to an existing record; see OperationStream.records. */
   #resolve(drawn: number): number {
     const { acknowledged } = this.#shared;
     if (this.#isLatest) return Math.max(0, acknowledged - 1 - drawn);

@@ -89,7 +89,7 @@ export function parsePropertyFile(text: string, name: string): PropertyFile {
       ? { name, mix, distribution }
       : { name, mix, distribution, scanLengthMax };
   const ignored = [...properties.keys()].filter((key) => !SILENT.has(key));
-  // All defaults would be a run that nobody asked for.
+  // Running with nothing but defaults is not what the user asked for.
   if (given > 0 && ignored.length === given) {
     throw invalid(`${name} has no property of YCSB`, 'Name a file like "recordcount=1000"');
   }

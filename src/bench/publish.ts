@@ -1,4 +1,4 @@
-/** How a benchmark ends: tables, files, and the comparison with an earlier run. What they are written to comes from the command. */
+/** Publishes the results of a benchmark: tables, files and the comparison with a baseline. The command supplies the outputs. */
 import type { NokvError } from '../base/errors.js';
 import {
   type BaseRow,
@@ -22,7 +22,7 @@ import {
 } from './report.js';
 import { type BenchRow, medianRows } from './rows.js';
 
-/** As the flags say it. */
+/** The report options as given by the flags. */
 export interface GivenReports {
   /** Paths. */
   readonly csv: string | undefined;

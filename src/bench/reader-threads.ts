@@ -35,7 +35,7 @@ export class NokvReaderThreads implements ReaderThreads {
   async close(): Promise<void> {
     const threads = this.#threads;
     this.#threads = [];
-    // One that has failed is gone, or will not say anything new.
+    // Ignore errors: a thread that has failed is gone or would only repeat its error.
     await Promise.allSettled(threads.map((thread) => thread.call({ close: true })));
     await Promise.all(threads.map((thread) => thread.terminate()));
   }

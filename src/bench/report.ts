@@ -1,6 +1,6 @@
 /**
- * Results as text, CSV and JSON. The table has the columns of the reference; more figures are in CSV
- * and JSON. With several rounds the figures are medians, and every round's throughput stands beside.
+ * Formats results as text, CSV and JSON. The table has the columns of the reference implementation; CSV and JSON have more. With
+ * several rounds the values are medians, shown beside each round's throughput.
  */
 import { harmless } from '../base/harmless-text.js';
 import type { Comparison } from './compare.js';
@@ -70,7 +70,7 @@ export interface TextTable {
   readonly rows: readonly (readonly string[])[];
 }
 
-/** Behind those of the machine, where there are transactions. */
+/** The columns appended to the machine table if the run has transactions. */
 const TRANSACTION_TABLE: readonly TableCell[] = [
   ['CONFLICTS', (row) => countText(row.conflicts)],
   ['RETRIES', (row) => countText(row.retries)],
@@ -86,7 +86,7 @@ export function summaryTable(medians: readonly BenchRow[], rounds: readonly Benc
   };
 }
 
-/** Tail, memory, CPU, disk; of transactions how often they were in each other's way. */
+/** Builds the table of tail latency, memory, CPU and disk use, and of transaction conflicts. */
 export function machineTable(medians: readonly BenchRow[]): TextTable {
   const more = medians.some(hasTransactions) ? TRANSACTION_TABLE : [];
   return textTable([...MACHINE_TABLE, ...more], medians);
@@ -114,8 +114,8 @@ export function comparisonTable(comparison: Comparison): TextTable {
 }
 
 /**
- * Plain text of a table: two spaces between columns, no trailing blanks. Columns that do not fit a line of `width` characters
- * stand in further tables below, each beginning with the columns that say whose figures they are.
+ * Renders a table with two spaces between columns and no trailing blanks. Columns that exceed `width` continue in further tables
+ * below, each of which repeats the columns that identify the row.
  */
 export function tableText(table: TextTable, width = LINE_WIDTH): string {
   const widths = table.columns.map((column, i) =>

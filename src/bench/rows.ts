@@ -44,7 +44,7 @@ export interface BenchRow {
   readonly misses: number;
   /** Transactions that were refused at least once; null when there were no transactions. */
   readonly conflicts: number | null;
-  /** Attempts behind the first one, of all transactions; null likewise. */
+  /** The total number of transaction retries, or null if there were no transactions. */
   readonly retries: number | null;
   /** Sizes of the prepared values, bytes. */
   readonly valAvg: number;
@@ -56,9 +56,9 @@ export interface BenchRow {
   /** Resident memory of the process: highest in the phase; before the engine was opened. */
   readonly rssPeakBytes: number;
   readonly rssBaseBytes: number;
-  /** Of the database after the phase. */
+  /** The size of the database after the phase. */
   readonly diskBytes: number;
-  /** Bytes to the disk per byte of keys and values written; null when nothing was written or nobody counts. */
+  /** The bytes written to disk per byte of keys and values. Null if nothing was written or the platform does not count. */
   readonly writeAmplification: number | null;
   readonly cacheHitRate: number | null;
   /** Nanoseconds at CURVE_PERCENTS. */
@@ -115,13 +115,13 @@ const OWN_COLUMNS: readonly Column[] = [
 
 const COLUMNS: readonly Column[] = [...REFERENCE_COLUMNS, ...OWN_COLUMNS];
 
-/** Behind the others, where there are transactions. */
+/** The columns appended if the run has transactions. */
 const TRANSACTION_COLUMNS: readonly Column[] = [
   { name: 'conflicts', of: (row) => row.conflicts },
   { name: 'retries', of: (row) => row.retries },
 ];
 
-/** What is said of each of these rows. */
+/** Returns the columns to report for these rows. */
 export function columnsOf(rows: readonly BenchRow[]): readonly Column[] {
   return rows.some(hasTransactions) ? [...COLUMNS, ...TRANSACTION_COLUMNS] : COLUMNS;
 }
@@ -142,7 +142,7 @@ export function toJsonRow(row: BenchRow): JsonRow {
   return json;
 }
 
-/** Latency figures of a histogram of nanoseconds. */
+/** Summarizes a histogram of latencies in nanoseconds. */
 export function latencyFigures(
   latency: Histogram,
 ): Pick<BenchRow, 'avgNs' | 'p50Ns' | 'p95Ns' | 'p99Ns' | 'p999Ns' | 'maxNs' | 'curveNs'> {
@@ -158,8 +158,8 @@ export function latencyFigures(
 }
 
 /**
- * One row per engine and workload, in order of first appearance: the median of every figure over the
- * rounds, each by itself (the mean of the middle two when their number is even).
+ * Returns one row per engine and workload, in order of first appearance. Each measurement is its own median over the rounds (the
+ * mean of the middle two for an even count).
  */
 export function medianRows(rows: readonly BenchRow[]): BenchRow[] {
   const groups = new Map<string, BenchRow[]>();

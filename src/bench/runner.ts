@@ -80,7 +80,7 @@ export async function runEngine(
   }
 }
 
-/** Of a phase, by the machine's clock and counters. */
+/** The measurements of a phase, from the machine's clock and counters. */
 interface Measured {
   readonly durationMs: number;
   readonly settleMs: number;
@@ -173,13 +173,13 @@ class EngineRun {
     return loaded;
   }
 
-  /** Of each thread: all have the cache of the run together. */
+  /** Returns the cache size per thread. The threads divide the run's cache budget equally. */
   #cacheBytes(): number {
     const threads = 1 + (this.#place.readers?.count ?? 0);
     return Math.floor(this.#settings.engine.cacheBytes / threads);
   }
 
-  /** Before anything is timed that they take part in. */
+  /** Starts the reader threads before timing begins. */
   async #openReaders(): Promise<void> {
     const { readers } = this.#place;
     if (readers === undefined) return;
@@ -334,7 +334,7 @@ function operationCounts(
   };
 }
 
-/** A fast wrong answer is not a result. Beside racing inserts a miss may be a matter of snapshots. */
+/** Fails the run if reads returned wrong results. With concurrent inserts, a miss may be legitimate because of snapshots. */
 function checkResult(engine: string, workload: Workload, result: PhaseResult): void {
   const { misses, mismatches } = result.tally;
   const isMissing = misses > 0 && workload.mix.insert === 0;

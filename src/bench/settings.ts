@@ -1,6 +1,6 @@
 /**
- * From what a user gave to the settings of a run: given values first, then those of a property file,
- * then the defaults, which are those of the published figures. Pure.
+ * Resolves the settings of a run. Flags take precedence over a property file, and that over the defaults, which are those of the
+ * published benchmarks.
  */
 import { MIB } from '../base/limits.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -37,12 +37,12 @@ export const DEFAULTS = {
   compressibility: 0,
 } as const;
 
-/** What is drawn has a typed array of this many elements. */
+/** The limit follows from the typed arrays that hold the drawn operations. */
 const OPERATIONS_MAX = 1_000_000_000;
 /** The workload of --mix. */
 const MIX = 'mix';
 const CLIENTS_MAX = 65_536;
-/** Of the 256 threads that may read a database. */
+/** At most 256 threads may read a database, including the main one. */
 const READERS_MAX = 255;
 
 /** What a user may give; undefined = not given. Sizes in bytes unless the name says otherwise. */
@@ -50,7 +50,7 @@ export interface GivenSettings {
   readonly workloads?: string | undefined;
   /** "read=50,update=50"; a workload of its own, named mix. */
   readonly mix?: string | undefined;
-  /** Of the mix; default zipfian. */
+  /** The request distribution of the mix. Default zipfian. */
   readonly distribution?: string | undefined;
   readonly propertyFile?: { readonly name: string; readonly text: string } | undefined;
   readonly records?: number | undefined;
@@ -79,7 +79,7 @@ export interface GivenSettings {
   readonly cacheMb?: number | undefined;
   readonly memtableMb?: number | undefined;
   readonly valueThreshold?: number | undefined;
-  /** Of nokv, from a file; what is given by name wins. */
+  /** NoKV options from a file. Individual flags override them. */
   readonly options?: OpenOptions | undefined;
 }
 
@@ -152,13 +152,13 @@ export function resolveSettings(given: GivenSettings): ResolvedSettings {
   return { settings, ignoredProperties: file?.ignored ?? [] };
 }
 
-/** Nothing where there are none: older bases do not know them. */
+/** Omits the setting if there are no readers, so that the run still matches older baselines. */
 function readersOf(given: GivenSettings): { readonly readers?: number } {
   const readers = between('readers', given.readers ?? 0, 0, READERS_MAX);
   return readers === 0 ? {} : { readers };
 }
 
-/** What other engines have too is theirs as well: rivals get the same durability, cache and write buffer. */
+/** Builds the engine options. All engines get the same durability, cache size and write buffer size. */
 function engineOptionsOf(given: GivenSettings): EngineOptions {
   const options = given.options ?? {};
   const bytesOf = (mib: number | undefined): number | undefined =>
@@ -193,7 +193,7 @@ function workloadsOf(given: GivenSettings, file: PropertyFile | undefined): Work
   return workloads;
 }
 
-/** Rows meet by the name of their workload, also those of a base: one of a file means nothing else anywhere. */
+/** Rejects a property file's workload name if a built-in workload has it, because rows are matched by that name. */
 function checkName(name: string): void {
   const taken = [...WORKLOADS.map((workload) => workload.name), MIX, LOAD.name];
   if (!taken.some((other) => other.toUpperCase() === name.toUpperCase())) return;

@@ -36,11 +36,11 @@ export class SharedOperations {
     this.#writes = isWriter ? work.stream.count - work.reads : 0;
   }
 
-  /** The first of the operations to do next, until `endOf` it; the length of the stream when none is left. */
+  /** Claims the next operations and returns the first index; `endOf` gives their end. Returns the stream's length if none is left. */
   next(): number {
     const { control, reads, stream } = this.work;
     const taken = Math.min(Atomics.load(control, TAKEN), reads);
-    // Writes go along with the reads of all threads, and before them.
+    // Pace the writes in proportion to the reads of all threads, slightly ahead of them.
     if (this.#written < this.#writes && this.#written * reads <= taken * this.#writes) {
       return reads + this.#written++;
     }
@@ -64,7 +64,7 @@ export class SharedOperations {
     return Math.min(Atomics.load(this.work.control, TAKEN), this.work.reads) + this.#written;
   }
 
-  /** Records that every thread may read: all below. */
+  /** Every thread may read the records below this number. */
   get acknowledged(): number {
     return Atomics.load(this.work.control, ACKNOWLEDGED);
   }
@@ -122,9 +122,9 @@ export interface ReadTally {
 
 /** The database that threads read, and its keys. */
 export interface SharedDatabase {
-  /** Of the engine. */
+  /** The engine's `handle`. */
   readonly handle: unknown;
-  /** Of each thread. */
+  /** The cache size per thread. */
   readonly cacheBytes: number;
   readonly indexCacheBytes: number | undefined;
   /** Keys of the run. */

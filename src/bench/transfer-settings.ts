@@ -14,9 +14,9 @@ export const TRANSFER_DEFAULTS = {
 export interface TransferSettings {
   readonly accounts: number;
   readonly clients: number;
-  /** Of each phase. */
+  /** The duration of each phase. */
   readonly durationMs: number;
-  /** Of 100 transfers so many are between two regions: a phase for each. Default: 0, and 100 where there are several regions. */
+  /** The percentages of cross-region transfers, one per phase. Default: 0, and also 100 if there are several regions. */
   readonly cross: readonly number[] | undefined;
   readonly valueBytes: number;
   readonly seed: number;
@@ -39,7 +39,7 @@ const ACCOUNTS_MAX = 1_000_000;
 const CLIENTS_MAX = 65_536;
 /** Rows of accounts live for a day. */
 const DURATION_MS_MAX = 43_200_000;
-/** A balance has room, with its sign. */
+/** The smallest value that holds a balance with its sign. */
 const VALUE_BYTES_MIN = 20;
 const VALUE_BYTES_MAX = 1024 * 1024;
 

@@ -1,6 +1,7 @@
 /**
- * `nokv bench transfer` as a function: rounds over shares of transfers between two regions, on a database of its own, or on a cluster,
- * whose other rows are let be. Its figures are rows like those of YCSB: a transfer is a read-modify-write, a sum of all accounts a scan.
+ * Implements `nokv bench transfer`. Each round runs one phase per percentage of cross-region transfers, on a dedicated database
+ * or on a cluster, whose other rows are left alone. Results use the YCSB row format: a transfer counts as a read-modify-write,
+ * and a sum of all accounts as a scan.
  */
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { OpenOptions } from '../engine/options.js';
@@ -26,13 +27,13 @@ export interface TransferRequest {
   /** Left as the database of the last run. */
   readonly workdir: string;
   readonly isOverwriting: boolean;
-  /** Of the database. */
+  /** The options of the embedded database. */
   readonly options: OpenOptions;
-  /** In the place of the workdir. */
+  /** If set, the benchmark runs on this cluster instead of the workdir. */
   readonly cluster: TransferCluster | undefined;
 }
 
-/** Where the money is. */
+/** The database or cluster that holds the accounts. */
 interface Place {
   readonly engine: 'nokv' | 'cluster';
   readonly db: MoneyDb;
@@ -73,7 +74,7 @@ export async function runTransfers(
       }
     } finally {
       const isWhole = rows.length === request.rounds * cross.length;
-      // Accounts that have lost money are left, to be looked at.
+      // If the check failed, the accounts are kept for inspection.
       if (place.engine === 'cluster' && (isWhole || signal.aborted)) await accounts.remove();
     }
     return rows;
@@ -108,7 +109,7 @@ async function runPhase(
   let tally: TransferTally;
   try {
     const seed = settings.seed + round;
-    // A database reads in the thread of its clients.
+    // An embedded database reads in the clients' thread, so the checker must pause longer.
     const rest = isEmbedded ? 9 : 1;
     tally = await runTransferPhase({ ...settings, ...phase, seed, rest });
   } finally {

@@ -1,6 +1,6 @@
 /**
- * One timed phase of transfers: N clients move money between two accounts each, one transaction after the other, while a reader adds up all
- * accounts as of one moment, again and again. The first failure stops all of them: so does money that has come or gone.
+ * Runs one timed phase of transfers. N clients each run one transfer at a time, while a reader repeatedly sums all accounts in a
+ * snapshot. The first error or wrong total stops all of them.
  */
 import { Histogram } from '../base/histogram.js';
 import { Prng } from '../base/prng.js';
@@ -18,14 +18,14 @@ const REST_MS_MIN = 5;
 export interface TransferPhase {
   readonly accounts: Accounts;
   readonly machine: BenchMachine;
-  /** Is told the seconds that are over. */
+  /** Receives the elapsed seconds. */
   readonly progress: Progress;
   readonly clients: number;
   readonly durationMs: number;
-  /** Of 100 transfers so many are between two regions. */
+  /** The percentage of transfers that span two regions. */
   readonly crossPercent: number;
   readonly seed: number;
-  /** The reader rests so many times as long as it has read: it is there to check, not to be measured. */
+  /** The reader pauses for this multiple of its read time, so that it barely affects the measurement. */
   readonly rest: number;
   readonly signal?: AbortSignal | undefined;
 }
@@ -124,7 +124,7 @@ class TransferRun {
     const region = (from + (isCross ? 1 + random.below(regions - 1) : 0)) % regions;
     const inRegion = Math.ceil((keys.length - region) / regions);
     const to = region + regions * random.below(inRegion);
-    // The next one there.
+    // If both picks are the same account, use the next one in the region.
     return [from, to === from ? region + ((from - region + regions) % (regions * inRegion)) : to];
   }
 
@@ -137,7 +137,7 @@ class TransferRun {
       const nowMs = machine.nowMs();
       this.#pause(nowMs);
       const restMs = Math.max(REST_MS_MIN, rest * (nowMs - startMs));
-      // Behind the end everything is checked once more.
+      // A final check follows the phase anyway.
       if (nowMs + restMs >= this.#endMs) return;
       await machine.sleep(restMs);
     }

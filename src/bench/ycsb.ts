@@ -21,9 +21,9 @@ export interface YcsbRequest {
   readonly engines: readonly EngineName[];
   readonly rounds: number;
   readonly workdir: string;
-  /** Of the engine `cluster`. */
+  /** Connects the engine `cluster`. */
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
-  /** Destroys what the directories hold, whosever it is. */
+  /** If true, existing contents of the directories are destroyed even if no benchmark created them. */
   readonly isOverwriting?: boolean;
   /** Where rival packages are looked for besides nokv's own surroundings. */
   readonly moduleDirectory: string;
@@ -40,8 +40,8 @@ export interface YcsbRun {
 }
 
 /**
- * Rows of every round in the order they ran. `runOne` runs one engine once: here, or in a process of its own.
- * @throws LockedError, NokvError NOKV_INVALID when a directory is somebody else's: before anything is run
+ * Returns the rows of all rounds in execution order. `runOne` runs one engine once, in this process or a child. @throws
+ * LockedError or NokvError NOKV_INVALID, before anything runs, if a directory is in use or holds other data
  */
 export async function runYcsb(
   request: YcsbRequest,

@@ -35,7 +35,7 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 /** LevelDB slows writes down at 8 files in level 0. */
 const THROTTLED_L0_FILES = 8;
 const POLL_MS = 20;
-/** It does not say whether a compaction runs: its statistics, unchanged for so long, have to do. */
+/** LevelDB does not report running compactions, so it counts as idle when its statistics are unchanged for this many polls. */
 const QUIET_POLLS = 25;
 const SYNCED = { sync: true };
 

@@ -47,7 +47,7 @@ export class ClusterEngine implements BenchEngine {
     return rows.length;
   }
 
-  /** The nodes hold writers back by themselves, and do not tell. */
+  /** The nodes throttle writers themselves and do not report it. */
   unthrottled(): Promise<void> {
     return Promise.resolve();
   }

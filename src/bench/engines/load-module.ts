@@ -38,7 +38,7 @@ export async function loadModule(name: string, directory: string): Promise<unkno
   });
 }
 
-/** False for a package that would take the process with it. */
+/** False if loading the package would crash this version of Node. */
 export function runsHere(name: string): boolean {
   const major = Number.parseInt(platformFacts().nodeVersion.slice(1), 10);
   return major <= (LAST_NODE.get(name) ?? Number.POSITIVE_INFINITY);

@@ -13,7 +13,7 @@ export class NokvEngine implements BenchEngine {
   readonly isReal = true;
   readonly #memtable: 'art' | 'skiplist' | undefined;
   #db!: Db;
-  /** The same, or what another thread sees of it. */
+  /** The database itself, or its Reader in another thread. */
   #rows!: Db | Reader;
   #checksum = 0;
 
@@ -39,7 +39,7 @@ export class NokvEngine implements BenchEngine {
     return this.#db.handle;
   }
 
-  /** In the place of `open`, in another thread: to read and scan, nothing else. */
+  /** Attaches to an open database from a reader thread, instead of `open`. Only reads and scans work afterwards. */
   attach({ handle, cacheBytes, indexCacheBytes }: SharedDatabase): void {
     const caches = { cacheBytes, ...(indexCacheBytes === undefined ? {} : { indexCacheBytes }) };
     this.#rows = attach(handle as DbHandle, caches);
@@ -86,7 +86,7 @@ export class NokvEngine implements BenchEngine {
 
   stats(): EngineStats {
     const { rows, block } = this.#db.stats().cache;
-    // A read that misses the rows looks for a block: the answers of both are the cache's.
+    // A read that misses the row cache tries the block cache, so hits in either count.
     const hits = rows.hits + block.hitsL0 + block.hitsOther;
     return { cache: { reads: rows.hits + rows.misses, hits } };
   }

@@ -1,6 +1,6 @@
 /**
- * The engine that does nothing: reads give one prepared value, writes are done at once. Its figures
- * are the harness's own cost, the ceiling for every other engine of the run.
+ * An engine that does nothing: reads return one prepared value, and writes finish at once. It measures the overhead of the
+ * harness, which bounds the throughput of every other engine.
  */
 import { type BenchEngine, type EngineStats, NO_STATS } from '../engine.js';
 
