@@ -36,7 +36,7 @@ type RowChange =
     }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
-/** What is used of a database, and of the client of a cluster. */
+/** The methods that the benchmark needs from a database or a cluster client. */
 export interface MoneyDb extends Transactional<MoneyTransaction> {
   batch(operations: readonly RowChange[]): Promise<unknown>;
   view(fn: (transaction: MoneyTransaction) => Found | Promise<Found>): Found | Promise<Found>;

@@ -120,7 +120,7 @@ export function comparisonFailure(comparison: Comparison): NokvError | undefined
   });
 }
 
-/** "-12.3 %". */
+/** Formats a ratio as a relative change, such as "-12.3 %". */
 export function formatChange(ratio: number): string {
   const percent = (ratio - 1) * 100;
   return `${percent < 0 ? '' : '+'}${percent.toFixed(1)} %`;

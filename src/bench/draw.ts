@@ -17,7 +17,7 @@ import {
 
 export interface OperationStream {
   readonly count: number;
-  /** READ, UPDATE, ... */
+  /** The kind of each operation: READ, UPDATE and so on. */
   readonly kinds: Uint8Array;
   /**
    * Record number; it may lie beyond the newest record when inserts race (the runner folds it

@@ -1,4 +1,7 @@
-/** The engines by name. Rivals are loaded when they are asked for; nokv too, so that tests of the harness need no database. */
+/**
+ * Creates engines by name. All are loaded on demand, even NoKV, so that tests of the harness need no database. A rival is a
+ * third-party engine that NoKV is compared with.
+ */
 import { closestName } from '../base/closest-name.js';
 import type { ClusterClient } from '../client/cluster-client.js';
 import type { BenchEngine } from './engine.js';
@@ -51,7 +54,10 @@ export function isNokv(name: EngineName): boolean {
   return name.startsWith('nokv');
 }
 
-/** True for what comes in a package of its own: it works beside the workdir. null writes nothing. */
+/**
+ * True for a third-party engine, which keeps its data in a directory next to the workdir. The null engine is none: it writes
+ * nothing.
+ */
 export function isRival(name: EngineName): boolean {
   return RIVALS.includes(name);
 }
@@ -73,7 +79,7 @@ export function withoutReaders(names: readonly EngineName[]): EngineName[] {
   );
 }
 
-/** Before anything is run: every rival asked for is there. @throws NokvError NOKV_IO naming the one that is not. */
+/** Checks before the run that all requested rivals are installed. @throws NokvError NOKV_IO naming a missing one */
 export async function checkInstalled(
   names: readonly EngineName[],
   moduleDirectory: string,
@@ -87,7 +93,7 @@ export interface EngineSurroundings {
   /** Connects the engine `cluster`. */
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
   readonly machine: BenchMachine;
-  /** Where packages are looked for besides nokv's own surroundings. */
+  /** The directory from which packages are resolved, in addition to NoKV's own location. */
   readonly moduleDirectory: string;
   /** Length of the value that the null engine returns. */
   readonly valueBytes: number;

@@ -59,7 +59,7 @@ export interface PhaseInput {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What happened; merged over the clients. */
+/** The counters and latencies of a phase, summed over all clients. */
 export class PhaseTally implements AttemptCounts {
   /** Nanoseconds. */
   readonly latency = new Histogram();
@@ -164,7 +164,7 @@ async function runReaders(shared: Shared, input: PhaseInput): Promise<void> {
   }
 }
 
-/** What the clients of a phase have in common. */
+/** The state that all clients of a phase share. */
 class Shared {
   readonly tally = new PhaseTally();
   /** Wrapped, because anything can be thrown. */

@@ -24,14 +24,14 @@ import { type BenchRow, medianRows } from './rows.js';
 
 /** The report options as given by the flags. */
 export interface GivenReports {
-  /** Paths. */
+  /** The paths of the report files. */
   readonly csv: string | undefined;
   readonly html: string | undefined;
   readonly compare: string | undefined;
   readonly 'fail-over': string;
 }
 
-/** What is checked before anything is measured. */
+/** The report options after validation, which happens before the run starts. */
 export interface PlannedReports {
   readonly csv: string | undefined;
   readonly html: string | undefined;

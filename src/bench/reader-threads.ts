@@ -1,6 +1,6 @@
 /**
- * Threads that read the database of a run beside the harness: real ones, which run this very module. Nothing may import it
- * but by `import()`, so that the build gives it a file of its own.
+ * The reader threads of a benchmark run, which execute this module. Import it only with `import()`, so that the build gives it
+ * its own file.
  */
 import { ModuleThread, serveCalls } from '../env/workers/module-thread.js';
 import { ProcessMeter } from '../env/process-meter.js';

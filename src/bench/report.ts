@@ -177,7 +177,7 @@ export interface JsonReport {
   readonly comparison: unknown;
 }
 
-/** What surrounds the rows. */
+/** The context that a report shows in addition to its rows. */
 export interface ReportContext {
   readonly settings: Readonly<Record<string, unknown>>;
   readonly machine: Readonly<Record<string, string | number>>;
@@ -202,7 +202,7 @@ export function formatNs(ns: number): string {
   return `${threeDigits(ns / 1e9)} s`;
 }
 
-/** "1,234,567". */
+/** Formats an integer with thousands separators, as in "1,234,567". */
 export function formatInteger(value: number): string {
   return value.toFixed(0).replaceAll(/\B(?=(\d{3})+$)/g, ',');
 }

@@ -58,9 +58,9 @@ export interface RunPlace {
   readonly directory: string;
   /** Leaves nothing of an earlier database in the directory. Default: the directory goes. */
   readonly clear?: () => void | Promise<void>;
-  /** For an engine with a `handle`: they take part in the reads, and have their share of the cache. */
+  /** The reader threads, for an engine with a `handle`. They share the reads and the cache budget. */
   readonly readers?: ReaderThreads | undefined;
-  /** From 1. */
+  /** The number of the round, starting at 1. */
   readonly round: number;
   /** Stops the run within a turn of the loop; its reason is thrown. */
   readonly signal?: AbortSignal;

@@ -19,7 +19,7 @@ const ACKNOWLEDGED = 1;
 export interface SharedWork {
   /** Reads and scans, then everything else, both in the order in which they were drawn. */
   readonly stream: OperationStream;
-  /** How many only read. */
+  /** The number of read-only operations at the start of `stream`. */
   readonly reads: number;
   readonly control: Int32Array;
 }
@@ -127,24 +127,24 @@ export interface SharedDatabase {
   /** The cache size per thread. */
   readonly cacheBytes: number;
   readonly indexCacheBytes: number | undefined;
-  /** Keys of the run. */
+  /** The number of keys in the run. */
   readonly keys: number;
   readonly insertOrder: InsertOrder;
 }
 
 export interface SharedPhase {
   readonly work: SharedWork;
-  /** As in PhaseInput. */
+  /** The number of records present at the start. */
   readonly records: number;
   readonly isLatest: boolean;
 }
 
-/** Threads that read beside the one of the harness. */
+/** The threads that read in addition to the main thread. */
 export interface ReaderThreads {
   readonly count: number;
   /** Starts them. Resolves when all are ready to read. */
   open(database: SharedDatabase): Promise<void>;
-  /** They take part until no read is left. */
+  /** Runs the threads until no read is left. */
   run(phase: SharedPhase): Promise<readonly ReadTally[]>;
   /** Ends them, before the database is closed. Idempotent. */
   close(): Promise<void>;

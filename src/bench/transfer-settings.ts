@@ -1,4 +1,4 @@
-/** From what a user gave to the settings of `nokv bench transfer`. Pure. */
+/** Resolves the flags of `nokv bench transfer` into its settings. */
 import type { BenchDurability } from './engine.js';
 import { between } from './settings.js';
 import { invalid } from './workloads.js';
@@ -28,7 +28,7 @@ export interface GivenTransfers {
   readonly accounts: number | undefined;
   readonly concurrency: number | undefined;
   readonly durationMs: number | undefined;
-  /** "0,100" */
+  /** A comma-separated list of percentages, such as "0,100". */
   readonly cross: string | undefined;
   readonly valueSize: number | undefined;
   readonly seed: number | undefined;
@@ -70,7 +70,7 @@ export function transferSettings(given: GivenTransfers): TransferSettings {
   };
 }
 
-/** "0,100": each once. */
+/** Parses a list such as "0,100" and drops duplicates. */
 function percentsIn(text: string): readonly number[] {
   const percents = text.split(',').map((part) => (part.trim() === '' ? NaN : Number(part)));
   if (percents.every((percent) => Number.isInteger(percent) && percent >= 0 && percent <= 100)) {

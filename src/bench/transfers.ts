@@ -36,7 +36,7 @@ export class TransferTally implements AttemptCounts {
   transfers = 0;
   conflicts = 0;
   retries = 0;
-  /** Sums that were right. */
+  /** The number of checks of the total that passed. */
   checks = 0;
   /** From the first transfer to the last acknowledgement. */
   durationMs = 0;

@@ -42,7 +42,7 @@ export const WORKLOADS: readonly Workload[] = [
   { name: 'G', mix: { ...NOTHING, insert: 1 }, distribution: 'sequential' },
 ];
 
-/** How every run begins. */
+/** The load phase, with which every run begins. */
 export const LOAD: Workload = {
   name: 'load',
   mix: { ...NOTHING, insert: 1 },

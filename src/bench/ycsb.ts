@@ -1,9 +1,9 @@
 /**
- * `nokv bench ycsb` as a function: rounds over engines over workloads. Engines alternate within a
- * round, so that a machine that slows down or speeds up meanwhile is no engine's luck.
+ * Implements `nokv bench ycsb`: each round runs every workload on every engine. The engines alternate within a round, so that a
+ * drift in the machine's speed favours none of them.
  *
- * nokv works in the workdir, which is left as the database of its last run; rivals work beside it, in a
- * directory that is theirs for the whole run and removed at its end.
+ * NoKV uses the workdir, which keeps the database of its last run. The other engines use a directory next to it, which is locked
+ * for the whole run and removed at the end.
  */
 import { claimDirectory, emptyDirectory, HeldDirectory } from '../env/claimed-directory.js';
 import { ProcessMeter } from '../env/process-meter.js';
@@ -25,7 +25,7 @@ export interface YcsbRequest {
   readonly connect?: (() => Promise<ClusterClient>) | undefined;
   /** If true, existing contents of the directories are destroyed even if no benchmark created them. */
   readonly isOverwriting?: boolean;
-  /** Where rival packages are looked for besides nokv's own surroundings. */
+  /** The directory from which rival packages are resolved, in addition to NoKV's own location. */
   readonly moduleDirectory: string;
 }
 
@@ -95,7 +95,7 @@ export async function runHere(
   return runEngine(engine, settings, place);
 }
 
-/** Loaded when asked for: a file of its own in the bundle, which its threads run. */
+/** Imports the reader module on demand, so that the bundle has a separate file for the threads to run. */
 async function makeReaders(count = 0): Promise<ReaderThreads | undefined> {
   if (count === 0) return undefined;
   const { NokvReaderThreads } = await import('./reader-threads.js');

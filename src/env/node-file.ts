@@ -1,9 +1,9 @@
 /**
- * An open file of the real disk: a thin skin over the synchronous calls of node:fs. A cached read
- * costs about a microsecond, so a call that succeeds makes no closure and no object here.
+ * An open file on the real disk: a thin wrapper around the synchronous calls of node:fs. A cached read costs about a microsecond,
+ * so a successful call allocates no closure and no object here.
  *
- * Ownership: one thread uses a file. Only a `sync` runs elsewhere (thread pool); the descriptor is
- * not given back while one is under way, because the number could then name another file.
+ * One thread uses a file; only `sync` runs in the thread pool. The descriptor is not closed during a sync, because its number
+ * could then be reused for another file.
  */
 import {
   closeSync,

@@ -113,7 +113,7 @@ function inspect(pid: number): { readonly start: string; readonly isZombie: bool
   return { start: date.length === 0 ? '' : PS_PREFIX + date.join('-'), isZombie: state[0] === 'Z' };
 }
 
-/** The fields behind the name of the program, which may hold anything. */
+/** Returns the fields of /proc/PID/stat after the program name, which may contain any character. */
 function statOf(pid: number): readonly string[] {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');

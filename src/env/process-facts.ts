@@ -1,4 +1,4 @@
-/** What a process says of itself: for the metrics server and INFO of the gateway. */
+/** Information about this process, for the metrics server and the Redis gateway's INFO command. */
 import { hostname, platform, release, totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
@@ -43,7 +43,7 @@ export function usedMemoryShare(): number {
   return heap.used_heap_size / heap.heap_size_limit + heap.external_memory / availableMemory();
 }
 
-/** Files and sockets that the process may have open; Infinity where there is no limit, or none is told. */
+/** Returns the limit on open descriptors, or Infinity if there is none or it is unknown. */
 export function descriptorLimit(): number {
   const report: unknown = process.report?.getReport();
   const { userLimits } = report as { userLimits?: { open_files?: { soft?: unknown } } };

@@ -1,7 +1,4 @@
-/**
- * What a process knows of itself: time, memory, CPU, bytes written. For the benchmark harness, which
- * measures itself from inside.
- */
+/** Measures this process's time, memory, CPU use and written bytes, for the benchmark harness. */
 import { type Dirent, readFileSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 

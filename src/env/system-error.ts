@@ -1,4 +1,4 @@
-/** From what node:fs throws to IoError. */
+/** Converts the errors of node:fs to IoError. */
 import { IoError } from '../base/errors.js';
 import { isError } from '../base/realms.js';
 
@@ -19,7 +19,7 @@ export function toIoError(op: string, path: string, thrown: unknown): Error {
   return toError(thrown);
 }
 
-/** For a promise, which is rejected with errors only. */
+/** Wraps a thrown value in an Error if necessary, so that promises reject only with errors. */
 export function toError(thrown: unknown): Error {
   return isError(thrown) ? thrown : new Error(String(thrown));
 }

@@ -9,7 +9,7 @@ import { type Range, Rows } from './rows.js';
 
 type Level = AbstractLevelClass<Data, unknown, unknown>;
 
-/** What abstract-level asks of an implementation: checked, encoded, with its own additions. */
+/** The validated and encoded iterator options that abstract-level passes to an implementation. */
 export interface IterateOptions extends Range {
   readonly keyEncoding: string;
   readonly valueEncoding: string;

@@ -1,7 +1,7 @@
 /**
- * An abstract-level database over the engine: what programs on classic-level call, with the same answers. One `Level` has one `Db`
- * from `open` to `close`. Methods with an underscore are what abstract-level asks of an implementation: their arguments are
- * checked and encoded. docs/guides/level.md
+ * An abstract-level database on the engine, compatible with classic-level. A `Level` holds one `Db` from `open` to `close`. The
+ * methods with an underscore implement abstract-level's private API, and receive validated, encoded arguments. See
+ * docs/guides/level.md.
  */
 import type { AbstractSnapshot as AbstractSnapshotClass } from 'abstract-level';
 import type { Db } from '../api/open.js';
@@ -26,7 +26,7 @@ interface ReadOptions {
   readonly snapshot?: AbstractSnapshotClass;
 }
 
-/** What every `Level` can do, in the words of level-supports. */
+/** The supported features, as a level-supports manifest. */
 const MANIFEST = {
   encodings: { buffer: true, utf8: true, view: true },
   has: true,

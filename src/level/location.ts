@@ -143,7 +143,7 @@ export async function repairAt(given: string): Promise<void> {
   fs.rename(repaired, location);
 }
 
-/** The path, with a number behind it when it is taken. */
+/** Returns `wanted`, with a numeric suffix if that path already exists. */
 function unusedPath(fs: Fs, wanted: string): string {
   let path = wanted;
   for (let n = 2; fs.stat(path) !== undefined; n++) path = `${wanted}-${n}`;

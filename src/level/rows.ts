@@ -45,7 +45,7 @@ export class Rows<T> {
   readonly #db: Db;
   readonly #options: RowsOptions<T>;
   readonly #snapshot: Snapshot;
-  /** From where to read on; undefined at the end. */
+  /** The range that remains to be read, or undefined at the end. */
   #range: Range | undefined;
   /** The scan is opened by the first read, because a seek often comes first. */
   #scan: Scan | undefined;
@@ -87,7 +87,7 @@ export class Rows<T> {
     return this.#nextTurn().then(() => this.#read(count, bytesMax));
   }
 
-  /** The next item will be the first one at or behind `target`; there is none when that lies out of the range. */
+  /** Moves to the first item at or after `target` in iteration order. A target outside the range ends the iteration. */
   seek(target: Data): void {
     this.#end();
     this.#items = [];

@@ -1,6 +1,6 @@
 /** Counters of what happened in a run. */
 export class Counts {
-  /** Calls of clients that were answered. */
+  /** Client calls that succeeded. */
   operations = 0;
   /** Calls with an unknown outcome. */
   unknown = 0;
@@ -29,7 +29,7 @@ export class Counts {
   /** Additions that replaced another replica. */
   replacements = 0;
   moves = 0;
-  /** Replica moves and leader transfers that PD scheduled. */
+  /** Scheduling operators that PD completed. */
   operators = 0;
   /** Clusters with a PD, which issues the timestamps of transactions across regions. */
   ordered = 0;

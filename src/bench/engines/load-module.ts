@@ -1,6 +1,6 @@
 /**
- * Rivals are packages nokv does not depend on: they are loaded when a run asks for them, from
- * nokv's own surroundings or from the directory the command runs in.
+ * Loads third-party engines on demand. NoKV does not depend on them, so they are resolved from its own location or from the
+ * working directory.
  */
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';

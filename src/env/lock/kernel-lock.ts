@@ -7,13 +7,13 @@ import { closeSync, openSync } from 'node:fs';
 import { loadOptional } from '../optional-package.js';
 
 /**
- * The whole file (0, 0), all that macOS offers; on Windows one byte far behind the content, because there a
- * locked range cannot be read by others, and they have to read who holds the lock.
+ * The lock covers the whole file (0, 0), which is all that macOS offers. On Windows it covers one byte far beyond the content,
+ * because a locked range cannot be read there, and other processes must be able to read the holder's name.
  */
 const LOCK_OFFSET = process.platform === 'win32' ? 1 << 30 : 0;
 const LOCK_LENGTH = process.platform === 'win32' ? 1 : 0;
 
-/** What a file system without locks answers; any other failure is taken for a lock that is held. */
+/** The errors of a file system that has no locks. Any other failure counts as a held lock. */
 const NO_LOCKS = new Set(['ENOLCK', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL']);
 
 type TryLock = (descriptor: number, offset: number, length: number) => boolean;

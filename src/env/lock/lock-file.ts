@@ -153,7 +153,7 @@ function tryTake(
   try {
     const isOurs = publish(draft, path) || replaceDead(draft, path, workdir, site, depth);
     if (!isOurs) return undefined;
-    // What the file of the dead holder took is free now.
+    // Replacing the dead holder's file has freed space, so try again to write the record.
     const isNameless = draft.isNameless && !maybeWriteRecord(path, draft);
     kept = true;
     return new LockFile(path, { ...draft, isNameless });
@@ -258,7 +258,7 @@ const DEAD: Finding = { state: 'dead', retryMs: 0 };
 const UNKNOWN: Finding = { state: 'unknown', retryMs: 0 };
 const BUSY: Finding = { state: 'busy', retryMs: 0 };
 
-/** A lock file that is in the way and may be replaced, or will be gone soon. */
+/** The verdict on an existing lock file that may be replaced, or will be gone soon. */
 interface Judged {
   readonly isDead: boolean;
   /** True if the record names another inode, so the file is a copy. */
@@ -296,7 +296,7 @@ function replaceDead(
   }
 }
 
-/** Looks at the file that is in the way. @throws LockedError when its holder lives, or may live */
+/** Judges an existing lock file. @throws LockedError if its holder is, or may be, alive */
 function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft): Judged {
   let descriptor: number;
   try {
@@ -326,7 +326,7 @@ function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft):
 
 /** Judges a torn file. It results from a power loss, unless another process may be writing it right now. */
 function judgeTorn(descriptor: number, kernel: KernelLock, site: LockSite, draft: Draft): Finding {
-  // Its holder found the disk full, or someone else is judging it at this moment.
+  // Either the holder found the disk full, or another process is inspecting the file right now.
   if (kernel === 'held') return BUSY;
   if (!site.isShared && hasLinks(draft)) return DEAD;
   // A time slightly in the future is usual: mtimeMs has fractions that Date.now() cuts off.
@@ -334,7 +334,7 @@ function judgeTorn(descriptor: number, kernel: KernelLock, site: LockSite, draft
   return ageMs <= TORN_AGE_MS_MAX ? { state: 'unsure', retryMs: TORN_RETRY_MS } : DEAD;
 }
 
-/** Where there are links every lock file appears whole. */
+/** True if the file system supports hard links, in which case lock files appear atomically. */
 function hasLinks(draft: Draft): boolean {
   const path = `${draft.path}.link`;
   try {
@@ -362,7 +362,7 @@ interface FoundFile {
 function judgeRecord(found: FoundFile, site: LockSite): Finding {
   const { path, text, record, kernel } = found;
   const state = holderState(record, site.host);
-  // Locked, though its holder is dead: someone else is judging the file at this moment.
+  // If the file is locked although its holder is dead, another process is inspecting it right now.
   if (kernel === 'held') return state === 'dead' ? BUSY : ALIVE;
   if (state === 'dead') return DEAD;
   if (!site.isShared && record.beatMs === 0) return judgeNeighbour(found, state, site);

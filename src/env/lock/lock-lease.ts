@@ -34,7 +34,7 @@ export class LockLease {
   #count: number;
   #isBeating: boolean;
   #isLost: boolean;
-  /** When the last beat that is on the disk began. */
+  /** The start time of the last heartbeat that reached the disk. */
   #beatMonotonicMs: number;
   #beatWallMs: number;
 
@@ -77,7 +77,7 @@ export class LockLease {
       this.#beatMonotonicMs = monotonicMs;
       this.#beatWallMs = wallMs;
     } catch {
-      // The disk does not answer; mustHold sees that the last beat gets old.
+      // The heartbeat failed. `mustHold` will notice when the last one becomes stale.
     } finally {
       this.#isBeating = false;
     }
@@ -124,7 +124,7 @@ export class LockLease {
   }
 }
 
-/** A beat may be under way while the file is read. */
+/** Strips the heartbeat counter, which may be changing while the file is read. */
 function withoutBeat(text: string): string {
   return text.replace(/"beat":"\d*"/, '');
 }

@@ -15,7 +15,7 @@ import { errnoOf } from '../system-error.js';
 
 export interface LockRecord {
   readonly pid: number;
-  /** Start of the process in clock ticks since boot (Linux); '' elsewhere. Tells a reused pid. */
+  /** The process's start time in clock ticks since boot (Linux), or ''. It detects a reused pid. */
   readonly startTime: string;
   readonly bootId: string;
   readonly host: string;
@@ -166,12 +166,12 @@ function ownStartTime(pid: number): string {
 /** The machine's root pid namespace (PROC_PID_INIT_INO in the kernel's proc_ns.h). */
 const MACHINE_PID_SPACE = 'pid:[4026531836]';
 
-/** Not in a container, or in one that shares the pids of the machine. */
+/** True if this process is in the machine's root pid namespace. */
 export function seesAllPids(): boolean {
   return ownPidSpace() === MACHINE_PID_SPACE;
 }
 
-/** Signal 0 asks without sending; EPERM is the answer of a process of another user. */
+/** Signal 0 only tests for existence. EPERM means that the process belongs to another user. */
 function processExists(pid: number): boolean {
   try {
     process.kill(pid, 0);

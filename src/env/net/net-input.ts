@@ -4,7 +4,7 @@
  */
 import { bufferOver, copyBytes } from '../../base/bytes.js';
 
-/** As much as one read takes at most. */
+/** The maximum size of one read. */
 const READ_BYTES = 64 * 1024;
 const SLAB_BYTES = 32 * 1024;
 /** Longer input gets memory of its own: a slab would be used up by a few. */

@@ -18,7 +18,7 @@ interface Call {
 
 export class ModuleThread {
   readonly #worker: Worker;
-  /** In the order in which they are answered. */
+  /** The pending calls, in the order in which their responses will arrive. */
   readonly #calls: Call[];
   /** The error that ended the thread. */
   #failure: unknown;

@@ -12,7 +12,7 @@ const GARBAGE_BYTES_MIN = 2 * 1024 * 1024;
 export function garbageCollection(): () => void {
   // Get the collector now and not during a job: V8 prints an error if the thread is terminated during the lookup.
   let collect = collector();
-  // What a thread leaves behind when it starts is a third of its heap: the first call always collects.
+  // The first call always collects, because garbage from the thread's start is a third of its heap.
   let left = Number.NEGATIVE_INFINITY;
   return () => {
     const bytes = arrayBufferBytes();

@@ -273,7 +273,7 @@ export class RaftLog {
 
     const end = Math.min(hi, offset);
     const entries = this.#stored(lo, end, bytesMax);
-    // Shorter than asked for: the limit is reached already.
+    // A short result from storage means that the size limit is already reached.
     if (entries === undefined || hi <= offset || entries.length < end - lo) return entries;
     const size = bytesMax === Number.POSITIVE_INFINITY ? 0 : entriesSize(entries);
     if (size >= bytesMax) return entries;

@@ -114,7 +114,7 @@ export class RaftNode {
       this.#hardState = EMPTY_HARD_STATE;
       r.becomeFollower(1, NONE);
       r.log.append(entries);
-      // In force at once, so that the node can campaign; the application applies them once more.
+      // The changes take effect at once, so that the node can campaign. The application applies them again later.
       r.log.committed = entries.length;
       for (const change of changes) applyConfChange(r, asV2(change));
     } catch (error) {
@@ -204,8 +204,8 @@ export class RaftNode {
   }
 
   /**
-   * Asks for an index that, once applied, makes a read linearizable. It comes in a Ready, with
-   * `context`, or never: a change of leader loses requests, so ask again after a while.
+   * Requests a read index: once that index is applied, a read is linearizable. The result arrives in a Ready with `context`. A
+   * leader change can lose the request, so the caller should retry after a timeout.
    */
   readIndex(context: Uint8Array): void {
     mustBeBytes(context);
@@ -245,10 +245,7 @@ export class RaftNode {
     return r.readStates.length > 0 || r.log.unstable.nextSnapshot() !== undefined;
   }
 
-  /**
-   * What is to be done now; it is not handed out again. Without asyncStorageWrites the next call is
-   * advance(), after everything is done.
-   */
+  /** Returns the pending work, exactly once. Without asyncStorageWrites, the caller must finish the work and then call `advance`. */
   ready(): Ready {
     this.#mustLive();
     if (this.#stepsOnAdvance.length > 0) {

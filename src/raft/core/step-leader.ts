@@ -174,7 +174,7 @@ function handleAck(r: Raft, m: Message, progress: Progress): void {
   if (m.index > r.log.lastIndex() && !r.likeEtcd) {
     throw new RaftError('invalid', 'Cannot take an acknowledgement: the index is not in the log');
   }
-  // An answer that says nothing new still ends probing.
+  // An acknowledgement ends probing even if it does not advance the match index.
   const endsProbe = progress.match === m.index && progress.state === PROGRESS_PROBE;
   if (!progress.maybeUpdate(m.index) && !endsProbe) return;
   advanceState(r, m, progress);
@@ -232,7 +232,7 @@ function handleSnapshotStatus(r: Raft, m: Message, progress: Progress): void {
     `${hex(r.id)} snapshot ${m.reject ? 'failed' : 'succeeded'}, ` +
       `resumed sending replication messages to ${hex(m.from)} [${String(progress)}]`,
   );
-  // Finished: wait for the follower's answer. Failed: wait for a heartbeat before the next attempt.
+  // After a successful snapshot, wait for the follower's response. After a failure, wait for a heartbeat before retrying.
   progress.isFlowPaused = true;
 }
 
@@ -277,7 +277,7 @@ function transferLeader(r: Raft, progress: Progress): void {
 
 function readIndex(r: Raft, m: Message): void {
   if (!r.hasCommittedInTerm()) {
-    // Also when we are the only voter: the commit index may have been lost in a restart.
+    // The read must wait even if this node is the only voter, because a restart may have lost the commit index.
     r.pendingReads.push(m);
   } else if (r.tracker.isOnlyVoter(r.id)) {
     answerRead(r, m, r.log.committed);
@@ -296,7 +296,7 @@ function confirmRead(r: Raft, m: Message): void {
   broadcastHeartbeat(r);
 }
 
-/** The leader has committed in its term: reads that waited for that go on. */
+/** Resumes the reads that waited for the leader's first commit in its term. */
 function releasePendingReads(r: Raft): void {
   if (r.pendingReads.length === 0) return;
   if (!r.hasCommittedInTerm()) {

@@ -108,8 +108,7 @@ function stepOlderTerm(r: Raft, m: Message): void {
     r.send(response);
   } else if (m.type === MSG_STORAGE_APPEND_RESP) {
     if (m.index !== 0) {
-      // The entries may have been replaced since, and the write of the new ones may be on its way:
-      // see storage-messages.ts.
+      // The entries may have been replaced since, and the write of the new ones may still be in flight. See storage-messages.ts.
       r.logger.info(
         `${hex(r.id)} [term: ${r.term}] ignored entry appends from a ` +
           `${messageTypeName(m.type)} message with lower term [term: ${m.term}]`,

@@ -1,5 +1,5 @@
 /**
- * The tail of the log that is not known to be durable, and a snapshot on its way to storage. Entries
+ * The tail of the log that is not known to be durable, and a snapshot that is not yet stored. Entries
  * pass through three states: new, handed out to be written (in progress), and stable, when they leave.
  * A new leader may replace entries while they are being written: acknowledgements name a term.
  *

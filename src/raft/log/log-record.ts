@@ -6,7 +6,7 @@
  *   append    hard state , entries      what was there from the first of them on is replaced
  *   copy      entries                   written once more to free an old segment; replaces nothing
  *   truncate  index , term              entries up to it are gone
- *   reset     index , term , hard state the log begins anew behind that entry
+ *   reset     index , term , hard state the log restarts after that entry
  *   gone      -                         the region is not here any more, nor are its votes
  *   state     hard state , index , term first record of a segment: how each region stands
  *

@@ -41,7 +41,7 @@ export interface ReplayedRegion {
   readonly hardState: HardState;
   readonly offset: number;
   readonly offsetTerm: number;
-  /** From offset + 1 on, without a gap. */
+  /** The entries from offset + 1 on, without a gap. */
   readonly slots: readonly Slot[];
   /** The index of an entry that should exist but does not, or 0. */
   readonly missing: number;
@@ -141,7 +141,7 @@ function checkContinues(
   }
 }
 
-/** The origin of a region does not excuse a lost log. */
+/** Checks that the log reaches the position that the engine recorded as synced. @throws CorruptionError */
 function checkEnd(
   last: ReplayedSegment | undefined,
   synced: LogPosition | undefined,

@@ -63,9 +63,9 @@ export class RegionLog implements RaftStorage {
   #slots: Slot[];
   /** Slots before it have their entry only on disk. */
   #cachedFrom: number;
-  /** Data in memory. */
+  /** The bytes of entry data that are cached in memory. */
   cachedBytes: number;
-  /** Data of all entries. */
+  /** The bytes of data in all entries. */
   dataBytes: number;
   readonly #read: (slot: Slot) => Uint8Array;
 

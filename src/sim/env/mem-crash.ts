@@ -135,11 +135,11 @@ class SeededChooser implements TreeCrashChooser {
 }
 
 /**
- * Calls `crash` with one policy after the other until every combination of answers was given, or
- * `limit` of them. Returns how many calls were made and whether that was all.
+ * Calls `crash` with one policy for each combination of choices, up to `limit` times. Returns the number of calls and whether
+ * they covered all combinations.
  *
- * A later question may depend on an earlier answer (the sectors on the size), so the combinations
- * are walked depth first: each round repeats the answers up to the last one that can still grow.
+ * A later choice may depend on an earlier one (the sectors depend on the size), so the enumeration is depth first: each round
+ * repeats the choices up to the last one that can still be incremented.
  */
 export function forEachCrash(
   crash: (policy: ChosenCrash, round: number) => void,

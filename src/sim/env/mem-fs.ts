@@ -512,7 +512,7 @@ export class MemFs implements Fs, MemDisk {
   }
 }
 
-/** What rename(2) says on Linux, '' when it may go ahead. */
+/** Returns the errno with which rename(2) fails on Linux, or '' if the rename is allowed. */
 function renameError(
   from: string,
   to: string,

@@ -37,7 +37,7 @@ interface UnsyncedChange {
 
 /** Extends the crash choices for files with those for directory changes. */
 export interface TreeCrashChooser extends CrashChooser {
-  /** Did the change reach the disk? */
+  /** Returns true if the change reached the disk. */
   keepChange(change: DirectoryChange, path: string, to: string): boolean;
 }
 
@@ -56,7 +56,7 @@ export class MemTree {
     this.#unsynced = [];
   }
 
-  /** What a path names; undefined when nothing. The path of a file with a trailing part names nothing. */
+  /** Returns the node at a path, or undefined if it is missing or the path continues below a file. */
   find(path: string): MemNode | undefined {
     let node: MemNode | undefined = this.#root;
     for (const name of partsOf(path)) {

@@ -12,7 +12,7 @@ interface SimTimer extends Timer {
 export class SimClock implements Clock {
   #monotonicMs: number;
   #wallOffsetMs: number;
-  /** In the order in which they were set. */
+  /** The pending timers, in the order in which they were set. */
   #timers: SimTimer[];
 
   constructor(startMs = SIM_START_MS) {

@@ -13,6 +13,7 @@ import type { World } from '../world/world.js';
 
 /** The directions in which a partition can cut links. */
 const SIDES = ['both ways', 'inwards', 'outwards'];
+/** A process that should crash at a disk call is killed after this time if it has not made that call. */
 const DEATH_MS_MAX = 2000;
 /** One in this many elections is followed by a coup; see `#maybeCoup`. */
 const COUP_ONE_IN = 4;
@@ -66,7 +67,7 @@ export class Storm {
   #maybeCoup(leader: Store): void {
     const { faults } = this.#plan;
     if (this.#isOver || !faults.includes('power')) return;
-    // With many regions there are many elections at a time.
+    // Scale the probability down with the number of regions, because each region has its own elections.
     if (!this.#random.chance(1, COUP_ONE_IN * this.#cluster.regionIds.length)) return;
     const others = this.#cluster.stores.filter((store) => store !== leader);
     this.#cutOff([leader], 0, 100 + this.#random.below(3000));

@@ -55,9 +55,9 @@ export class SimNet {
   readonly #random: Prng;
   readonly #linkOptions: LinkOptions;
   readonly #hosts: Map<string, NetHost>;
-  /** By "from>to". */
+  /** The links, keyed by "from>to". */
   readonly #links: Map<string, Link>;
-  /** By "address:port", or "address path". */
+  /** The listeners, keyed by "address:port" or "address path". */
   readonly #listening: Map<string, Listening>;
   /** Maps both sockets of each connection to their pair. */
   readonly #pairs: Map<SimSocket, Pair>;

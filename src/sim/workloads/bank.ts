@@ -16,7 +16,7 @@ export interface BankHost {
   readonly isOver: () => boolean;
   /** The accounts lie in several regions. */
   readonly isSplit: boolean;
-  /** Absent: ACCOUNTS. */
+  /** The account keys. Default: ACCOUNTS. */
   readonly accounts?: readonly string[];
   /** Called when a commit begins. */
   readonly onCommit: () => void;

@@ -41,7 +41,7 @@ export class World implements Schedule {
     return this.#nowUs;
   }
 
-  /** Events so far. */
+  /** The number of events that have run. */
   get events(): number {
     return this.#events;
   }
