@@ -3,7 +3,10 @@
  * how much of the disk and of the memory that took. docs/internals/testing.md, "Soak".
  *
  *   node scripts/drivers/soak.mjs [--records 1000000] [--rounds 10] [--value-bytes 1000] [--value-log]
- *                         [--followers 2] [--durability os|disk] [--workdir DIR] [--json]
+ *                         [--followers 2] [--durability os|disk] [--file-mib N] [--workdir DIR] [--json]
+ *
+ * --file-mib sets the size of memtables, tables and value-log segments. A small run needs it, because the garbage in one
+ * file of the default size would exceed the space bound.
  *
  * Checked: what a snapshot saw stays as it was; a follower never sees a row go back in time or another row's
  * bytes; no process grows beyond its budget; when all is quiet the directory holds at most 1.5 times the live
@@ -17,7 +20,7 @@ import { fileURLToPath } from 'node:url';
 import { open } from '../../dist/index.js';
 import { indexCacheBytes } from './soak/memory.mjs';
 import { checkRow, keyOf, makeRow, shuffled } from './soak/rows.mjs';
-import { flagsOf } from '../lib/usage.mjs';
+import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 
 const MIB = 1024 * 1024;
 const SPACE_RATIO_MAX = 1.5;
@@ -34,6 +37,7 @@ const flags = flagsOf(import.meta.url, {
   'value-log': { type: 'boolean', default: false },
   followers: { type: 'string', default: '2' },
   durability: { type: 'string', default: 'os' },
+  'file-mib': { type: 'string' },
   workdir: { type: 'string' },
   json: { type: 'boolean', default: false },
 });
@@ -53,10 +57,20 @@ if (valueBytes < 16) {
   process.exit(2);
 }
 
+const fileBytes =
+  flags['file-mib'] === undefined
+    ? undefined
+    : orUsage(import.meta.url, () => integerOf(flags, 'file-mib', 1, 1024)) * MIB;
+
 const workdir = flags.workdir ?? mkdtempSync(join(tmpdir(), 'nokv-soak-'));
 const options = {
   durability: flags.durability,
   valueThreshold: flags['value-log'] ? 16 : 512 * MIB + 1,
+  ...(fileBytes !== undefined && {
+    memtableBytes: fileBytes,
+    tableBytes: fileBytes,
+    valueLogFileBytes: fileBytes,
+  }),
 };
 const violations = [];
 const note = (text) => {

@@ -1,5 +1,6 @@
 /** Information about this process, for the metrics server and the Redis gateway's INFO command. */
-import { hostname, platform, release, totalmem } from 'node:os';
+// The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
+import * as os from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
 
@@ -24,7 +25,7 @@ export function findProcessSecrets(): readonly FoundSecret[] {
 }
 
 export function hostName(): string {
-  return hostname();
+  return os.hostname();
 }
 
 export function memoryFigures(): MemoryFigures {
@@ -34,7 +35,7 @@ export function memoryFigures(): MemoryFigures {
 /** Memory that the process can have: of the machine, or of its container if that has less. Bytes. */
 export function availableMemory(): number {
   const limit = process.constrainedMemory();
-  return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
+  return limit > 0 ? Math.min(limit, os.totalmem()) : os.totalmem();
 }
 
 /** The used share of the heap, plus the share of all memory that buffers take. */
@@ -82,5 +83,5 @@ export interface PlatformFacts {
 }
 
 export function platformFacts(): PlatformFacts {
-  return { os: `${platform()} ${release()} ${process.arch}`, nodeVersion: process.version };
+  return { os: `${os.platform()} ${os.release()} ${process.arch}`, nodeVersion: process.version };
 }

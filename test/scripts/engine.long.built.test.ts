@@ -18,7 +18,9 @@ describe('the embedded engine', DRIVER_TIMEOUT, () => {
   });
 
   it.each(['', ' --value-log'])('stays within its space and memory in a soak%s', async (flag) => {
-    const report = await reportOf(`soak --records 100000 --rounds 2 --followers 1${flag}`);
+    const report = await reportOf(
+      `soak --records 50000 --rounds 3 --file-mib 2 --followers 1${flag}`,
+    );
     expect(report['violations']).toEqual([]);
     expect(report['follower_refreshes']).toBeGreaterThan(0);
   });
