@@ -1,7 +1,7 @@
 /** Machines of one process that reach each other over a simulated network: what the worlds of several tests have in common. */
 import type { Env } from '../src/base/env.js';
 import { startJob } from '../src/engine/jobs.js';
-import type { FirstRegion } from '../src/raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../src/raftstore/region/initial-regions.js';
 import { Machine, type MachineOptions } from '../src/sim/world/machine.js';
 import { SimNet } from '../src/sim/net/sim-net.js';
 import { World } from '../src/sim/world/world.js';
@@ -61,7 +61,7 @@ export class SimulatedWorld {
 }
 
 /** `cuts`: the first keys of all regions but the first one, ascending. `members`: store ids. */
-export function regionsCutAt(cuts: readonly string[], members: readonly number[]): FirstRegion[] {
+export function regionsCutAt(cuts: readonly string[], members: readonly number[]): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => ({ regionId: i + 1, start: bounds[i], end, members }));
 }

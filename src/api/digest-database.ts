@@ -5,7 +5,7 @@
 import type { Db } from '../engine/db.js';
 import { digestEmptyKey } from '../engine/digest/empty-key.js';
 import { sumOf } from '../engine/digest/row-digest.js';
-import { FAMILIES, type FamilyTotals, NOTHING } from '../engine/digest/family-totals.js';
+import { FAMILIES, type FamilyTotals, EMPTY_TOTALS } from '../engine/digest/family-totals.js';
 
 /**
  * Digests the rows that are live at the wall-clock time `atMs`. The database must not change meanwhile, so open it read-only.
@@ -18,7 +18,7 @@ export async function digestDatabase(
   onProgress: (bytes: number) => Promise<void>,
 ): Promise<FamilyTotals> {
   const reader = db.entryReader();
-  const totals = { ...NOTHING };
+  const totals = { ...EMPTY_TOTALS };
   let bytes = 0;
   for (const columnFamily of FAMILIES) {
     const walk = reader.digest({ columnFamily }, atMs);

@@ -39,7 +39,7 @@ async function readRedisRow(store: RowStore): Promise<StoredRow | undefined> {
   for (const columnFamily of new Set([store.notes.columnFamily, NOTES_FAMILY])) {
     if ((await store.get(REDIS_EMPTY_KEY, { columnFamily })) === undefined) continue;
     // The row may be the header of a Redis collection, so it must come from the same snapshot as the rows of the scan.
-    store.holdMoment?.();
+    store.holdSnapshot?.();
     return store.get(REDIS_EMPTY_KEY, { columnFamily });
   }
   return undefined;

@@ -40,7 +40,7 @@ export interface RowStore {
   scan(range: RowRange): RowPages;
 
   /** Makes all later reads use one snapshot. A store omits this method if it never sees concurrent writes. */
-  holdMoment?(): void;
+  holdSnapshot?(): void;
 
   put(key: Uint8Array, value: Uint8Array, options?: Omit<PutOptions, 'version'>): Promise<void>;
 

@@ -10,7 +10,7 @@ const FIRST_MS = 0.016;
 const UNITS_MAX = 2 ** 31;
 
 /** The JSON form of a histogram. */
-export interface DurationFigures {
+export interface DurationMetrics {
   readonly count: number;
   readonly total_ms: number;
   /** The count of each non-empty bucket, keyed by its upper bound in milliseconds. */
@@ -29,7 +29,7 @@ export class DurationHistogram {
     this.#totalMs += Math.max(0, ms);
   }
 
-  figures(): DurationFigures {
+  figures(): DurationMetrics {
     const buckets: Record<string, number> = {};
     DURATION_BOUNDS_MS.forEach((bound, i) => {
       const count = this.#counts[i] as number;

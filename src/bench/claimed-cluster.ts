@@ -19,9 +19,13 @@ export async function claimCluster(
     const first = await client.scan({ prefix: PREFIX, limit: 1 }).next();
     const isOurs = first === undefined || Buffer.from(first.value).toString('latin1') === MARK;
     if (!isOurs && !isOverwriting) {
-      throw new NokvError('NOKV_INVALID', 'Cannot measure: the cluster has rows of somebody', {
-        hint: `Measure another cluster, or give --overwrite: it deletes all keys that begin with "${PREFIX}"`,
-      });
+      throw new NokvError(
+        'NOKV_INVALID',
+        'Cannot measure: the cluster has rows that no benchmark wrote',
+        {
+          hint: `Measure another cluster, or give --overwrite: it deletes all keys that begin with "${PREFIX}"`,
+        },
+      );
     }
     await client.put(PREFIX, MARK);
   } finally {

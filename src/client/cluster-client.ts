@@ -28,18 +28,18 @@ import {
   type WriteOptions,
 } from '../engine/requests.js';
 import { shownKey, unmetCondition } from '../engine/shown-key.js';
+import type { Result } from '../rpc/messages/calls.js';
 import {
   type Condition,
   type FoundValue,
-  type NodeStatus,
-  type ReadMoment,
-  type Result,
+  type RangeEstimate,
+  type ReadSnapshot,
   type RowOperation,
   type ScanCall,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
-} from '../rpc/messages/calls.js';
-import type { RangeEstimate } from '../rpc/messages/kv.js';
+} from '../rpc/messages/kv.js';
+import type { NodeStatus } from '../rpc/messages/status.js';
 import { checkBody, retriesOf, runAttempts } from '../engine/txn/attempts.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type {
@@ -174,7 +174,7 @@ export class ClusterClient {
    * region to resolve the wall time.
    * @throws RangeError, TypeError
    */
-  #snapshotOf({ asOf, staleMs }: AsOf): ReadMoment | undefined {
+  #snapshotOf({ asOf, staleMs }: AsOf): ReadSnapshot | undefined {
     if (staleMs !== undefined) {
       if (asOf !== undefined) throw new TypeError('Cannot read: give asOf or staleMs, not both');
       if (!Number.isInteger(staleMs) || staleMs < STALE_MS_MIN || staleMs > STALE_MS_MAX) {
@@ -196,7 +196,7 @@ export class ClusterClient {
    */
   async #readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues> {
     for (;;) {
-      const given = await this.#calls.moment();
+      const given = await this.#calls.snapshot();
       if (given !== undefined) return this.#readAt(name, family, keys, given);
       const first = await this.#readAt(name, family, keysWithin(keys, 0), undefined);
       if (!this.#calls.scopes.isWhole(first.at)) continue;
@@ -213,7 +213,7 @@ export class ClusterClient {
     name: string,
     family: number,
     keys: readonly Uint8Array[],
-    given: ReadMoment | undefined,
+    given: ReadSnapshot | undefined,
   ): Promise<ReadValues> {
     const values: (FoundValue | undefined)[] = [];
     let at = given;

@@ -11,7 +11,8 @@
 import { detach } from '../base/bytes.js';
 import { MIB } from '../base/limits.js';
 import type { SimulationHooks } from '../base/simulation.js';
-import type { FoundRow, ReadMoment, Result, ScanCall } from '../rpc/messages/calls.js';
+import type { Result } from '../rpc/messages/calls.js';
+import type { FoundRow, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import { keyAfter } from '../engine/key-range.js';
 
 /** A row of a scan. The caller owns both arrays. */
@@ -52,7 +53,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   #end: Uint8Array | undefined;
   #rows: readonly FoundRow[];
   #at: number;
-  #snapshot: ReadMoment | undefined;
+  #snapshot: ReadSnapshot | undefined;
   /** The number of rows that the limit still allows to request. */
   #left: number;
   #pageRows: number;
@@ -66,7 +67,7 @@ export class ClusterScan implements AsyncIterable<Row> {
   constructor(
     run: (call: ScanCall) => Promise<Result>,
     plan: ScanPlan,
-    at?: ReadMoment,
+    at?: ReadSnapshot,
     simulation?: SimulationHooks,
   ) {
     this.#run = run;

@@ -8,7 +8,7 @@ import type { RecordHolder } from '../rpc/messages/cluster-record.js';
 import { readSecretFile } from '../config/secret-file.js';
 
 /** The flags that name a cluster and the credentials for it. */
-export interface ClusterPlace {
+export interface ClusterFlags {
   /** Node addresses, separated by commas. */
   readonly cluster: string | undefined;
   readonly secret: string | Uint8Array | undefined;
@@ -24,7 +24,7 @@ export interface ClusterPlace {
 export type Credentials = Pick<ConnectOptions, 'secret' | 'tls'>;
 
 /** @throws what `connect` throws; IoError for a file that cannot be read */
-export async function connectTo(place: ClusterPlace): Promise<ClusterClient> {
+export async function connectTo(place: ClusterFlags): Promise<ClusterClient> {
   // This avoids `connect`, whose module loads the encodings and would slow the start of a command.
   const env = createNodeEnv();
   const { calls, nodes } = await reachCluster(env, place.cluster ?? '', credentialsOf(place));
@@ -32,7 +32,7 @@ export async function connectTo(place: ClusterPlace): Promise<ClusterClient> {
 }
 
 /** Returns the addresses in --cluster. @throws NokvError NOKV_INVALID if there are none */
-export function nodesOf({ cluster }: ClusterPlace): string[] {
+export function seedAddressesOf({ cluster }: ClusterFlags): string[] {
   const addresses = (cluster ?? '').split(',').map((address) => address.trim());
   if (addresses.some((address) => address !== '')) return addresses.filter((one) => one !== '');
   throw new NokvError('NOKV_INVALID', 'Cannot connect to a cluster: there is no address', {
@@ -41,7 +41,7 @@ export function nodesOf({ cluster }: ClusterPlace): string[] {
 }
 
 /** Reads the secret and the TLS files. @throws IoError for an unreadable file; NokvError NOKV_INVALID for incomplete TLS flags */
-export function credentialsOf(place: Omit<ClusterPlace, 'cluster'>): Credentials {
+export function credentialsOf(place: Omit<ClusterFlags, 'cluster'>): Credentials {
   const { fs } = createNodeEnv();
   const read = (path: string): Uint8Array => readInputFile(fs, path);
   const file = place['secret-file'];
@@ -50,7 +50,7 @@ export function credentialsOf(place: Omit<ClusterPlace, 'cluster'>): Credentials
 }
 
 function tlsOf(
-  place: Omit<ClusterPlace, 'cluster'>,
+  place: Omit<ClusterFlags, 'cluster'>,
   read: (path: string) => Uint8Array,
 ): Pick<ConnectOptions, 'tls'> {
   const { 'tls-ca': ca, 'tls-cert': cert, 'tls-key': key } = place;

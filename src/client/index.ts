@@ -99,7 +99,7 @@ export type { ClusterWatch, ClusterWatchOptions } from './watch/cluster-watch.js
 export type { Change, DeleteChange, PutChange } from '../base/change.js';
 export type { ClusterScan, Row } from './cluster-scan.js';
 export type { ClientTls } from '../base/env.js';
-export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/calls.js';
+export type { Member, NodeStatus, RegionStatus, StoreAddress } from '../rpc/messages/status.js';
 export type { Key, Value, WriteConditions } from '../engine/requests.js';
 export {
   BusyError,

@@ -19,8 +19,7 @@ import {
   NAMES,
   type WriteOptions,
 } from '../engine/requests.js';
-import type { RowRange } from '../rpc/messages/calls.js';
-import type { RangeEstimate } from '../rpc/messages/kv.js';
+import type { RangeEstimate, RowRange } from '../rpc/messages/kv.js';
 import { type ClusterCalls, resultOf } from './routing/cluster-calls.js';
 import type { ClusterScan } from './cluster-scan.js';
 

@@ -7,32 +7,32 @@
  * lie within that route.
  */
 import { NokvError } from '../base/errors.js';
-import { holdsRead } from '../raftstore/region/contains.js';
-import type { GetCall, ReadMoment, ScanCall } from '../rpc/messages/calls.js';
+import { containsRead } from '../raftstore/region/contains.js';
+import type { GetCall, ReadSnapshot, ScanCall } from '../rpc/messages/kv.js';
 import type { Route } from './routing/routes.js';
 
 export class SnapshotScopes {
-  readonly #routes: WeakMap<ReadMoment, Route>;
+  readonly #routes: WeakMap<ReadSnapshot, Route>;
 
   constructor() {
     this.#routes = new WeakMap();
   }
 
   /** Records the route of the region that has named a snapshot. */
-  add(at: ReadMoment, route: Route): void {
+  add(at: ReadSnapshot, route: Route): void {
     const isPartial = route.start !== undefined || route.end !== undefined;
     if (at.regionId !== 0 && isPartial) this.#routes.set(at, route);
   }
 
   /** True if the snapshot is valid for all keys. */
-  isWhole(at: ReadMoment): boolean {
+  isWhole(at: ReadSnapshot): boolean {
     return !this.#routes.has(at);
   }
 
   /** @throws NokvError NOKV_CHANGED if the read leaves the range of its snapshot */
   mustCover(call: GetCall | ScanCall): void {
     const route = call.at && this.#routes.get(call.at);
-    if (route === undefined || holdsRead(route, call)) return;
+    if (route === undefined || containsRead(route, call)) return;
     throw new NokvError('NOKV_CHANGED', 'Cannot read: the snapshot belongs to another region', {
       hint: 'Begin again',
     });

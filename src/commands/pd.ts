@@ -4,7 +4,7 @@ import { BaseCommand } from '../cli/command/base-command.js';
 import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
-import type { PdPlace } from '../node/pd/pd-config.js';
+import type { PdConfig } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
 const FILE = 'WITH A TOPOLOGY FILE';
@@ -143,12 +143,12 @@ export default class Pd extends BaseCommand<typeof Pd> {
     ]);
   }
 
-  async #fromTopology(config: string): Promise<PdPlace> {
-    const { pdInTopology } = await import('../node/pd/pd-config.js');
-    return pdInTopology(config, this.flags.id, this.flags.scope, this.flags.workdir);
+  async #fromTopology(config: string): Promise<PdConfig> {
+    const { readPdConfig } = await import('../node/pd/pd-config.js');
+    return readPdConfig(config, this.flags.id, this.flags.scope, this.flags.workdir);
   }
 
-  #fromFlags(): PdPlace {
+  #fromFlags(): PdConfig {
     const { workdir, id, addr = '127.0.0.1:20270', peer = [], init } = this.flags;
     if (workdir === undefined) {
       throw new NokvError('NOKV_INVALID', 'Cannot serve: there is no workdir', {

@@ -7,7 +7,7 @@ import { type KeyFormat, parseKey } from '../cli/format/key-format.js';
 import { regionBound } from '../cli/format/region-bound.js';
 import type { Row } from '../cli/format/table.js';
 import {
-  holds,
+  containsKey,
   type KeyGap,
   REGION_MEASURES,
   TOP_REGIONS,
@@ -73,7 +73,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const key = this.#key();
     const regions = all.filter(({ row }) => {
       const isAsked = id === undefined || row.regionId === id;
-      return isAsked && (key === undefined || (row.state === 'live' && holds(row, key)));
+      return isAsked && (key === undefined || (row.state === 'live' && containsKey(row, key)));
     });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.text(`store ${storeId} of cluster ${clusterId}`);
@@ -106,7 +106,7 @@ export default class Regions extends InspectingCommand<typeof Regions> {
       ]);
     const { region: id, problem: problems, top } = this.flags;
     const key = this.#key();
-    const asked = connect.nodesOf(this.flags);
+    const asked = connect.seedAddressesOf(this.flags);
     const statuses = await new ClusterAdmin(asked, connect.credentialsOf(this.flags)).statuses();
     const all = reportRegions(statuses);
     const regions = chooseRegions(all, { id, key, problems, top });

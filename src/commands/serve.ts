@@ -155,8 +155,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
     };
     const metrics = flags['metrics-addr'];
     if (flags.config !== undefined) {
-      const { placeInTopology } = await import('../node/store/store-config.js');
-      const place = placeInTopology(flags.config, common.storeId, flags.scope, flags.workdir);
+      const { readStoreConfig } = await import('../node/store/store-config.js');
+      const place = readStoreConfig(flags.config, common.storeId, flags.scope, flags.workdir);
       const redis = this.#redis(place.redis);
       return {
         ...common,

@@ -10,7 +10,7 @@ import {
 } from '../cli/flags/common-flags.js';
 import { formatTime } from '../cli/format/units.js';
 import { formatKey, formatPieces, parseText } from '../cli/format/key-format.js';
-import { connectTo, nodesOf } from '../client/connect-to.js';
+import { connectTo, seedAddressesOf } from '../client/connect-to.js';
 
 export default class Watch extends BaseCommand<typeof Watch> {
   static override summary = 'Stream the changes of a cluster.';
@@ -44,7 +44,7 @@ export default class Watch extends BaseCommand<typeof Watch> {
 
   override async run(): Promise<void> {
     const { flags, signal } = this;
-    nodesOf(flags);
+    seedAddressesOf(flags);
     const { after, limit = Infinity } = flags;
     const prefix = this.args.prefix;
     const db = await connectTo(flags);

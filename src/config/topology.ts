@@ -4,7 +4,7 @@
  */
 import { compareArrays } from '../base/bytes.js';
 import { unescapeText } from '../base/escaped-text.js';
-import { type FirstRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
+import { type InitialRegion, wholeRegion } from '../raftstore/region/initial-regions.js';
 
 /** Selects the addresses and directories to use: those on the host, or those inside containers. */
 export type Scope = 'host' | 'docker';
@@ -133,7 +133,7 @@ export function pdMembersOf(pd: TopologyPd | undefined): readonly TopologyPdMemb
 }
 
 /** Returns the initial regions of the cluster in key order. */
-export function regionsOf({ regions = [], stores }: Topology): readonly FirstRegion[] {
+export function regionsOf({ regions = [], stores }: Topology): readonly InitialRegion[] {
   if (regions.length === 0) return [wholeRegion(stores.map(({ store_id: id }) => id))];
   const found = regions.map(({ id, start_key: start, end_key: end, peers }) => ({
     regionId: id,

@@ -21,7 +21,7 @@ export class KeyReader {
   }
 
   /** Returns the error that reports the last byte read as invalid. */
-  damage(): Error {
+  corruption(): Error {
     return new Error(`byte ${this.at - 1} does not belong there`);
   }
 }

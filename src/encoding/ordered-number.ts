@@ -157,14 +157,14 @@ export function readNumber(reader: KeyReader, head: number): number | bigint | u
   const groups: number[] = [];
   for (;;) {
     const byte = reader.byte();
-    if (byte < LOWEST || byte > GROUP_BYTE_MAX) throw reader.damage();
+    if (byte < LOWEST || byte > GROUP_BYTE_MAX) throw reader.corruption();
     const given = (byte - LOWEST) % MARKS;
     const group = Math.floor((byte - LOWEST) / MARKS);
     groups.push(isNegative ? GROUP_MAX - group : group);
     const mark = isNegative ? (given + MORE) % MARKS : given;
     if (mark === MORE) continue;
     // Trailing zero groups are invalid, so that each number has exactly one encoding.
-    if (group === (isNegative ? GROUP_MAX : 0) && groups.length > 1) throw reader.damage();
+    if (group === (isNegative ? GROUP_MAX : 0) && groups.length > 1) throw reader.corruption();
     const size =
       mark === END_BIGINT
         ? bigintOf(reader, { exponent, groups })
@@ -178,7 +178,7 @@ function readExponent(reader: KeyReader, head: number, isNegative: boolean): num
   if (head >= POSITIVE_FIRST && head <= POSITIVE_LAST) return head - POSITIVE_FIRST;
   const digit = (): number => {
     const shown = reader.byte() - LOWEST;
-    if (shown < 0 || shown > EXPONENT_DIGIT_MAX) throw reader.damage();
+    if (shown < 0 || shown > EXPONENT_DIGIT_MAX) throw reader.corruption();
     return isNegative ? EXPONENT_DIGIT_MAX - shown : shown;
   };
   const isFraction = head === NEGATIVE_FRACTION || head === POSITIVE_FRACTION;
@@ -189,12 +189,12 @@ function readExponent(reader: KeyReader, head: number, isNegative: boolean): num
     const exponent = (digit() << 14) | (digit() << 7) | digit();
     if (exponent > EXPONENT_IN_HEAD_MAX) return exponent;
   }
-  throw reader.damage();
+  throw reader.corruption();
 }
 
 function bigintOf(reader: KeyReader, { exponent, groups }: Magnitude): bigint {
   const digits = groups.map((group) => group.toString(2).padStart(DIGITS, '0')).join('');
-  if (digits.lastIndexOf('1') >= exponent) throw reader.damage();
+  if (digits.lastIndexOf('1') >= exponent) throw reader.corruption();
   return BigInt(`0b1${digits.slice(0, Math.max(0, exponent)).padEnd(exponent, '0')}`);
 }
 
@@ -202,7 +202,7 @@ function numberOf(reader: KeyReader, { exponent, groups }: Magnitude): number {
   const [a = 0, b = 0, c = 0, d = 0, e = 0, f = 0, g = 0, h = 0, last = 0] = groups;
   // Nine groups hold 54 bits, two more than the fraction of a double.
   const isNumber = groups.length <= NUMBER_GROUPS && (last & 3) === 0;
-  if (!isNumber || exponent > EXPONENT_BIAS) throw reader.damage();
+  if (!isNumber || exponent > EXPONENT_BIAS) throw reader.corruption();
   const isSubnormal = exponent <= -EXPONENT_BIAS;
   const shown = exponent + EXPONENT_BIAS + (isSubnormal ? SUBNORMAL_SHIFT : 0);
   const view = new DataView(new ArrayBuffer(8));
@@ -211,6 +211,6 @@ function numberOf(reader: KeyReader, { exponent, groups }: Magnitude): number {
   const size = view.getFloat64(0);
   if (!isSubnormal) return size;
   const small = size * 2 ** -SUBNORMAL_SHIFT;
-  if (small * 2 ** SUBNORMAL_SHIFT !== size) throw reader.damage();
+  if (small * 2 ** SUBNORMAL_SHIFT !== size) throw reader.corruption();
   return small;
 }

@@ -148,7 +148,7 @@ function read(reader: KeyReader, depth: number): OrderedKey {
     case TUPLE:
       return readTuple(reader, depth + 1);
     default:
-      throw reader.damage();
+      throw reader.corruption();
   }
 }
 
@@ -156,12 +156,12 @@ function readDate(reader: KeyReader): Date {
   const ms = readNumber(reader, reader.byte());
   // eslint-disable-next-line no-restricted-globals -- a stored date, not the current time
   const date = typeof ms === 'number' ? new Date(ms) : undefined;
-  if (date === undefined || date.getTime() !== ms) throw reader.damage();
+  if (date === undefined || date.getTime() !== ms) throw reader.corruption();
   return date;
 }
 
 function readTuple(reader: KeyReader, depth: number): OrderedKey[] {
-  if (depth > KEY_TUPLES_DEPTH_MAX) throw reader.damage();
+  if (depth > KEY_TUPLES_DEPTH_MAX) throw reader.corruption();
   const elements: OrderedKey[] = [];
   while (!isOver(reader, depth - 1)) elements.push(read(reader, depth));
   return elements;
@@ -186,8 +186,8 @@ function readBytes(reader: KeyReader, depth: number): Uint8Array {
   while (!isOver(reader, depth)) {
     const byte = reader.byte();
     found.push(byte === ESCAPE ? reader.byte() - ESCAPED_BY : byte);
-    if (byte < ESCAPE || (found[found.length - 1] as number) < 0) throw reader.damage();
-    if (byte === ESCAPE && (found[found.length - 1] as number) > ESCAPE) throw reader.damage();
+    if (byte < ESCAPE || (found[found.length - 1] as number) < 0) throw reader.corruption();
+    if (byte === ESCAPE && (found[found.length - 1] as number) > ESCAPE) throw reader.corruption();
   }
   return Uint8Array.from(found);
 }

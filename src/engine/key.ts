@@ -31,12 +31,12 @@ export const ROW_FAMILIES: readonly number[] = [
 /** Returns the family in which a cluster stores the transaction locks of a row family, keyed by the locked key. */
 export const locksOf = (family: number): number => family + 1;
 /** Returns the family in which a cluster stores the commit records of transactions, keyed by their primary key. */
-export const outcomesOf = (family: number): number => family + 2;
+export const commitRecordsOf = (family: number): number => family + 2;
 /** All families of a region's data, in ascending order. Raft snapshots and replica comparisons cover them together. */
 export const REGION_FAMILIES: readonly number[] = ROW_FAMILIES.flatMap((family) => [
   family,
   locksOf(family),
-  outcomesOf(family),
+  commitRecordsOf(family),
 ]);
 /** Hidden bookkeeping (import positions and the like); no scan of a user family shows it. */
 export const FAMILY_SYSTEM = 0xf0;

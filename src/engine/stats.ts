@@ -163,7 +163,7 @@ export function collectStats(input: StatsInput) {
   return {
     entries:
       levels.reduce((sum, level) => sum + level.entries, 0) +
-      memtables.reduce((sum, memtable) => sum + memtable.memtable.figures().entries, 0),
+      memtables.reduce((sum, memtable) => sum + memtable.memtable.metrics().entries, 0),
     uptime_ms: core.env.clock.nowMs() - input.openedMs,
     flush: flushStats(input),
     compaction: compactionStats(input),

@@ -1,6 +1,6 @@
 /** A histogram of the execution times of one Redis command, with power-of-two buckets, as LATENCY HISTOGRAM reports it. */
 
-import type { DurationFigures } from '../base/duration-histogram.js';
+import type { DurationMetrics } from '../base/duration-histogram.js';
 
 /** The first bound is 1.024 microseconds, and each further one doubles. The last bucket counts everything above half a second. */
 const BUCKETS = 21;
@@ -35,7 +35,7 @@ export class LatencyHistogram {
   }
 
   /** Returns the histogram in the format of the stats object. */
-  figures(totalMs: number): DurationFigures {
+  figures(totalMs: number): DurationMetrics {
     const buckets: Record<string, number> = {};
     LATENCY_BOUNDS_MS.forEach((bound, i) => {
       const count = this.#counts[i] as number;

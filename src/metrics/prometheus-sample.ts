@@ -2,7 +2,7 @@
  * Builders that turn fields of the stats object into the samples of a metric. Each selects a field by its dotted path, converts
  * it to base units and attaches labels. A missing or unknown value produces no sample.
  */
-import { DURATION_BOUNDS_MS, type DurationFigures } from '../base/duration-histogram.js';
+import { DURATION_BOUNDS_MS, type DurationMetrics } from '../base/duration-histogram.js';
 
 export type Labels = Readonly<Record<string, string>>;
 
@@ -126,7 +126,7 @@ export function durationsBy(label: string, path: string, bounds: Bounds = SHORT)
 
 /** Always emits every bucket, because `rate()` would miss the first observations of a bucket that appeared later. */
 function histogram(found: unknown, labels: Labels, { all, fromMs, toMs }: Bounds): Sample[] {
-  const { count, total_ms: totalMs, buckets = {} } = (found ?? {}) as Partial<DurationFigures>;
+  const { count, total_ms: totalMs, buckets = {} } = (found ?? {}) as Partial<DurationMetrics>;
   if (typeof count !== 'number' || typeof totalMs !== 'number') return [];
   const samples: Sample[] = [];
   let sum = 0;

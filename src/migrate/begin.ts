@@ -4,7 +4,7 @@ import { NokvError } from '../base/errors.js';
 import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
-import type { NewMember } from './init.js';
+import type { ReplicaIds } from './init.js';
 import { TORN_LOG } from './plan.js';
 import { drawPeerId } from '../raftstore/region/metadata.js';
 import { loadOptions } from '../api/open-workdir.js';
@@ -12,7 +12,7 @@ import { newClusterId } from '../config/cluster-id.js';
 import { initWorkdir, rollBackWorkdir } from './migrate-workdir.js';
 import { planWorkdir } from './status.js';
 
-export interface Begin {
+export interface InitRequest {
   readonly workdir: string;
   /** An id that is undefined is taken from an interrupted migration, or else gets a default. */
   readonly clusterId: string | undefined;
@@ -26,7 +26,7 @@ export interface Begin {
   readonly keepsHistory?: boolean | undefined;
 }
 
-export interface Begun extends NewMember {
+export interface InitResult extends ReplicaIds {
   readonly workdir: string;
   readonly mode: string;
   /** False if the workdir had been initialized before. */
@@ -37,7 +37,7 @@ export interface Begun extends NewMember {
 const quietEnv = (): Env => ({ ...createNodeEnv(), log: SILENT_LOG });
 
 /** @throws NokvError NOKV_REFUSED with the list of blockers; NOKV_INVALID for a region id other than 1; as `initMember` */
-export async function beginMigration(begin: Begin): Promise<Begun> {
+export async function beginMigration(begin: InitRequest): Promise<InitResult> {
   const env = createNodeEnv();
   const workdir = settledPath(env.fs, begin.workdir);
   const found = readMode(env.fs, workdir);
@@ -77,7 +77,7 @@ export function mustBeEligible(workdir: string, recovers: boolean): void {
 }
 
 /** Runs `rollBack` on the real machine. */
-export function endMigration(
+export function rollBackMigration(
   workdir: string,
   onTimeOffset: (offsetMs: number) => void,
 ): Promise<boolean> {

@@ -22,7 +22,7 @@ import { hasOwnVersions } from '../engine/write/own-versions.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { ConfState } from '../raft/core/index.js';
 import { drawIdentity } from '../raftstore/region/cluster-identity.js';
-import { encodeRegionRow, NONE_REFUSED, type RegionRow } from '../raftstore/region/metadata.js';
+import { encodeRegionMeta, NONE_REFUSED, type RegionMeta } from '../raftstore/region/metadata.js';
 import { KEPT_HISTORY_KEY, regionKey, STORE_KEY } from '../raftstore/region/store-rows.js';
 import { TIMESTAMP_MIN, timestampOf } from '../raftstore/region/timestamp.js';
 import { systemDelete, systemPut } from '../raftstore/applier.js';
@@ -32,7 +32,7 @@ import { type ClusterRecord, newClusterRecord } from '../rpc/messages/cluster-re
 import { type Progress, writeProgress } from './progress-file.js';
 
 /** The ids that the workdir gets in the cluster. */
-export interface NewMember {
+export interface ReplicaIds {
   readonly clusterId: string;
   readonly storeId: number;
   readonly regionId: number;
@@ -46,7 +46,7 @@ export interface InitOptions {
   /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts and stops the store once, which creates its Raft log and proves that it can start. */
-  tryOut(member: NewMember): Promise<void>;
+  trialStart(member: ReplicaIds): Promise<void>;
 }
 
 /**
@@ -57,7 +57,7 @@ export interface InitOptions {
 export async function initMember(
   newEnv: () => Env,
   workdir: string,
-  member: NewMember,
+  member: ReplicaIds,
   options: InitOptions,
 ): Promise<boolean> {
   const env = newEnv();
@@ -93,22 +93,22 @@ export async function initMember(
       const moved = options.bookkeeping(db);
       // The moved rows get the next sequence numbers, and the region's reads must see them.
       const maxVersion = db.highestVersion + moved.length;
-      const row = firstRow(member, maxVersion, env.clock.nowMs(), keepsHistory);
+      const region = firstRow(member, maxVersion, env.clock.nowMs(), keepsHistory);
       const record = newClusterRecord(drawIdentity(env.random));
-      await db.db.commit([...moved, ...rowsOf(member, row, record)], 'disk');
+      await db.db.commit([...moved, ...rowsOf(member, region, record)], 'disk');
     }
     note('local-catalog-persisted');
   } finally {
     await db.db.close();
   }
-  await options.tryOut(member);
+  await options.trialStart(member);
   note('raft-seed-initialized');
   writeMode(env.fs, workdir, { mode: SEEDED, ...member });
   note('seeded-finalized');
   return true;
 }
 
-function mustBeSame(workdir: string, found: Mode, member: NewMember): void {
+function mustBeSame(workdir: string, found: Mode, member: ReplicaIds): void {
   const names = ['clusterId', 'storeId', 'regionId', 'peerId'] as const;
   const other = names.find((name) => found[name] !== undefined && found[name] !== member[name]);
   if (other === undefined) return;
@@ -141,11 +141,11 @@ function hasHistory({ highestVersion, reader }: ClusterDb): boolean {
 }
 
 function firstRow(
-  { storeId, regionId, peerId }: NewMember,
+  { storeId, regionId, peerId }: ReplicaIds,
   maxVersion: number,
   nowMs: number,
   keepsHistory: boolean,
-): RegionRow {
+): RegionMeta {
   return {
     regionId,
     state: 'live',
@@ -170,20 +170,20 @@ function firstRow(
     keepsHistory,
     refused: NONE_REFUSED,
     parents: [],
-    tie: undefined,
+    dependsOn: undefined,
     merged: [],
   };
 }
 
 function rowsOf(
-  { clusterId, storeId, regionId }: NewMember,
-  row: RegionRow,
+  { clusterId, storeId, regionId }: ReplicaIds,
+  region: RegionMeta,
   record: ClusterRecord,
 ): BatchOperation[] {
   return [
     systemDelete(KEPT_HISTORY_KEY),
     storePut({ clusterId, storeId, regions: [regionId] }, record.version),
     recordPut({ record, proposal: 0 }),
-    systemPut(regionKey(regionId), encodeRegionRow(row)),
+    systemPut(regionKey(regionId), encodeRegionMeta(region)),
   ];
 }

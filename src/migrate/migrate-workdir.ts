@@ -4,7 +4,7 @@ import type { Env } from '../base/env.js';
 import { PREPARING } from '../engine/files/mode-file.js';
 import type { OpenOptions } from '../engine/options.js';
 import { settledPath } from '../engine/files/settled-path.js';
-import { initMember, type NewMember } from './init.js';
+import { initMember, type ReplicaIds } from './init.js';
 import { rollBack } from './rollback.js';
 import { type OpenedStore, openStore } from '../raftstore/lifecycle/open-store.js';
 import { silentTransport } from '../rpc/net/silent-transport.js';
@@ -23,16 +23,21 @@ const APPLY_TIMEOUT_MS = 600_000;
 export function initWorkdir(
   newEnv: () => Env,
   workdir: string,
-  member: NewMember,
+  member: ReplicaIds,
   engine: OpenOptions = {},
   keepsHistory?: boolean,
 ): Promise<boolean> {
   const path = settledPath(newEnv().fs, workdir);
-  const tryOut = async (): Promise<void> => {
+  const trialStart = async (): Promise<void> => {
     const { close } = await openAlone(newEnv(), path, member, { engine, modes: [PREPARING] });
     await close();
   };
-  return initMember(newEnv, path, member, { engine, keepsHistory, bookkeeping: toNotes, tryOut });
+  return initMember(newEnv, path, member, {
+    engine,
+    keepsHistory,
+    bookkeeping: toNotes,
+    trialStart,
+  });
 }
 
 /** Makes the workdir an embedded database again. See `rollBack` for the result and errors. */
@@ -45,7 +50,7 @@ export function rollBackWorkdir(
   return rollBack(newEnv, path, {
     bookkeeping: fromNotes,
     onTimeOffset,
-    settle: async ({ clusterId = '', storeId = 0 }, then) => {
+    withLogApplied: async ({ clusterId = '', storeId = 0 }, then) => {
       const env = newEnv();
       const opened = await openAlone(env, path, { clusterId, storeId });
       try {
@@ -61,7 +66,7 @@ export function rollBackWorkdir(
 function openAlone(
   env: Env,
   workdir: string,
-  { clusterId, storeId }: Pick<NewMember, 'clusterId' | 'storeId'>,
+  { clusterId, storeId }: Pick<ReplicaIds, 'clusterId' | 'storeId'>,
   more: { readonly engine?: OpenOptions; readonly modes?: readonly string[] } = {},
 ): Promise<OpenedStore> {
   const addresses = new Map([[storeId, '']]);
@@ -83,9 +88,10 @@ async function applyAll({ clock }: Env, { store }: { store: OpenedStore['store']
   for (;;) {
     const peers = [...store.peers];
     // A region with other replicas has no quorum here. The caller refuses such a workdir.
-    const isAlone = peers.every(({ row }) => row.stores.size <= 1);
+    const isAlone = peers.every(({ region }) => region.stores.size <= 1);
     if (!isAlone) return;
-    if (peers.every((peer) => peer.isLeader && peer.row.applied === peer.log.lastIndex())) return;
+    if (peers.every((peer) => peer.isLeader && peer.region.applied === peer.log.lastIndex()))
+      return;
     const problem = store.failure || peers.find((peer) => peer.problem !== '')?.problem;
     if (problem !== undefined || clock.monotonicMs() > endMs) {
       throw new NokvError('NOKV_UNHEALTHY', `Cannot apply the Raft log: ${problem ?? ''}`, {

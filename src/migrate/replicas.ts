@@ -6,9 +6,9 @@ import { hasCode, IoError, NokvError } from '../base/errors.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type Progress, type Stage, writeProgress } from './progress-file.js';
-import type { RegionStatus } from '../rpc/messages/calls.js';
+import type { RegionStatus } from '../rpc/messages/status.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
-import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
+import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';
 
 export interface Target {
   readonly storeId: number;
@@ -18,7 +18,7 @@ export interface Target {
   readonly address: string;
 }
 
-export interface MembersOptions extends ClusterPlace {
+export interface ReplicaChangeOptions extends ClusterFlags {
   readonly region: number;
   /** How long to wait for a change to complete. With 0, the change is only started. */
   readonly waitMs: number;
@@ -56,16 +56,17 @@ export function parseTarget(text: string): Target {
 }
 
 /** The outcome for one target. */
-export type TargetEnd = ExpandedTarget | { readonly store_id: number; readonly failure: unknown };
+export type TargetOutcome =
+  ExpandedTarget | { readonly store_id: number; readonly failure: unknown };
 
 /**
  * Adds a replica on each target in turn, and calls `onEnd` with each outcome. A failed target does not stop the others.
  * @throws the first failure, after all targets have been tried
  */
 export async function expandTo(
-  options: MembersOptions,
+  options: ReplicaChangeOptions,
   targets: readonly Target[],
-  onEnd: (end: TargetEnd) => void,
+  onEnd: (end: TargetOutcome) => void,
 ): Promise<readonly ExpandedTarget[]> {
   const done: ExpandedTarget[] = [];
   const failures: unknown[] = [];
@@ -97,7 +98,10 @@ export async function expandTo(
   return done;
 }
 
-async function add(options: MembersOptions, { storeId, address, peerId }: Target): Promise<void> {
+async function add(
+  options: ReplicaChangeOptions,
+  { storeId, address, peerId }: Target,
+): Promise<void> {
   const { region, waitMs: wait, signal } = options;
   const addr = address === '' ? undefined : address;
   const found = await peerOnStore(options, storeId);
@@ -124,13 +128,13 @@ async function add(options: MembersOptions, { storeId, address, peerId }: Target
   }
 }
 
-async function peerOnStore(options: MembersOptions, storeId: number) {
+async function peerOnStore(options: ReplicaChangeOptions, storeId: number) {
   const leader = await leaderOf(options);
   return leader.members.find((member) => member.storeId === storeId);
 }
 
 /** Waits for a leader, and returns the region as it reports it. @throws NokvError NOKV_NOT_LEADER */
-async function leaderOf(options: MembersOptions): Promise<RegionStatus> {
+async function leaderOf(options: ReplicaChangeOptions): Promise<RegionStatus> {
   const wait = {
     waitMs: Math.max(options.waitMs, ELECTION_TIMEOUT_MS),
     isUnconfirmed: true,
@@ -143,7 +147,10 @@ async function leaderOf(options: MembersOptions): Promise<RegionStatus> {
   });
 }
 
-async function describeTarget(options: MembersOptions, target: Target): Promise<ExpandedTarget> {
+async function describeTarget(
+  options: ReplicaChangeOptions,
+  target: Target,
+): Promise<ExpandedTarget> {
   const statuses = await ClusterAdmin.fromFlags(options).statuses();
   const [address, status] = [...statuses].find(([, one]) => one?.storeId === target.storeId) ?? [
     target.address,
@@ -162,15 +169,15 @@ async function describeTarget(options: MembersOptions, target: Target): Promise<
 }
 
 /** Names a replica by its store id or by its peer id. */
-export interface Member {
+export interface ReplicaSelector {
   readonly store: number | undefined;
   readonly peer: number | undefined;
 }
 
 /** Returns the previous and the new leader's store. @throws as `ClusterAdmin.transferLeader` */
-export async function leadElsewhere(
-  options: MembersOptions,
-  member: Member,
+export async function transferLeadership(
+  options: ReplicaChangeOptions,
+  member: ReplicaSelector,
 ): Promise<{ from: number; to: number }> {
   const to = await storeOf(options, member);
   recordStage(options, { stage: 'transfer-leader-started', target_store_id: to });
@@ -183,9 +190,9 @@ export async function leadElsewhere(
  * Removes a replica, after transferring the leadership away if it leads. Returns its store and the remaining voters.
  * @throws as `ClusterAdmin.removePeer`
  */
-export async function removeMember(
-  options: MembersOptions,
-  member: Member,
+export async function removeReplica(
+  options: ReplicaChangeOptions,
+  member: ReplicaSelector,
 ): Promise<{ store: number; voters: readonly number[] }> {
   const store = await storeOf(options, member);
   recordStage(options, { stage: 'remove-peer-started', target_store_id: store });
@@ -201,7 +208,10 @@ export async function removeMember(
   return { store, voters };
 }
 
-async function storeOf(options: MembersOptions, { store, peer }: Member): Promise<number> {
+async function storeOf(
+  options: ReplicaChangeOptions,
+  { store, peer }: ReplicaSelector,
+): Promise<number> {
   if (store !== undefined) return store;
   const { members } = await leaderOf(options);
   const found = members.find(({ peerId }) => peerId === peer);
@@ -212,7 +222,7 @@ async function storeOf(options: MembersOptions, { store, peer }: Member): Promis
   });
 }
 
-function recordStage({ workdir, region }: MembersOptions, progress: Progress): void {
+function recordStage({ workdir, region }: ReplicaChangeOptions, progress: Progress): void {
   if (workdir === undefined) return;
   const env = createNodeEnv();
   writeProgress(env, settledPath(env.fs, workdir), { region_id: region, ...progress });
@@ -222,9 +232,9 @@ function recordStage({ workdir, region }: MembersOptions, progress: Progress): v
  * Checks that the store at `address` is waiting to join, or already belongs to the cluster `clusterId`.
  * @throws NokvError NOKV_REFUSED if it belongs to another cluster, NOKV_INVALID if it does not answer
  */
-export async function waitingNode(
+export async function probeJoiningStore(
   address: string,
-  options: ClusterPlace,
+  options: ClusterFlags,
   clusterId: string | undefined,
 ): Promise<Target> {
   const admin = new ClusterAdmin([address], credentialsOf(options));

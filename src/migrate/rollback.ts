@@ -21,7 +21,7 @@ import {
 } from '../engine/files/mode-file.js';
 import { RAFT_DIRECTORY } from '../log/raft-log-files.js';
 import { RECORD_KEY } from '../raftstore/cluster/record-row.js';
-import { decodeRegionRow, type RegionRow } from '../raftstore/region/metadata.js';
+import { decodeRegionMeta, type RegionMeta } from '../raftstore/region/metadata.js';
 import {
   decodeStoreRow,
   KEPT_HISTORY_KEY,
@@ -42,7 +42,7 @@ export interface RollbackOptions {
   /** Returns the operations that move NoKV's own bookkeeping rows; see bookkeeping.ts. */
   bookkeeping(db: ClusterDb): readonly BatchOperation[];
   /** Starts the store, waits until it has applied its Raft log, calls `then`, and stops the store. */
-  settle(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
+  withLogApplied(found: Mode, then: (db: ClusterDb) => Promise<void>): Promise<void>;
   /** Called if the cluster time was realigned: the stored expiry times are ahead of the clock by `offsetMs`. */
   onTimeOffset(offsetMs: number): void;
 }
@@ -65,7 +65,7 @@ export async function rollBack(
   };
   if (found.mode === STANDALONE) return false;
   if (MEMBER_MODES.includes(found.mode)) {
-    await options.settle(found, async (db) => {
+    await options.withLogApplied(found, async (db) => {
       mustBeAlone(db);
       mustHaveAllKeys(db);
       // The later steps ignore the Raft log, which until this sync may be the only durable copy of the last writes.
@@ -126,12 +126,12 @@ function mustBeAlone(db: ClusterDb): void {
 
 /** The store's regions must cover all keys, or the database would silently lack the other rows. @throws NokvError NOKV_REFUSED */
 function mustHaveAllKeys(db: ClusterDb): void {
-  const startOf = ({ start }: RegionRow): Uint8Array => start ?? FIRST_KEY;
+  const startOf = ({ start }: RegionMeta): Uint8Array => start ?? FIRST_KEY;
   const rows = regionRows(db).sort((a, b) => compareArrays(startOf(a), startOf(b)));
   let next: Uint8Array | undefined = FIRST_KEY;
-  for (const row of rows) {
-    if (next === undefined || compareArrays(startOf(row), next) !== 0) break;
-    next = row.end;
+  for (const region of rows) {
+    if (next === undefined || compareArrays(startOf(region), next) !== 0) break;
+    next = region.end;
   }
   if (next === undefined) return;
   const message = 'Cannot roll back: the store has only some of the regions, so rows are missing';
@@ -154,13 +154,13 @@ function staleReplicaError(workdir: string, region: number): NokvError {
   });
 }
 
-function regionRows(db: ClusterDb): RegionRow[] {
+function regionRows(db: ClusterDb): RegionMeta[] {
   const bytes = db.reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
   if (bytes === undefined) return [];
   const { workdir } = db.db;
   return decodeStoreRow(bytes, workdir).regions.flatMap((regionId) => {
     const row = db.reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
-    return row === undefined ? [] : [decodeRegionRow(row, workdir)];
+    return row === undefined ? [] : [decodeRegionMeta(row, workdir)];
   });
 }
 

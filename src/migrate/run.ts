@@ -9,17 +9,17 @@ import { MEMBER_MODES, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { sharedSecretOf } from '../env/shared-secret.js';
-import { addressOf, isEverywhere } from '../rpc/address.js';
+import { addressOf, isWildcard } from '../rpc/address.js';
 import { checkReach, isLoopback } from '../rpc/net/server.js';
 import { newClusterId } from '../config/cluster-id.js';
 import { Playground } from '../tools/playground/playground.js';
 import { type ServedNode, serve } from '../node/store/serve.js';
 import { REPLICAS } from '../config/topology-file.js';
-import { type ClusterPlace, credentialsOf } from '../client/connect-to.js';
+import { type ClusterFlags, credentialsOf } from '../client/connect-to.js';
 import { beginMigration, mustBeEligible } from './begin.js';
-import { expandTo, type MembersOptions, type Target, waitingNode } from './replicas.js';
+import { expandTo, type ReplicaChangeOptions, type Target, probeJoiningStore } from './replicas.js';
 
-export interface RunOptions extends Omit<ClusterPlace, 'cluster'> {
+export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;
   readonly recovers: boolean;
   /** How long to wait for each store to receive its replica. */
@@ -74,7 +74,7 @@ class Steps {
    * Adds a replica on each target in turn. Returns the targets that failed, even for an invalid request. @throws the reason of
    * the signal
    */
-  async expand(place: MembersOptions, targets: readonly Target[]): Promise<MissingCopy[]> {
+  async expand(place: ReplicaChangeOptions, targets: readonly Target[]): Promise<MissingCopy[]> {
     const { signal, onStep } = this.#options;
     const left = targets.map(({ storeId }) => `copy it to store ${storeId}`);
     const missing: MissingCopy[] = [];
@@ -264,12 +264,12 @@ async function findTargets(
 ): Promise<readonly Target[]> {
   const targets: Target[] = [];
   for (const address of addresses) {
-    if (isEverywhere(own.address) || (isLocal(own.address) && !isLocal(address))) {
+    if (isWildcard(own.address) || (isLocal(own.address) && !isLocal(address))) {
       throw new NokvError('NOKV_INVALID', `The node at ${address} cannot reach ${own.address}`, {
         hint: 'Give --addr HOST:PORT with the address at which other machines reach this one',
       });
     }
-    const target = await waitingNode(address, { ...options, cluster: address }, clusterId);
+    const target = await probeJoiningStore(address, { ...options, cluster: address }, clusterId);
     const duplicate = [own, ...targets].find((one) => one.storeId === target.storeId);
     if (duplicate !== undefined) {
       throw new NokvError(

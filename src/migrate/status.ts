@@ -19,13 +19,13 @@ import { createNodeEnv } from '../env/node-env.js';
 import { foreignOwner, writeObstacle } from '../env/write-access.js';
 import { type Plan, planMigration } from './plan.js';
 import { readProgress, resumeHint, type StoredProgress } from './progress-file.js';
-import type { NodeStatus } from '../rpc/messages/calls.js';
+import type { NodeStatus } from '../rpc/messages/status.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { readRegions } from '../tools/inspect/stored-regions.js';
 import type { Credentials } from '../client/connect-to.js';
 
 /** The running node to query. If `address` is undefined, only the files are read. */
-export interface AskedNode {
+export interface NodeQuery {
   readonly address: string | undefined;
   /** The region id, or 0 for the one that the workdir records. */
   readonly region: number;
@@ -99,7 +99,7 @@ export function planWorkdir(workdir: string, findings?: readonly Finding[]): Pla
 }
 
 /** A node that does not answer is reported in `runtime_error`, and is no error. @throws CorruptionError, IoError */
-export async function statusOf(workdir: string, node: AskedNode): Promise<MigrationStatus> {
+export async function statusOf(workdir: string, node: NodeQuery): Promise<MigrationStatus> {
   const { fs } = createNodeEnv({ keepAccessTimes: true });
   const path = settledPath(fs, workdir);
   const mode = readMode(fs, path);
@@ -131,7 +131,7 @@ const KEEPS_HISTORY =
 async function countRegions(workdir: string, warnings: string[]): Promise<number> {
   try {
     const { regions } = await readRegions(workdir);
-    if (regions.some(({ row }) => row.keepsHistory)) warnings.push(KEEPS_HISTORY);
+    if (regions.some(({ row: region }) => region.keepsHistory)) warnings.push(KEEPS_HISTORY);
     return regions.length;
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
@@ -141,7 +141,7 @@ async function countRegions(workdir: string, warnings: string[]): Promise<number
 }
 
 async function queryRuntime(
-  { address, timeoutMs, credentials }: AskedNode,
+  { address, timeoutMs, credentials }: NodeQuery,
   region: number,
 ): Promise<Pick<MigrationStatus, 'runtime' | 'runtime_error'>> {
   if (address === undefined) return { runtime: null, runtime_error: null };
@@ -215,7 +215,7 @@ const SUMMARIES: Readonly<Record<ReportStage, string>> = {
 };
 
 /** @throws as statusOf */
-export async function reportOf(workdir: string, node: AskedNode): Promise<MigrationReport> {
+export async function reportOf(workdir: string, node: NodeQuery): Promise<MigrationReport> {
   const status = await statusOf(workdir, node);
   const { fs } = createNodeEnv({ keepAccessTimes: true });
   const isBegun = status.mode !== STANDALONE && status.mode !== PREPARING;

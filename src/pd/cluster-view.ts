@@ -2,11 +2,11 @@
  * Builds PD's view of the cluster from the reports of stores: the snapshot that the schedulers work on, and the list of stores
  * that operators see.
  */
-import type { RegionStatus } from '../rpc/messages/calls.js';
 import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
+import type { RegionStatus } from '../rpc/messages/status.js';
 import type { KnownStore, Registry, StoreFacts } from './registry.js';
 import type { KnownRoute, Route } from './routes.js';
-import { type Picture, type PicturedRegion, SILENT_MS } from './schedule/snapshot.js';
+import { type ClusterSnapshot, type RegionInfo, SILENT_MS } from './schedule/snapshot.js';
 
 /**
  * The load of a region is averaged over this period, because traffic comes in bursts and a new region leader starts without
@@ -35,7 +35,7 @@ const NEVER: SeenRegion = {
 };
 
 /** Remembers for each region how long its members and its range have been unchanged, and its average load. */
-export class PastRegions {
+export class RegionHistory {
   #seen: ReadonlyMap<number, SeenRegion>;
 
   constructor() {
@@ -43,7 +43,7 @@ export class PastRegions {
   }
 
   /** Updates the history from the current routes, and drops regions that no longer exist. `nowMs` is monotonic. */
-  look(routes: readonly KnownRoute[], nowMs: number): void {
+  update(routes: readonly KnownRoute[], nowMs: number): void {
     this.#seen = new Map(
       routes.map(({ route, status }) => {
         const known = this.#seen.get(route.regionId) ?? NEVER;
@@ -52,7 +52,7 @@ export class PastRegions {
     );
   }
 
-  of(regionId: number, nowMs: number): Pick<PicturedRegion, 'settledMs' | 'unsplitMs' | 'load'> {
+  of(regionId: number, nowMs: number): Pick<RegionInfo, 'settledMs' | 'unsplitMs' | 'load'> {
     const { sinceMs = nowMs, unsplitMs = nowMs, load = 0 } = this.#seen.get(regionId) ?? {};
     return { settledMs: nowMs - sinceMs, unsplitMs: nowMs - unsplitMs, load };
   }
@@ -83,12 +83,12 @@ function recentFacts(registry: Registry, storeId: number, nowMs: number): StoreF
 }
 
 /** Builds the snapshot for the schedulers. It includes only regions whose leader has reported during this PD term. */
-export function pictureOf(
+export function snapshotOf(
   registry: Registry,
   drained: ReadonlySet<number>,
-  past: PastRegions,
+  past: RegionHistory,
   nowMs: number,
-): Picture {
+): ClusterSnapshot {
   const stores = [...registry.known].map(([storeId, { heardMs, facts }]) => ({
     storeId,
     host: facts?.host ?? '',
@@ -97,7 +97,7 @@ export function pictureOf(
     isDrained: drained.has(storeId),
     freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
   }));
-  const regions = registry.routes.flatMap(({ route, status, heardMs }): PicturedRegion[] => {
+  const regions = registry.routes.flatMap(({ route, status, heardMs }): RegionInfo[] => {
     if (status === undefined) return [];
     const { regionId, members, leaderStore: leader } = route;
     const idsOf = (role: string): number[] =>

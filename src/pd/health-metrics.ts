@@ -3,7 +3,7 @@ import type { ReportedStore, StoreState } from '../rpc/messages/pd.js';
 import type { KnownRoute } from './routes.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 
-interface HealthFigures {
+interface HealthMetrics {
   readonly stores_by_state: Readonly<Record<StoreState, number>>;
   /** Regions for which no leader has reported recently. */
   readonly regions_without_leader: number;
@@ -12,11 +12,11 @@ interface HealthFigures {
 }
 
 /** `nowMs` is monotonic. */
-export function healthFigures(
+export function healthMetrics(
   stores: readonly ReportedStore[],
   routes: readonly KnownRoute[],
   nowMs: number,
-): HealthFigures {
+): HealthMetrics {
   const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
   for (const { state } of stores) states[state]++;
   const led = routes.filter(

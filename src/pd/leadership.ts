@@ -5,11 +5,16 @@
  */
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
-import type { ReportCall, SafePoints, TimestampCall } from '../rpc/messages/calls.js';
-import type { StoresCall, StoresReport } from '../rpc/messages/pd.js';
-import { Conductor, type StoreCaller } from './operator-controller.js';
-import { healthFigures } from './health-metrics.js';
-import { Numbers } from './tso/allocator.js';
+import type {
+  ReportCall,
+  SafePoints,
+  StoresCall,
+  StoresReport,
+  TimestampCall,
+} from '../rpc/messages/pd.js';
+import { OperatorController, type StoreCaller } from './operator-controller.js';
+import { healthMetrics } from './health-metrics.js';
+import { TsoAllocator } from './tso/allocator.js';
 import { OldestReads } from './oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
@@ -17,7 +22,7 @@ import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd
 import { type Change, Registry } from './registry.js';
 import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
-import { StoreOrders } from './store-commands.js';
+import { StoreCommands } from './store-commands.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
 import { CLUSTER_VIEW, clusterView, trafficView } from './dashboard/views.js';
 
@@ -43,16 +48,16 @@ export interface PdOptions {
 export class Leadership {
   readonly term: number;
   readonly registry: Registry;
-  readonly numbers: Numbers;
+  readonly allocator: TsoAllocator;
   /** The persisted safe points. Stores never learn of a safe point that is not durable. */
   safePoints: SafePoints;
   readonly #env: Env;
   readonly #region: OwnRegion;
   readonly #reads: OldestReads;
   readonly #historyMs: number;
-  readonly #storeCommands: StoreOrders;
+  readonly #storeCommands: StoreCommands;
   readonly #traffic: TrafficHistory;
-  readonly #controller: Conductor | undefined;
+  readonly #controller: OperatorController | undefined;
   /** When the latest report from any store arrived. */
   #reportedMs: number;
   #roundMs: number;
@@ -73,15 +78,22 @@ export class Leadership {
     this.#env = env;
     this.#region = region;
     const { registry } = this;
-    this.numbers = new Numbers({ env, region, term, registry, rows: byName, servesWithoutReports });
+    this.allocator = new TsoAllocator({
+      env,
+      region,
+      term,
+      registry,
+      rows: byName,
+      servesWithoutReports,
+    });
     this.#historyMs = env.simulation?.knob('historyMs', HISTORY_MS) ?? HISTORY_MS;
     this.#reads = new OldestReads(nowMs, this.#historyMs / HISTORY_STEPS);
     const { deadMs } = scheduling?.options ?? DEFAULT_SCHEDULE;
     const write = (some: readonly PdRow[]): Promise<void> => region.write(term, some);
-    this.#storeCommands = new StoreOrders(this.registry, rows, deadMs, write);
+    this.#storeCommands = new StoreCommands(this.registry, rows, deadMs, write);
     this.#controller =
       scheduling &&
-      new Conductor({
+      new OperatorController({
         ...scheduling,
         env,
         clusterId: region.clusterId,
@@ -109,20 +121,20 @@ export class Leadership {
 
   /** Allocates timestamps and returns the first one. @throws (rejects) as TsoAllocator.timestamps */
   timestamps({ count, above, oldest }: TimestampCall): Promise<number> {
-    this.#reads.note(this.#env.clock.monotonicMs(), oldest);
-    return this.numbers.timestamps({ count, above });
+    this.#reads.record(this.#env.clock.monotonicMs(), oldest);
+    return this.allocator.timestamps({ count, above });
   }
 
   /** Processes the periodic report of a store, and returns the current safe points. */
   report({ status, oldest }: ReportCall): SafePoints {
     const nowMs = this.#env.clock.monotonicMs();
-    this.#reads.note(nowMs, oldest);
+    this.#reads.record(nowMs, oldest);
     // Either this process was paused or all stores were unreachable. Neither is evidence that a particular store has died.
-    if (nowMs - this.#reportedMs > AWAY_MS) this.registry.pardon(nowMs);
+    if (nowMs - this.#reportedMs > AWAY_MS) this.registry.resetSilence(nowMs);
     this.#reportedMs = nowMs;
-    this.registry.hear(status, nowMs);
-    this.#traffic.look(this.registry.routes, nowMs, this.#env.clock.nowMs());
-    this.numbers.hear(status);
+    this.registry.applyReport(status, nowMs);
+    this.#traffic.sample(this.registry.routes, nowMs, this.#env.clock.nowMs());
+    this.allocator.applyReport(status);
     if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) {
       this.#controller?.tick(nowMs);
       void this.#persist(nowMs);
@@ -131,11 +143,11 @@ export class Leadership {
   }
 
   /** The metrics of the PD leader. */
-  get figures(): object {
+  get metrics(): object {
     const nowMs = this.#env.clock.monotonicMs();
     return {
-      ...this.#controller?.figures,
-      ...healthFigures(this.#storeCommands.report(nowMs), this.registry.routes, nowMs),
+      ...this.#controller?.metrics,
+      ...healthMetrics(this.#storeCommands.report(nowMs), this.registry.routes, nowMs),
     };
   }
 
@@ -145,7 +157,7 @@ export class Leadership {
    */
   async stores(call: StoresCall): Promise<StoresReport> {
     const nowMs = this.#env.clock.monotonicMs();
-    await this.#storeCommands.take(call, nowMs);
+    await this.#storeCommands.run(call, nowMs);
     return {
       stores: this.#storeCommands.report(nowMs),
       operators: this.#controller?.report(nowMs) ?? [],
@@ -171,7 +183,7 @@ export class Leadership {
   async #persist(nowMs: number): Promise<void> {
     this.#isPersisting = true;
     this.#roundMs = nowMs;
-    this.numbers.refresh();
+    this.allocator.refresh();
     this.registry.forgetOld(nowMs);
     const changes = firstOf(this.registry.changes());
     const safePoints = this.#nextSafePoints(nowMs);
@@ -179,7 +191,7 @@ export class Leadership {
     if (safePoints !== this.safePoints) rows.push(safePointsRow(safePoints));
     try {
       if (rows.length > 0) await this.#region.write(this.term, rows);
-      this.registry.wrote(changes);
+      this.registry.markPersisted(changes);
       this.safePoints = safePoints;
     } catch (error) {
       this.#env.log.write('warn', 'control plane cannot write', { message: String(error) });
@@ -189,7 +201,7 @@ export class Leadership {
 
   #nextSafePoints(nowMs: number): SafePoints {
     const oldestRead = this.#reads.at(nowMs);
-    const timeMs = this.numbers.nowMs;
+    const timeMs = this.allocator.nowMs;
     if (oldestRead === undefined || timeMs === undefined) return this.safePoints;
     const facts = { nowMs: timeMs, oldestRead, routes: this.registry.routes };
     const next = nextSafePoints(this.safePoints, { ...facts, historyMs: this.#historyMs });

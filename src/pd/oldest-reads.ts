@@ -20,7 +20,7 @@ export class OldestReads {
   }
 
   /** Records a report. `oldest` is 0 if the reporter has no running read. */
-  note(nowMs: number, oldest: number): void {
+  record(nowMs: number, oldest: number): void {
     if (oldest === 0) return;
     const last = this.#marks.at(-1);
     if (last !== undefined && nowMs - last.ms < STEP_MS) {

@@ -8,12 +8,13 @@
 import type { Env } from '../base/env.js';
 import { MIB } from '../base/limits.js';
 import { hasCode, NokvError } from '../base/errors.js';
-import type { ForgetCall, LeadCall, MembersCall, NodeStatus } from '../rpc/messages/calls.js';
+import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
-import { PastRegions, pictureOf } from './cluster-view.js';
+import type { NodeStatus } from '../rpc/messages/status.js';
+import { RegionHistory, snapshotOf } from './cluster-view.js';
 import type { Registry } from './registry.js';
 import { coverAll, type Route } from './routes.js';
-import { isCopy, type Operator, placeText, type Refusal } from './schedule/operator.js';
+import { needsSnapshot, type Operator, placeText, type Refusal } from './schedule/operator.js';
 import type { ScheduleOptions } from './schedule/snapshot.js';
 import { schedule } from './schedule/schedule.js';
 
@@ -22,7 +23,7 @@ export interface StoreCaller {
   /** @throws (rejects) NokvError */
   ask(
     address: string,
-    call: LeadCall | MembersCall | ForgetCall,
+    call: TransferLeaderCall | ChangePeerCall | ForgetCall,
     regionId: number,
   ): Promise<NodeStatus>;
   /** Creates an uninitialized peer of a region on a store, and returns its id. @throws (rejects) NokvError */
@@ -34,7 +35,7 @@ export interface StoreCaller {
   merge(addresses: readonly string[], region: number, into: number): Promise<void>;
 }
 
-export interface ConductorHost {
+export interface OperatorControllerHost {
   readonly env: Pick<Env, 'clock' | 'log'>;
   readonly clusterId: string;
   readonly registry: Registry;
@@ -79,9 +80,9 @@ const COOLDOWN_MS = 5_000;
 const FAILED_COOLDOWN_MS = 30_000;
 const ENDED_MAX = 100;
 
-export class Conductor {
-  readonly #host: ConductorHost;
-  readonly #past: PastRegions;
+export class OperatorController {
+  readonly #host: OperatorControllerHost;
+  readonly #past: RegionHistory;
   /** The running operators, by region id. */
   readonly #running: Map<number, Running>;
   /** The end of each region's cooldown in monotonic milliseconds, by region id. */
@@ -92,9 +93,9 @@ export class Conductor {
   /** Finished operators, newest first. */
   #ended: readonly Ended[];
 
-  constructor(host: ConductorHost) {
+  constructor(host: OperatorControllerHost) {
     this.#host = host;
-    this.#past = new PastRegions();
+    this.#past = new RegionHistory();
     this.#running = new Map();
     this.#cooldowns = new Map();
     this.#planned = [];
@@ -106,7 +107,7 @@ export class Conductor {
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
     const { routes } = registry;
-    this.#past.look(routes, nowMs);
+    this.#past.update(routes, nowMs);
     const byId = new Map(routes.map(({ route }) => [route.regionId, route]));
     for (const running of [...this.#running.values()]) {
       this.#advance(running, byId.get(running.operator.regionId), nowMs);
@@ -115,7 +116,7 @@ export class Conductor {
       if (untilMs <= nowMs) this.#cooldowns.delete(regionId);
     }
     const plan = schedule(
-      pictureOf(registry, drained, this.#past, nowMs),
+      snapshotOf(registry, drained, this.#past, nowMs),
       // Balancing waits until all regions have reported. Before that, a full store could look empty.
       { ...options, isBalancing: options.isBalancing && coverAll(routes) },
       [...this.#running.values()].map(({ operator }) => operator),
@@ -172,7 +173,7 @@ export class Conductor {
   }
 
   #timeoutMs(operator: Operator): number {
-    if (!isCopy(operator)) return operator.kind === 'lead' ? LEAD_MS : SNAPSHOT_MS;
+    if (!needsSnapshot(operator)) return operator.kind === 'lead' ? LEAD_MS : SNAPSHOT_MS;
     const { regions } = this.#host.registry;
     const bytes = regions.find(({ regionId }) => regionId === operator.regionId)?.bytes ?? 0;
     return SNAPSHOT_MS + (bytes / MIB) * 1000;
@@ -210,7 +211,7 @@ export class Conductor {
     running.isSending = false;
   }
 
-  async #callOf(running: Running): Promise<LeadCall | MembersCall> {
+  async #callOf(running: Running): Promise<TransferLeaderCall | ChangePeerCall> {
     const { kind, from, to, regionId } = running.operator;
     if (kind === 'lead') return { kind: 'lead', storeId: to };
     if (kind === 'remove') return removalOf(from, running.removedPeerId);
@@ -251,7 +252,7 @@ export class Conductor {
    */
   async #cleanUp({ operator, peerId }: Running, route: Route): Promise<void> {
     const { to, regionId } = operator;
-    if (!isCopy(operator) || peerId === 0) return;
+    if (!needsSnapshot(operator) || peerId === 0) return;
     const { caller } = this.#host;
     const member = route.members.find(({ storeId }) => storeId === to);
     if (member?.role === 'voter') return;
@@ -263,7 +264,7 @@ export class Conductor {
   }
 
   /** The operator counts of this PD term, for metrics. */
-  get figures(): object {
+  get metrics(): object {
     return {
       operators_running: this.#running.size,
       operators_planned: this.#planned.length,
@@ -296,7 +297,7 @@ function reported(
 }
 
 /** Builds a removal that names the peer id. The id tells the region leader that PD, and not a person, requested the removal. */
-const removalOf = (storeId: number, peerId: number): MembersCall => {
+const removalOf = (storeId: number, peerId: number): ChangePeerCall => {
   return { kind: 'members', isAdded: false, storeId, peerId, address: '' };
 };
 

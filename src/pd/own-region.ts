@@ -12,8 +12,9 @@ import type { NodeClocks } from '../raftstore/time/node-clocks.js';
 import type { OpenedStore } from '../raftstore/lifecycle/open-store.js';
 import type { Peer } from '../raftstore/peer.js';
 import { NO_ROWS, RegionReader, TIME_UNKNOWN } from '../raftstore/read/region-reader.js';
-import type { Call, CommandId, RowOperation } from '../rpc/messages/calls.js';
-import type { FirstRegion } from '../raftstore/region/initial-regions.js';
+import type { Call, RequestId } from '../rpc/messages/calls.js';
+import type { RowOperation } from '../rpc/messages/kv.js';
+import type { InitialRegion } from '../raftstore/region/initial-regions.js';
 import { PD_REGION, pdMemberOf } from '../rpc/pd-region.js';
 import { keyOf, type PdRow } from './pd-rows.js';
 
@@ -60,20 +61,20 @@ export class OwnRegion {
   }
 
   /** False until the members have bootstrapped the region. */
-  get isThere(): boolean {
+  get isBootstrapped(): boolean {
     return this.#peer !== undefined;
   }
 
   /** The current term if this member leads and has applied an entry of that term, and therefore all earlier entries. Otherwise 0. */
   get term(): number {
     const peer = this.#peer;
-    return peer?.isLeader === true && peer.row.appliedTerm === peer.term ? peer.term : 0;
+    return peer?.isLeader === true && peer.region.appliedTerm === peer.term ? peer.term : 0;
   }
 
   /** The store id of the leading member, or 0 if it is unknown. */
   get leaderStore(): number {
     const peer = this.#peer;
-    return peer?.row.stores.get(peer.leader) ?? 0;
+    return peer?.region.stores.get(peer.leader) ?? 0;
   }
 
   /** The clocks of the other members. The leader adds those of the stores. */
@@ -83,16 +84,16 @@ export class OwnRegion {
 
   /** Store ids of the members that vote. */
   get storeIds(): readonly number[] {
-    return this.#peer === undefined ? [] : voterStores(this.#peer.row);
+    return this.#peer === undefined ? [] : voterStores(this.#peer.region);
   }
 
   /** All members, and whether this one reaches them. */
   members(): ControlPlaneMember[] {
-    const { book, options } = this.#opened.store;
-    return Array.from(new Set(this.#peer?.row.stores.values()), (storeId) => ({
+    const { addressBook, options } = this.#opened.store;
+    return Array.from(new Set(this.#peer?.region.stores.values()), (storeId) => ({
       id: pdMemberOf(storeId),
-      address: book.addressOf(storeId),
-      isUp: storeId === options.storeId || book.isConnected(storeId),
+      address: addressBook.addressOf(storeId),
+      isUp: storeId === options.storeId || addressBook.isConnected(storeId),
     }));
   }
 
@@ -123,21 +124,21 @@ export class OwnRegion {
     return this.#request(term, { kind: 'write', conditions: [], operations }, name);
   }
 
-  async #request(term: number, call: Call, command?: CommandId): Promise<void> {
+  async #request(term: number, call: Call, requestId?: RequestId): Promise<void> {
     const request = {
       leftMs: QUORUM_MS,
       regionId: PD_REGION,
       rangeVersion: 0,
       term,
-      command,
+      requestId,
       call,
     };
-    const answer = await this.#opened.store.handle(request, isWaiting);
-    if (answer.outcome === 'done' && answer.term === term) return;
-    if (answer.failure === undefined || answer.failure.code === 'NOKV_NOT_LEADER') {
+    const response = await this.#opened.store.handle(request, isWaiting);
+    if (response.outcome === 'done' && response.term === term) return;
+    if (response.failure === undefined || response.failure.code === 'NOKV_NOT_LEADER') {
       throw this.notLeader();
     }
-    const { code, message, hint, isRetryable: retryable, details } = answer.failure;
+    const { code, message, hint, isRetryable: retryable, details } = response.failure;
     throw new NokvError(code, message, { hint, retryable, details });
   }
 
@@ -146,8 +147,8 @@ export class OwnRegion {
     const peer = this.#peer;
     // An empty list would be wrong here: a leader takes it for a new PD and starts from scratch.
     if (peer === undefined) throw this.notLeader();
-    const times = { regionMs: peer.row.nowMs, leaderMs: 0 };
-    const found = this.#reader.scan(ALL_ROWS, times, peer.row.maxVersion);
+    const times = { regionMs: peer.region.nowMs, leaderMs: 0 };
+    const found = this.#reader.scan(ALL_ROWS, times, peer.region.maxVersion);
     if (found === TIME_UNKNOWN || found.kind !== 'scan') return unreachable('pd: rows expire');
     const text = new TextDecoder();
     return found.rows.map(({ key, value }) => ({ name: text.decode(key), value }));
@@ -163,7 +164,7 @@ export class OwnRegion {
   }
 
   #whyNot(leaderStore: number): string {
-    if (!this.isThere) return 'this member of the control plane waits for the others';
+    if (!this.isBootstrapped) return 'this member of the control plane waits for the others';
     return leaderStore === 0
       ? 'no member of the control plane leads'
       : 'another member of the control plane leads';
@@ -173,6 +174,6 @@ export class OwnRegion {
 const isWaiting = (): boolean => false;
 
 /** Returns PD's region as a new control plane begins with it. `members` are store ids. */
-export function pdRegion(members: readonly number[]): FirstRegion {
+export function pdRegion(members: readonly number[]): InitialRegion {
   return { regionId: PD_REGION, start: undefined, end: undefined, members };
 }

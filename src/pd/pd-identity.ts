@@ -9,7 +9,6 @@ import type { Env, Timer } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { observeNode } from '../raftstore/cluster/record-calls.js';
-import type { NodeStatus, RegionStatus } from '../rpc/messages/calls.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -17,6 +16,7 @@ import {
   type RecordHolder,
   type Remote,
 } from '../rpc/messages/cluster-record.js';
+import type { NodeStatus, RegionStatus } from '../rpc/messages/status.js';
 import type { OwnRegion } from './own-region.js';
 import { IDENTITY_ROW, numberRow, readNumber } from './pd-rows.js';
 import type { KnownRoute } from './routes.js';
@@ -84,7 +84,7 @@ export class PdIdentity implements RecordHolder {
 
   /** The identity in this member's replica of the PD region, or 0. */
   #committed(): number {
-    if (!this.#region.isThere) return 0;
+    if (!this.#region.isBootstrapped) return 0;
     return readNumber(this.#region.rows().find(({ name }) => name === IDENTITY_ROW));
   }
 

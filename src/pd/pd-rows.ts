@@ -6,7 +6,8 @@ import { ByteReader } from '../base/byte-reader.js';
 import { ByteWriter } from '../base/byte-writer.js';
 import { CorruptionError } from '../base/errors.js';
 import { checkRowFormat } from '../raftstore/region/metadata.js';
-import type { Member, SafePoints, StoreAddress } from '../rpc/messages/calls.js';
+import type { SafePoints } from '../rpc/messages/pd.js';
+import type { Member, StoreAddress } from '../rpc/messages/status.js';
 import type { Route } from './routes.js';
 
 const utf8 = new TextEncoder();

@@ -9,10 +9,11 @@ import { found, refused, refusedFor, type Reply } from '../raftstore/responses.j
 import type { ClusterState } from '../raftstore/cluster/cluster-state.js';
 import { answerRecordCall } from '../raftstore/cluster/record-calls.js';
 import type { Store } from '../raftstore/store.js';
-import type { Answer, NodeStatus, Request, Result } from '../rpc/messages/calls.js';
-import type { StoreService } from '../rpc/services.js';
+import type { Request, Result, RpcResponse } from '../rpc/messages/calls.js';
 import type { Remote } from '../rpc/messages/cluster-record.js';
-import type { PeerNote } from '../rpc/messages/peer.js';
+import type { PeerMessage } from '../rpc/messages/peer.js';
+import type { NodeStatus } from '../rpc/messages/status.js';
+import type { StoreService } from '../rpc/services.js';
 import { Leadership, type PdOptions } from './leadership.js';
 import { OwnRegion } from './own-region.js';
 import { PdIdentity } from './pd-identity.js';
@@ -61,15 +62,15 @@ export class PdService implements StoreService {
   }
 
   /** Data stores connect to PD too, but only other PD members belong in the address book of its Raft group. */
-  greeted(storeId: number, address: string): void {
-    if (isPdStore(storeId)) this.#store.greeted(storeId, address);
+  onStoreConnected(storeId: number, address: string): void {
+    if (isPdStore(storeId)) this.#store.onStoreConnected(storeId, address);
   }
 
-  receive(fromStore: number, notes: readonly PeerNote[]): void {
+  receive(fromStore: number, notes: readonly PeerMessage[]): void {
     if (isPdStore(fromStore)) this.#store.receive(fromStore, notes);
   }
 
-  async handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer> {
+  async handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<RpcResponse> {
     const { call, regionId, term } = request;
     switch (call.kind) {
       case 'timestamp':
@@ -79,7 +80,7 @@ export class PdService implements StoreService {
           return first;
         });
       case 'ids':
-        return this.#allocate((leadership) => leadership.numbers.ids(call.count));
+        return this.#allocate((leadership) => leadership.allocator.ids(call.count));
       case 'report':
         return this.#serve(async () => {
           const leadership = await this.#loadedLeadership();
@@ -117,13 +118,13 @@ export class PdService implements StoreService {
     return this.#store.handle({ ...request, regionId: regionId || PD_REGION }, isGone);
   }
 
-  #allocate(first: (leadership: Leadership) => Promise<number>): Promise<Answer> {
+  #allocate(first: (leadership: Leadership) => Promise<number>): Promise<RpcResponse> {
     return this.#serve(async () => {
       return { kind: 'numbers', first: await first(await this.#loadedLeadership()) };
     });
   }
 
-  async #serve(work: () => Result | Promise<Result>): Promise<Answer> {
+  async #serve(work: () => Result | Promise<Result>): Promise<RpcResponse> {
     try {
       return this.#respond(found(await work()));
     } catch (error) {
@@ -135,7 +136,7 @@ export class PdService implements StoreService {
    * Completes a response without a leader hint. PD's own leader and term must not replace what a client knows about a data
    * region.
    */
-  #respond(reply: Reply): Answer {
+  #respond(reply: Reply): RpcResponse {
     return { ...reply, clockMs: this.#env.clock.monotonicMs(), leaderStore: 0, term: 0 };
   }
 
@@ -179,7 +180,8 @@ export class PdService implements StoreService {
   /** The metrics of this member. */
   figures(): object {
     const { leadership } = this;
-    const registry = leadership?.registry ?? (this.#region.isThere ? this.#registry() : undefined);
+    const registry =
+      leadership?.registry ?? (this.#region.isBootstrapped ? this.#registry() : undefined);
     const { safePoint = 0, released = 0 } = leadership?.safePoints ?? {};
     return {
       is_leader: leadership !== undefined,
@@ -188,7 +190,7 @@ export class PdService implements StoreService {
       timestamps: this.#timestamps,
       safe_point: safePoint,
       released,
-      ...leadership?.figures,
+      ...leadership?.metrics,
     };
   }
 

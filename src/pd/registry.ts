@@ -3,13 +3,13 @@
  * and the range, members and leader of each region. A new PD leader learns everything else from the next reports, within about a
  * second.
  */
-import { isAddress, isEverywhere } from '../rpc/address.js';
+import { isAddress, isWildcard } from '../rpc/address.js';
 import {
   NO_REPLICA,
   type NodeStatus,
   type RegionStatus,
   type StoreAddress,
-} from '../rpc/messages/calls.js';
+} from '../rpc/messages/status.js';
 import {
   deletedRow,
   isRegion,
@@ -91,21 +91,22 @@ export class Registry {
   }
 
   /** Applies the report of a store: its address and facts, and the regions that it leads. */
-  hear(status: NodeStatus, nowMs: number): void {
+  applyReport(status: NodeStatus, nowMs: number): void {
     const { storeId, stores, regions } = status;
     const address = stores.find((store) => store.storeId === storeId)?.address ?? '';
-    if (isAddress(address) && !isEverywhere(address)) {
+    if (isAddress(address) && !isWildcard(address)) {
       this.#stores.set(storeId, {
         address,
         heardMs: nowMs,
         facts: factsOf(status, nowMs, this.#stores.get(status.storeId)?.facts),
       });
     }
-    for (const region of regions) if (isLed(region, storeId)) this.#routes.hear(region, nowMs);
+    for (const region of regions)
+      if (isLed(region, storeId)) this.#routes.applyReport(region, nowMs);
   }
 
   /** Restarts the silence timers of all stores, after a period in which PD could not receive reports. */
-  pardon(nowMs: number): void {
+  resetSilence(nowMs: number): void {
     for (const [storeId, known] of this.#stores) {
       this.#stores.set(storeId, { ...known, heardMs: nowMs });
     }
@@ -145,7 +146,7 @@ export class Registry {
   }
 
   /** Records that these changes are durable. */
-  wrote(changes: readonly Change[]): void {
+  markPersisted(changes: readonly Change[]): void {
     for (const { digest, row } of changes) {
       if (row.value === undefined) this.#written.delete(row.name);
       else this.#written.set(row.name, digest);

@@ -4,7 +4,7 @@
  * higher term wins.
  */
 import { compareArrays } from '../base/bytes.js';
-import type { RegionStatus } from '../rpc/messages/calls.js';
+import type { RegionStatus } from '../rpc/messages/status.js';
 import { RegionMap } from '../rpc/region-map.js';
 
 /** The part of a region's report that PD persists, and that therefore survives a change of PD's leader. */
@@ -45,7 +45,7 @@ export class Routes {
   }
 
   /** Applies the report of a region leader, unless a higher term or a newer epoch is already known. */
-  hear(status: RegionStatus, heardMs = 0): void {
+  applyReport(status: RegionStatus, heardMs = 0): void {
     const { term = 0, rangeVersion = 0 } = this.#regions.byId(status.regionId)?.route ?? {};
     const isOld = status.term === term && status.rangeVersion < rangeVersion;
     if (status.term >= term && !isOld) this.#regions.place({ route: status, status, heardMs });

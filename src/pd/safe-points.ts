@@ -7,7 +7,7 @@
  *      may drop the versions below it. Dropping them earlier could remove the commit record that decides a lock.
  */
 import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
-import type { SafePoints } from '../rpc/messages/calls.js';
+import type { SafePoints } from '../rpc/messages/pd.js';
 import { coverAll, type KnownRoute } from './routes.js';
 
 export const HISTORY_MS = 600_000;

@@ -7,7 +7,7 @@ import type { Registry } from './registry.js';
 import { coverAll } from './routes.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 
-export class StoreOrders {
+export class StoreCommands {
   readonly #registry: Registry;
   readonly #write: (rows: readonly PdRow[]) => Promise<void>;
   readonly #deadMs: number;
@@ -36,7 +36,7 @@ export class StoreOrders {
   }
 
   /** Runs a command, and resolves when its effect is durable. @throws (rejects) NokvError NOKV_NOT_FOUND, NOKV_INVALID; as `write` */
-  async take({ step, storeId }: StoresCall, nowMs: number): Promise<void> {
+  async run({ step, storeId }: StoresCall, nowMs: number): Promise<void> {
     if (step === 'look') return;
     const store = this.report(nowMs).find((one) => one.storeId === storeId);
     if (store === undefined) {

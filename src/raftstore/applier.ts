@@ -23,11 +23,11 @@ import { FAMILY_SYSTEM, REGION_FAMILIES } from '../engine/key.js';
 import type { Durability } from '../engine/options.js';
 import type { LogPosition } from '../log/record-log.js';
 import { decodeEntryChange, type Entry, type Message } from '../raft/core/index.js';
-import { changedRow } from './region/conf-change.js';
-import { steppedRow } from './region/merge.js';
+import { applyConfChange } from './region/conf-change.js';
+import { applyMergeStep } from './region/merge.js';
 import { decodeRegionEntry, type RegionEntry } from './region/entry.js';
-import { encodeRegionRow, type RegionRow } from './region/metadata.js';
-import { splitRow } from './region/split.js';
+import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
+import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
 import type { Peer } from './peer.js';
 
@@ -42,7 +42,7 @@ export interface ApplierHost {
   /** The peer id of this store's replica of a region if that replica has no data yet, or else 0. */
   waitingPeer(regionId: number): number;
   /** A split of `parent` has created a region, and its metadata is durable. */
-  onSplit(region: RegionRow, parent: Peer): void;
+  onSplit(region: RegionMeta, parent: Peer): void;
   peerOf(regionId: number): Peer | undefined;
   /** The region of `source` has been merged into another one, and its `gone` metadata is durable. */
   onMerged(source: Peer): void;
@@ -56,19 +56,19 @@ interface Work {
 }
 
 interface AppliedWork extends Work {
-  readonly region: RegionRow;
+  readonly region: RegionMeta;
   readonly entries: readonly Entry[];
   /** The entries that took effect, decoded. */
   readonly decoded: readonly RegionEntry[];
   /** The regions that splits created. */
-  readonly created: readonly RegionRow[];
+  readonly created: readonly RegionMeta[];
   /** The peers of the regions that were merged into this one, by region id. */
   readonly sources: ReadonlyMap<number, Peer>;
 }
 
 /** An engine batch under construction, with the metadata that each peer will have after it. */
 interface Batch {
-  readonly regions: Map<Peer, RegionRow>;
+  readonly regions: Map<Peer, RegionMeta>;
   readonly operations: BatchOperation[];
   peerOf(regionId: number): Peer | undefined;
 }
@@ -108,7 +108,7 @@ export class Applier {
   }
 
   /** True if entries of this peer are queued or being written. */
-  holds(peer: Peer): boolean {
+  hasWorkFor(peer: Peer): boolean {
     return [...this.#inFlight, ...this.#queue].some((work) => work.peer === peer);
   }
 
@@ -138,18 +138,18 @@ export class Applier {
 
   async #applySome(): Promise<void> {
     const operations: BatchOperation[] = [];
-    const regions = new Map<Peer, RegionRow>();
+    const regions = new Map<Peer, RegionMeta>();
     const batch: Batch = { regions, operations, peerOf: (regionId) => this.#host.peerOf(regionId) };
     const works: AppliedWork[] = [];
     let bytes = 0;
     let count = 0;
     // Nothing may be written for a replica after its `gone` metadata.
-    this.#queue = this.#queue.filter(({ peer }) => peer.row.state !== 'gone');
+    this.#queue = this.#queue.filter(({ peer }) => peer.region.state !== 'gone');
     for (const { peer, message } of this.#queue) {
       if (bytes > BATCH_BYTES) break;
       count++;
       // An earlier entry of this same batch may have removed the replica.
-      const before = regions.get(peer) ?? peer.row;
+      const before = regions.get(peer) ?? peer.region;
       if (before.state === 'gone') continue;
       const work = addToBatch(peer, message, before, batch);
       for (const { data } of message.entries) bytes += data.length;
@@ -158,7 +158,7 @@ export class Applier {
     }
     this.#inFlight = this.#queue.splice(0, count);
     for (const region of regions.values()) {
-      operations.push(systemPut(regionKey(region.regionId), encodeRegionRow(region)));
+      operations.push(systemPut(regionKey(region.regionId), encodeRegionMeta(region)));
     }
     // A new region starts here only if the replica that the split names still waits for it. That replica may have been forgotten
     // or removed in the meantime, and must then stay as it is.
@@ -169,20 +169,20 @@ export class Applier {
       ({ region }) => this.#host.waitingPeer(region.regionId) === region.peerId,
     );
     for (const { region } of local) {
-      operations.push(systemPut(regionKey(region.regionId), encodeRegionRow(region)));
+      operations.push(systemPut(regionKey(region.regionId), encodeRegionMeta(region)));
     }
     operations.push(systemPut(LOG_KEY, encodeLogRow(this.#host.position())));
     const isEpochChanged = works.some(
       ({ peer, region }) =>
-        region.memberVersion !== peer.row.memberVersion ||
-        region.rangeVersion !== peer.row.rangeVersion,
+        region.memberVersion !== peer.region.memberVersion ||
+        region.rangeVersion !== peer.region.rangeVersion,
     );
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
     for (const { peer, message, region, entries, decoded, sources } of works) {
-      if (region.memberVersion !== peer.row.memberVersion) {
-        logMembers(this.#host.log, peer.row, region);
+      if (region.memberVersion !== peer.region.memberVersion) {
+        logMembers(this.#host.log, peer.region, region);
       }
-      peer.applied(entries, region, decoded, sources, regions.get(peer) === region);
+      peer.onApplied(entries, region, decoded, sources, regions.get(peer) === region);
       for (const source of sources.values()) this.#host.onMerged(source);
       this.#host.onApplied(peer, message);
     }
@@ -212,8 +212,8 @@ export class Applier {
 }
 
 /** Logs a configuration change. The voters and learners are listed by store id. */
-function logMembers(log: Log, previous: RegionRow, region: RegionRow): void {
-  const storesOf = ({ stores, members }: RegionRow, role: 'voters' | 'learners'): string =>
+function logMembers(log: Log, previous: RegionMeta, region: RegionMeta): void {
+  const storesOf = ({ stores, members }: RegionMeta, role: 'voters' | 'learners'): string =>
     members[role].map((id) => stores.get(id)).join(', ');
   log.write('info', 'region membership changed', {
     region: region.regionId,
@@ -228,12 +228,12 @@ function logMembers(log: Log, previous: RegionRow, region: RegionRow): void {
  * Adds the writes of the entries in `message` to the batch, and computes the new metadata.
  * @throws RaftError if the replica must stop
  */
-function addToBatch(peer: Peer, message: Message, before: RegionRow, batch: Batch): AppliedWork {
+function addToBatch(peer: Peer, message: Message, before: RegionMeta, batch: Batch): AppliedWork {
   let { applied, appliedTerm, maxVersion, nowMs, safePoint, keepFrom, refused } = before;
   let { keepsHistory } = before;
   let changed = before;
   const decoded: RegionEntry[] = [];
-  const created: RegionRow[] = [];
+  const created: RegionMeta[] = [];
   const sources = new Map<number, Peer>();
   const entries = message.entries.filter(({ index }) => index > applied);
   for (const entry of entries) {
@@ -243,7 +243,7 @@ function addToBatch(peer: Peer, message: Message, before: RegionRow, batch: Batc
     // This check comes first, because the entry that leaves a joint configuration has no data.
     const confChange = decodeEntryChange(entry);
     if (confChange !== undefined) {
-      changed = changedRow(changed, confChange, peer.node.applyConfChange(confChange));
+      changed = applyConfChange(changed, confChange, peer.node.applyConfChange(confChange));
       continue;
     }
     // An empty entry is the first one of a leader, or a configuration change that the core rejected while another was pending.
@@ -283,24 +283,28 @@ function isStorable({ family, key }: BatchOperation): boolean {
 
 /** Returns the metadata after a split or a merge step. @throws RaftError if the data of a merge source is not on this store */
 function applyRangeChange(
-  current: RegionRow,
+  current: RegionMeta,
   { split, merge }: RegionEntry,
   index: number,
-  { created, sources, batch }: { created: RegionRow[]; sources: Map<number, Peer>; batch: Batch },
-): RegionRow {
+  { created, sources, batch }: { created: RegionMeta[]; sources: Map<number, Peer>; batch: Batch },
+): RegionMeta {
   if (split !== undefined) {
-    const halves = splitRow(current, split);
+    const halves = applySplit(current, split);
     if (halves !== undefined) created.push(halves.created);
     return halves?.parent ?? current;
   }
   if (merge === undefined) return current;
-  const next = steppedRow(current, merge, index);
+  const next = applyMergeStep(current, merge, index);
   if (merge.kind !== 'commit' || next.merged === current.merged) return next;
-  const { regionId, tie } = merge.source;
+  const { regionId, dependsOn: dependency } = merge.source;
   const source = batch.peerOf(regionId);
-  const region = source && (batch.regions.get(source) ?? source.row);
+  const region = source && (batch.regions.get(source) ?? source.region);
   // Every store reported the source as ready before the commit was proposed. To continue without the source would lose its data.
-  if (source === undefined || region?.state !== 'live' || region.tie?.index !== tie?.index) {
+  if (
+    source === undefined ||
+    region?.state !== 'live' ||
+    region.dependsOn?.index !== dependency?.index
+  ) {
     const message = `region ${current.regionId} cannot commit the merge of region ${regionId}, whose data is not on this store`;
     throw new RaftError('failed', message);
   }

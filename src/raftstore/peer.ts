@@ -27,8 +27,8 @@ import {
 import type { RegionLog } from '../raft/log/region-log.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
-import { isOrderedAlone, type RegionRow } from './region/metadata.js';
-import type { SafePoints } from '../rpc/messages/calls.js';
+import { assignsOwnTimestamps, type RegionMeta } from './region/metadata.js';
+import type { SafePoints } from '../rpc/messages/pd.js';
 import {
   EXPIRED,
   EXPIRED_UNKNOWN,
@@ -37,31 +37,31 @@ import {
   refused,
   type Reply,
 } from './responses.js';
-import { knownFrom, type KnownCommands } from './write/deduplication.js';
-import type { LogShare } from './lifecycle/log-budget.js';
+import { loadDeduplicationTable, type DeduplicationTable } from './write/deduplication.js';
+import type { LogBudget } from './lifecycle/log-budget.js';
 import { LockView } from './txn/lock-view.js';
 import type { NodeClocks } from './time/node-clocks.js';
 import { Proposals } from './write/proposals.js';
 import { ReadRules } from './read/read-rules.js';
 import { RegionChanges } from './changefeed/region-changes.js';
 import { RegionClock } from './time/region-clock.js';
-import { RegionLocks } from './txn/lock-table.js';
-import { RegionOrder } from './write/timestamp-assignment.js';
+import { LockTable } from './txn/lock-table.js';
+import { TimestampAssigner } from './write/timestamp-assignment.js';
 import { RegionReader } from './read/region-reader.js';
-import { RegionReads } from './read/read-queue.js';
+import { ReadQueue } from './read/read-queue.js';
 import { regionTime } from './time/region-time.js';
 import {
   type AdminProposer,
   PENDING_BYTES_MAX,
   PENDING_REQUESTS_MAX,
   type PendingRequest,
-  RegionWrites,
+  WriteQueue,
 } from './write/write-queue.js';
 import { SafePoint } from './txn/safe-point.js';
 import type { StoredChanges } from './changefeed/stored-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 import { TrafficMeter } from './status/traffic-meter.js';
-import { WriteDecider } from './write/write-evaluator.js';
+import { WriteEvaluator } from './write/write-evaluator.js';
 
 export interface RaftTimes {
   /** Milliseconds from one tick to the next. */
@@ -69,14 +69,14 @@ export interface RaftTimes {
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** A region hibernates after this many idle ticks (lifecycle/hibernate.ts). 0 or absent disables hibernation. */
-  readonly restTicks?: number | undefined;
+  readonly hibernateTicks?: number | undefined;
 }
 
 export interface PeerHost {
   readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
   readonly times: RaftTimes;
-  readonly logShare: LogShare;
+  readonly logShare: LogBudget;
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
   /** The store's connection to PD. Undefined in a cluster without PD. */
@@ -100,19 +100,19 @@ export class Peer {
   readonly node: RaftNode;
   readonly log: RegionLog;
   readonly clock: RegionClock;
-  readonly locks: RegionLocks;
+  readonly locks: LockTable;
   readonly traffic: TrafficMeter;
   /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
   readonly #newPeerStores: Map<number, number>;
   readonly #host: PeerHost;
-  readonly #deduplication: KnownCommands;
+  readonly #deduplication: DeduplicationTable;
   readonly #proposals: Proposals;
-  readonly #order: RegionOrder;
+  readonly #order: TimestampAssigner;
   readonly #safePoint: SafePoint;
-  readonly #writes: RegionWrites;
-  readonly #reads: RegionReads;
+  readonly #writes: WriteQueue;
+  readonly #reads: ReadQueue;
   readonly #changes: RegionChanges;
-  #region: RegionRow;
+  #region: RegionMeta;
   #role: StateType;
   #term: number;
   #leader: number;
@@ -133,7 +133,7 @@ export class Peer {
    * `parent` is the peer from which a split is creating this region. The new peer inherits its deduplication table and recent
    * changes.
    */
-  constructor(host: PeerHost, log: RegionLog, region: RegionRow, parent?: Peer) {
+  constructor(host: PeerHost, log: RegionLog, region: RegionMeta, parent?: Peer) {
     const { env, db, times } = host;
     this.#host = host;
     this.regionId = region.regionId;
@@ -145,11 +145,13 @@ export class Peer {
       region.nowMs,
     );
     this.#deduplication =
-      parent === undefined ? knownFrom(log, region, env) : parent.#deduplication.copy();
+      parent === undefined
+        ? loadDeduplicationTable(log, region, env)
+        : parent.#deduplication.copy();
     this.#proposals = new Proposals();
-    this.#order = new RegionOrder(this.clock);
+    this.#order = new TimestampAssigner(this.clock);
     this.#safePoint = new SafePoint(env.simulation);
-    this.locks = new RegionLocks(db, region);
+    this.locks = new LockTable(db, region);
     this.traffic = new TrafficMeter(env.clock.monotonicMs());
     const reader = new RegionReader(db, region.regionId, this.traffic, env.simulation);
     this.#writes = this.#newWrites(reader);
@@ -189,16 +191,16 @@ export class Peer {
 
   /** The source of timestamps for writes, or undefined if the region assigns its own. */
   get #timestamps(): StoreTimestamps | undefined {
-    return isOrderedAlone(this.#region) ? undefined : this.#host.timestamps;
+    return assignsOwnTimestamps(this.#region) ? undefined : this.#host.timestamps;
   }
 
-  #newWrites(reader: RegionReader): RegionWrites {
+  #newWrites(reader: RegionReader): WriteQueue {
     const locks = new LockView(this.locks, this.#proposals);
-    const writes = new WriteDecider(reader, this.#proposals, locks);
-    const region = (): RegionRow => this.#region;
+    const writes = new WriteEvaluator(reader, this.#proposals, locks);
+    const region = (): RegionMeta => this.#region;
     const timestamps = (): StoreTimestamps | undefined => this.#timestamps;
     const term = (): number => (this.isLeader ? this.#term : 0);
-    return new RegionWrites({
+    return new WriteQueue({
       get term() {
         return term();
       },
@@ -209,7 +211,7 @@ export class Peer {
         return timestamps();
       },
       proposals: this.#proposals,
-      known: this.#deduplication,
+      deduplication: this.#deduplication,
       traffic: this.traffic,
       order: this.#order,
       writes,
@@ -222,10 +224,10 @@ export class Peer {
     });
   }
 
-  #newReads(reader: RegionReader): RegionReads {
-    const [region, rowSeq] = [(): RegionRow => this.#region, (): number => this.#appliedSeq];
+  #newReads(reader: RegionReader): ReadQueue {
+    const [region, rowSeq] = [(): RegionMeta => this.#region, (): number => this.#appliedSeq];
     const isOrdered = (): boolean => this.#timestamps !== undefined;
-    return new RegionReads({
+    return new ReadQueue({
       db: this.#host.db,
       get row() {
         return region();
@@ -238,17 +240,17 @@ export class Peer {
       reader,
       rules: new ReadRules(this.locks, this.#proposals, this.#order, () => this.#timestamps),
       proposals: this.#proposals,
-      get isOrdered() {
+      get usesPdTimestamps() {
         return isOrdered();
       },
       env: this.#host.env,
       readIndex: (context) => {
-        this.attempt(() => {
+        this.callRaft(() => {
           this.node.readIndex(context);
         });
       },
-      tellTime: () => {
-        if (this.#order.hasNewTime) this.proposeNews(0, 0);
+      replicateTime: () => {
+        if (this.#order.hasNewTime) this.proposeSafePoint(0, 0);
       },
       wantTimestamp: () => {
         this.#writes.wantTimestamp();
@@ -269,7 +271,7 @@ export class Peer {
     const host = {
       ...{ clock: env.clock, peer: this, stored, logShare },
       nowMs: () => this.clock.nowMs(),
-      isGiven: (ts: number) => this.#timestamps?.isGiven(ts, this.clock.nowMs()) !== false,
+      isGiven: (ts: number) => this.#timestamps?.isIssued(ts, this.clock.nowMs()) !== false,
       writes: this.#writes,
       wake: () => {
         this.#host.onWork(this);
@@ -279,7 +281,7 @@ export class Peer {
   }
 
   /** The region metadata and apply state as of the last applied entry. */
-  get row(): RegionRow {
+  get region(): RegionMeta {
     return this.#region;
   }
 
@@ -311,7 +313,7 @@ export class Peer {
   }
 
   /** The monotonic time at which hibernation must be renewed, or 0 if the peer is awake. */
-  get restUntilMs(): number {
+  get hibernateUntilMs(): number {
     return this.#hibernateUntilMs;
   }
 
@@ -360,7 +362,7 @@ export class Peer {
 
   /** Records, for the status report, whether this merge source has waited too long for its target. */
   setMergeStalled(isStalled: boolean): void {
-    this.#stalledMergeTarget = isStalled ? (this.#region.tie?.regionId ?? 0) : 0;
+    this.#stalledMergeTarget = isStalled ? (this.#region.dependsOn?.regionId ?? 0) : 0;
   }
 
   /** Records, for the status report, why a Raft snapshot could not be installed. The leader will send another one. */
@@ -405,12 +407,12 @@ export class Peer {
   }
 
   /** True if this leader may hibernate: all followers have caught up, and no request, lock or admin command is pending. */
-  get isAtRest(): boolean {
+  get canHibernate(): boolean {
     const [region, log] = [this.#region, this.log];
     const { learners, votersOutgoing } = region.members;
-    if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.isHeld)
+    if (learners.length + votersOutgoing.length + region.leaving.size > 0 || this.isChangingRange)
       return false;
-    if (this.hasWork || this.#proposals.count > 0 || this.#order.isAlone) return false;
+    if (this.hasWork || this.#proposals.count > 0 || this.#order.isLocalOrder) return false;
     if (!this.locks.isEmpty || region.appliedTerm !== this.#term) return false;
     if (!this.hasAllUpTo(log.lastIndex())) return false;
     const { progress, leadTransferee } = this.node.status();
@@ -422,7 +424,8 @@ export class Peer {
     const { term, rangeVersion, call } = pending.request;
     // A changefeed polls all the time, so it must not keep the region from hibernating.
     if (call.kind !== 'changes') this.wake();
-    if (!this.isLeader && !this.#isInstallingSnapshot && this.#reads.answerPast(pending)) return;
+    if (!this.isLeader && !this.#isInstallingSnapshot && this.#reads.serveStaleRead(pending))
+      return;
     if (!this.isLeader || (term !== 0 && term !== this.#term) || this.#problem !== '') {
       pending.resolve(NOT_LEADER);
     } else if (rangeVersion !== 0 && rangeVersion !== this.#region.rangeVersion) {
@@ -455,14 +458,14 @@ export class Peer {
     this.traffic.tick(nowMs);
     this.#expire(nowMs);
     // A region that fell back to local timestamps rejects cross-region transactions until it gets one from PD again.
-    if (this.#order.isAlone && this.isLeader) this.#writes.wantTimestamp();
+    if (this.#order.isLocalOrder && this.isLeader) this.#writes.wantTimestamp();
   }
 
   /**
    * Transfers leadership away, because this store cannot write. Waiting requests time out at once. Their clients retry at the
    * next leader, whose deduplication table knows which writes were applied.
    */
-  stepAside(): void {
+  giveUpLeadership(): void {
     if (!this.isLeader) return;
     this.#expire(Number.POSITIVE_INFINITY);
     const { progress, leadTransferee } = this.node.status();
@@ -473,23 +476,23 @@ export class Peer {
       .filter(({ id }) => id !== this.#region.peerId && voters.includes(id))
       .sort((a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match);
     if (next === undefined) return;
-    this.attempt(() => {
+    this.callRaft(() => {
       this.node.transferLeader(next.id);
     });
   }
 
   /** True if the log or the engine already has everything that a snapshot with this metadata would bring. */
-  has({ applied, appliedTerm, tie }: RegionRow): boolean {
+  coversSnapshot({ applied, appliedTerm, dependsOn: dependency }: RegionMeta): boolean {
     // A merge source does not change after its prepare entry. Once this store has reported the source as ready, the target may
     // take over the data at any moment, so a snapshot must not replace it.
-    if (tie !== undefined && tie.index === this.#region.tie?.index) return true;
+    if (dependency !== undefined && dependency.index === this.#region.dependsOn?.index) return true;
     return this.#region.applied >= applied || this.log.matches(applied, appliedTerm);
   }
 
   /** Tells the core of a leader whether a follower has installed the Raft snapshot that was sent to it. */
-  reportCopy(peerId: number, isDone: boolean): void {
+  reportSnapshot(peerId: number, isDone: boolean): void {
     if (!this.isLeader) return;
-    this.attempt(() => {
+    this.callRaft(() => {
       this.node.reportSnapshot(peerId, isDone);
     });
   }
@@ -498,7 +501,7 @@ export class Peer {
    * Remembers the store of a peer whose message carries a newer conf version, so that this peer can reply. The region metadata is
    * not touched, because only applied entries may change it.
    */
-  meet(peerId: number, storeId: number): void {
+  rememberPeerStore(peerId: number, storeId: number): void {
     this.#newPeerStores.set(peerId, storeId);
   }
 
@@ -519,16 +522,16 @@ export class Peer {
     // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#region.appliedTerm === this.#term) {
       this.#writes.propose();
-      this.#changes.goOn();
+      this.#changes.closeAwaitedVersions();
     }
-    this.#reads.askIndex();
+    this.#reads.requestReadIndex();
   }
 
   /**
    * Runs on a leader at every tick, and acts at most once a second. It proposes a new safe point, a new bound for log truncation,
    * and a closed timestamp for stale reads, when these are due.
    */
-  tellNews(): void {
+  proposeMaintenance(): void {
     const nowMs = this.#host.env.clock.monotonicMs();
     if (nowMs < this.#nextMaintenanceMs) return;
     this.#nextMaintenanceMs = nowMs + MAINTENANCE_MS;
@@ -545,15 +548,16 @@ export class Peer {
       if (Number.isFinite(slowest) && slowest >= region.keepFrom + KEEP_FROM_STEP)
         keepFrom = slowest + 1;
     }
-    if (safePoint > region.safePoint || keepFrom > 0) this.proposeNews(safePoint, keepFrom);
-    if (this.#reads.hasPast(nowMs) && region.appliedTerm === this.#term) this.#writes.closePast();
+    if (safePoint > region.safePoint || keepFrom > 0) this.proposeSafePoint(safePoint, keepFrom);
+    if (this.#reads.hasRecentStaleRead(nowMs) && region.appliedTerm === this.#term)
+      this.#writes.closeUpToNow();
   }
 
   /** Allows garbage collection of the versions that an application wrote before a migration. Returns a rejection, or undefined. */
   dropHistory(): Reply | undefined {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
     // Any safe point clears `keepsHistory`. The value 1 does so without releasing a version yet.
-    if (this.#region.keepsHistory) this.proposeNews(1, 0);
+    if (this.#region.keepsHistory) this.proposeSafePoint(1, 0);
     return undefined;
   }
 
@@ -563,21 +567,21 @@ export class Peer {
   }
 
   /** True while a split is in flight or the region is a prepared merge source. The leader proposes nothing else meanwhile. */
-  get isHeld(): boolean {
-    return this.#writes.isChangingRange || this.#region.tie !== undefined;
+  get isChangingRange(): boolean {
+    return this.#writes.isChangingRange || this.#region.dependsOn !== undefined;
   }
 
   /** Starts an election without waiting for the election timeout. */
   campaign(): void {
-    this.attempt(() => {
+    this.callRaft(() => {
       this.node.campaign();
     });
   }
 
   /** Proposes an entry that carries the leader's time, a safe point and a bound for log truncation. 0 leaves a value unchanged. */
-  proposeNews(safePoint: number, keepFrom: number): void {
+  proposeSafePoint(safePoint: number, keepFrom: number): void {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return;
-    this.#writes.proposeNews(safePoint, keepFrom);
+    this.#writes.proposeSafePoint(safePoint, keepFrom);
   }
 
   #propose(entry: RegionEntry): Uint8Array | Reply {
@@ -592,12 +596,12 @@ export class Peer {
   }
 
   /** Records the log indexes and terms that the core has assigned to the proposals. */
-  place(entries: Entries): void {
+  onAppended(entries: Entries): void {
     this.#proposals.place(entries);
   }
 
   /** Records the read indexes that a quorum has confirmed. */
-  confirm(states: readonly ReadState[]): void {
+  onReadStates(states: readonly ReadState[]): void {
     this.#reads.confirm(states);
   }
 
@@ -608,9 +612,9 @@ export class Peer {
    * `sources` has the peers of the regions that the entries merged into this one, by region id. `isLast` is false if the same
    * engine batch also contains later entries of this region.
    */
-  applied(
+  onApplied(
     entries: readonly Entry[],
-    region: RegionRow,
+    region: RegionMeta,
     decoded: readonly RegionEntry[],
     sources: ReadonlyMap<number, Peer>,
     isLast: boolean,
@@ -621,7 +625,7 @@ export class Peer {
     // The new metadata is the authority on membership again.
     if (region.memberVersion !== memberVersion) this.#newPeerStores.clear();
     this.#appliedSeq = isLast ? this.#host.db.reader.visibleSeq : 0;
-    this.clock.hear(region.nowMs);
+    this.clock.advanceTo(region.nowMs);
     const nowMs = this.#host.env.clock.monotonicMs();
     for (const { commands, operations, merge } of decoded) {
       const source = merge?.kind === 'commit' ? sources.get(merge.source.regionId) : undefined;
@@ -630,22 +634,22 @@ export class Peer {
       for (const operation of operations) this.locks.apply(operation);
     }
     if (region.rangeVersion !== rangeVersion) this.locks.keepWithin(region);
-    if (region.tie === undefined) this.#stalledMergeTarget = 0;
+    if (region.dependsOn === undefined) this.#stalledMergeTarget = 0;
     if (entries.length === 0) return;
     // Reads are answered below, and must not use the timestamp state of an earlier term.
-    if (region.appliedTerm !== appliedTerm) this.#order.begin(region);
-    this.#writes.settle(entries, region, rangeVersion);
+    if (region.appliedTerm !== appliedTerm) this.#order.reset(region);
+    this.#writes.onApplied(entries, region, rangeVersion);
     this.#reads.answer();
     this.#changes.applied(decoded, region.rangeVersion !== rangeVersion);
   }
 
   /** Takes over the in-memory state of a merge source, so that this region keeps the promises that the source made to its clients. */
   #absorb(source: Peer): void {
-    this.#deduplication.takeIn(source.#deduplication);
-    this.locks.takeIn(source.locks);
-    this.#changes.takeIn(source.#changes);
-    this.#order.begin(this.#region);
-    this.#writes.beginAnew();
+    this.#deduplication.absorb(source.#deduplication);
+    this.locks.absorb(source.locks);
+    this.#changes.absorb(source.#changes);
+    this.#order.reset(this.#region);
+    this.#writes.discardTimestamps();
   }
 
   /** Rejects all queued requests. The queued writes were never proposed, so clients can safely retry them. */
@@ -658,7 +662,7 @@ export class Peer {
   #expire(nowMs: number): void {
     const isExpired = ({ untilMs, isGone }: PendingRequest): boolean =>
       untilMs <= nowMs || isGone();
-    const expired = [...this.#writes.takeOut(isExpired), ...this.#reads.takeOut(isExpired)];
+    const expired = [...this.#writes.removeIf(isExpired), ...this.#reads.removeIf(isExpired)];
     for (const { resolve } of expired) resolve(EXPIRED);
     this.#proposals.expire(nowMs, (waiter) => {
       waiter.resolve?.(EXPIRED_UNKNOWN);
@@ -676,7 +680,7 @@ export class Peer {
   }
 
   /** Wakes the peer and runs a call into the Raft core. A rejection by the core is ignored; any other error stops the peer. */
-  attempt(call: () => void): void {
+  callRaft(call: () => void): void {
     this.wake();
     this.#attempt(call);
   }
@@ -707,6 +711,6 @@ export class Peer {
 }
 
 /** PD's safe point for a region. It does not apply to a region that keeps its history, which PD may not have heard of yet. */
-function safePointFromPd({ keepsHistory }: RegionRow, { safePoint }: SafePoints): number {
+function safePointFromPd({ keepsHistory }: RegionMeta, { safePoint }: SafePoints): number {
   return keepsHistory ? 0 : safePoint;
 }

@@ -1,36 +1,36 @@
 /** Checks that a request fits the current range and epoch of its region. NOKV_EPOCH makes the client refresh its routes. */
 import { NokvError } from '../base/errors.js';
 import { isEmptyRange } from '../engine/key-range.js';
-import type { GetCall, ReadMoment, ScanCall, Unchanged } from '../rpc/messages/calls.js';
-import { holds, holdsKey, holdsRead, type Range } from './region/contains.js';
-import type { RegionRow, Tie } from './region/metadata.js';
+import type { GetCall, ReadSnapshot, ScanCall, Unchanged } from '../rpc/messages/kv.js';
+import { containsRange, containsKey, containsRead, type Range } from './region/contains.js';
+import type { RegionMeta, RegionDependency } from './region/metadata.js';
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldKey(region: RegionRow, key: Uint8Array): void {
-  if (!holdsKey(region, key)) throw keyNotInRegion();
+export function checkKeyInRegion(region: RegionMeta, key: Uint8Array): void {
+  if (!containsKey(region, key)) throw keyNotInRegion();
 }
 
 /** Checks that the region contains the whole range. @throws NokvError NOKV_EPOCH */
-export function mustHold(region: RegionRow, range: Range): void {
-  if (!holds(region, range)) throw keyNotInRegion();
+export function checkRangeInRegion(region: RegionMeta, range: Range): void {
+  if (!containsRange(region, range)) throw keyNotInRegion();
 }
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldRead(region: RegionRow, call: GetCall | ScanCall): void {
-  if (!holdsRead(region, call)) throw keyNotInRegion();
+export function checkReadInRegion(region: RegionMeta, call: GetCall | ScanCall): void {
+  if (!containsRead(region, call)) throw keyNotInRegion();
 }
 
 /** @throws NokvError NOKV_EPOCH */
-export function mustHoldUnchanged(region: RegionRow, reads: readonly Unchanged[]): void {
+export function checkReadSetInRegion(region: RegionMeta, reads: readonly Unchanged[]): void {
   for (const { rows } of reads) {
-    if ('key' in rows) mustHoldKey(region, rows.key);
+    if ('key' in rows) checkKeyInRegion(region, rows.key);
     // An inverted range has no rows, so it lies in no other region.
-    else if (!isEmptyRange(rows)) mustHold(region, rows);
+    else if (!isEmptyRange(rows)) checkRangeInRegion(region, rows);
   }
 }
 
 /** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
-export function mustHaveEpoch(region: RegionRow, rangeVersion: number): void {
+export function checkEpoch(region: RegionMeta, rangeVersion: number): void {
   if (rangeVersion === 0 || rangeVersion === region.rangeVersion) return;
   throw new NokvError('NOKV_EPOCH', 'Cannot answer: the range of the region has changed');
 }
@@ -43,11 +43,11 @@ const keyNotInRegion = (): NokvError =>
  * already serve its keys on other stores.
  * @throws NokvError NOKV_BUSY
  */
-export function mustBeFree({ tie }: RegionRow): void {
-  if (tie !== undefined) throw isTied(tie);
+export function checkNotMerging({ dependsOn: dependency }: RegionMeta): void {
+  if (dependency !== undefined) throw mergingError(dependency);
 }
 
-export function isTied({ regionId }: Tie): NokvError {
+export function mergingError({ regionId }: RegionDependency): NokvError {
   const message = `Cannot answer: the region is being merged into region ${regionId}`;
   return new NokvError('NOKV_BUSY', message, { retryable: true });
 }
@@ -57,7 +57,7 @@ export function isTied({ regionId }: Tie): NokvError {
  * that region, in the regions split off from it later, and in a region into which it was merged.
  * @throws NokvError NOKV_CHANGED
  */
-export function mustKnow({ regionId, parents }: RegionRow, at: ReadMoment): void {
+export function checkSnapshotRegion({ regionId, parents }: RegionMeta, at: ReadSnapshot): void {
   if (at.regionId === 0 || at.regionId === regionId) return;
   const isOurs = parents.some((one) => one.regionId === at.regionId && at.version <= one.version);
   if (isOurs) return;

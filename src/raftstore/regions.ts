@@ -14,17 +14,17 @@
  *   lifecycle/destroy.ts    peer -> pending after a removal; peer -> nothing after a merge
  */
 import { CorruptionError } from '../base/errors.js';
-import type { ReplicaRole } from '../rpc/messages/calls.js';
+import type { ReplicaRole } from '../rpc/messages/status.js';
 import { HardState, type Snapshot } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
 import { overlaps } from './region/contains.js';
-import type { FirstStart } from './region/bootstrap-agreement.js';
-import { isOrderedAlone, type RegionRow, type Tie } from './region/metadata.js';
+import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
+import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
 import { regionKey, type StoreRow } from './region/store-rows.js';
 import { systemDelete } from './applier.js';
 import type { ClusterState } from './cluster/cluster-state.js';
-import { rowPut } from './lifecycle/initial-metadata.js';
-import type { LogShare } from './lifecycle/log-budget.js';
+import { regionPut } from './lifecycle/initial-metadata.js';
+import type { LogBudget } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 
@@ -40,9 +40,9 @@ export interface PendingReplica {
   readonly regionId: number;
   readonly peerId: number;
   /** The bootstrap agreement. If its `isLate` is true, the replica takes no part in a bootstrap and waits to be added. */
-  readonly agreement: FirstStart;
+  readonly agreement: BootstrapAgreement;
   /** The parent region, if a split is to create this region. */
-  readonly tie: Tie | undefined;
+  readonly dependsOn: RegionDependency | undefined;
   /** True while the metadata of the replica is being written or deleted. No other step may start meanwhile. */
   isWriting: boolean;
   /** Why the replica cannot start on its own. Empty while a bootstrap makes normal progress. */
@@ -52,7 +52,7 @@ export interface PendingReplica {
 
 export class Regions {
   readonly cluster: ClusterState;
-  readonly logShare: LogShare;
+  readonly logShare: LogBudget;
   readonly clocks: PeerHost['clocks'];
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
@@ -91,7 +91,7 @@ export class Regions {
   }
 
   /** Asks the store to process the peer in its next turn. */
-  onWork(peer: Peer): void {
+  schedule(peer: Peer): void {
     this.#host.onWork(peer);
   }
 
@@ -99,36 +99,37 @@ export class Regions {
    * The oldest timestamp at which the region must stay readable. In a cluster with several regions, a transaction of another region
    * may still need a commit record here, so the region also keeps everything that PD has not released.
    */
-  historyOf(region: RegionRow): number {
+  gcSafePointOf(region: RegionMeta): number {
     const { timestamps } = this.#host;
-    if (isOrderedAlone(region) || timestamps === undefined) return region.safePoint;
+    if (assignsOwnTimestamps(region) || timestamps === undefined) return region.safePoint;
     return Math.min(region.safePoint, timestamps.safePoints.released);
   }
 
   /** The minimum of `historyOf` over all peers, which is the engine's limit for garbage collection. 0 keeps all versions. */
-  get historyOfAll(): number {
+  get gcSafePoint(): number {
     let version = Number.POSITIVE_INFINITY;
-    for (const peer of this.#peers.values()) version = Math.min(version, this.historyOf(peer.row));
+    for (const peer of this.#peers.values())
+      version = Math.min(version, this.gcSafePointOf(peer.region));
     return Number.isFinite(version) ? version : 0;
   }
 
   /** The peer id of this store's replica of a region if that replica has no data yet, or else 0. */
   waitingPeer(regionId: number): number {
     const peer = this.#peers.get(regionId);
-    if (peer?.row.state === 'empty') return peer.row.peerId;
+    if (peer?.region.state === 'empty') return peer.region.peerId;
     return this.#pending.get(regionId)?.peerId ?? 0;
   }
 
   /** The local region into which the given region was merged, if there is one. */
-  mergeTargetOf(regionId: number): RegionRow | undefined {
+  mergeTargetOf(regionId: number): RegionMeta | undefined {
     for (const peer of this.#peers.values()) {
-      if (peer.row.merged.some((source) => source.regionId === regionId)) return peer.row;
+      if (peer.region.merged.some((source) => source.regionId === regionId)) return peer.region;
     }
     return undefined;
   }
 
   /** The local peers of the regions that were merged into `target`. */
-  mergeSourcesOf(target: RegionRow): Peer[] {
+  mergeSourcesOf(target: RegionMeta): Peer[] {
     return target.merged.flatMap(({ regionId }) => this.#peers.get(regionId) ?? []);
   }
 
@@ -136,11 +137,11 @@ export class Regions {
    * Another live region on this store that overlaps `region` and is not one of its merge sources. One of the two is stale. The local
    * one gives up the keys when it catches up with its log, or learns of its removal.
    */
-  findOverlap(region: RegionRow): RegionRow | undefined {
+  findOverlap(region: RegionMeta): RegionMeta | undefined {
     for (const peer of this.#peers.values()) {
-      if (peer.regionId === region.regionId || peer.row.state !== 'live') continue;
+      if (peer.regionId === region.regionId || peer.region.state !== 'live') continue;
       if (region.merged.some((source) => source.regionId === peer.regionId)) continue;
-      if (overlaps(peer.row, region)) return peer.row;
+      if (overlaps(peer.region, region)) return peer.region;
     }
     return undefined;
   }
@@ -158,7 +159,7 @@ export class Regions {
    * `parent` is the peer from which a split has just created the region.
    * @throws CorruptionError if the Raft log lacks the applied entry
    */
-  startPeer(region: RegionRow, parent?: Peer): Peer {
+  startPeer(region: RegionMeta, parent?: Peer): Peer {
     this.#peers.get(region.regionId)?.close();
     const log = this.#host.log.region(region.regionId);
     if (!log.matches(region.applied, region.appliedTerm)) this.#resetLog(region, log.hardState);
@@ -178,7 +179,7 @@ export class Regions {
    * here at exactly that index. In any other case the log has lost entries that this replica acknowledged.
    */
   #resetLog(
-    { regionId, applied, appliedTerm, origin }: RegionRow,
+    { regionId, applied, appliedTerm, origin }: RegionMeta,
     { term, vote }: HardState,
   ): void {
     if (origin !== applied) {
@@ -195,7 +196,7 @@ export class Regions {
   }
 
   /** Starts the peer of the new region of an applied split. If the parent leads, the new peer campaigns at once. */
-  createFromSplit(region: RegionRow, parent: Peer): Peer {
+  createFromSplit(region: RegionMeta, parent: Peer): Peer {
     this.removePending(region.regionId);
     const peer = this.startPeer(region, parent);
     if (parent.isLeader) peer.campaign();
@@ -213,14 +214,14 @@ export class Regions {
   }
 
   /** Writes the metadata of a region durably. */
-  saveMetadata(region: RegionRow): Promise<void> {
-    return this.#host.db.db.commit([rowPut(region)], 'disk');
+  saveMetadata(region: RegionMeta): Promise<void> {
+    return this.#host.db.db.commit([regionPut(region)], 'disk');
   }
 
   /** Deletes the metadata of a region, and its id from the store row, durably. Call it only within `cluster.inTurn`. */
   deleteMetadata(regionId: number): Promise<void> {
     const { store } = this;
     const regions = store.regions.filter((id) => id !== regionId);
-    return this.cluster.keepStore({ ...store, regions }, [systemDelete(regionKey(regionId))]);
+    return this.cluster.saveStore({ ...store, regions }, [systemDelete(regionKey(regionId))]);
   }
 }

@@ -6,9 +6,9 @@ import type { Call } from '../rpc/messages/calls.js';
 import { wallMsOf } from './region/timestamp.js';
 import { NOT_LEADER, refusedFor, type Reply } from './responses.js';
 import type { Peer } from './peer.js';
-import { unknownPlace } from './changefeed/region-changes.js';
+import { tokenFromFuture } from './changefeed/region-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
-import { tooLate } from './txn/prewrite.js';
+import { timestampRefused } from './txn/prewrite.js';
 
 /** The node that issued a timestamp may have a clock that is this far ahead. */
 const SKEW_MS_MAX = 5_000;
@@ -19,28 +19,28 @@ const SKEW_MS_MAX = 5_000;
  */
 export function futureTimestampRefusal(
   call: Call,
-  { row, isLeader, term }: Peer,
+  { region, isLeader, term }: Peer,
   wallMs: number,
   pd: StoreTimestamps | undefined,
 ): Reply | undefined {
   const latest = latestTimestampOf(call);
-  if (!isLeader || latest <= row.maxVersion) return undefined;
-  if (wallMsOf(latest) <= Math.max(row.nowMs, wallMs) + SKEW_MS_MAX) return undefined;
+  if (!isLeader || latest <= region.maxVersion) return undefined;
+  if (wallMsOf(latest) <= Math.max(region.nowMs, wallMs) + SKEW_MS_MAX) return undefined;
   // A new leader may not have applied the entries that reach up to the timestamp.
-  if (row.appliedTerm !== term) return NOT_LEADER;
+  if (region.appliedTerm !== term) return NOT_LEADER;
   try {
-    if (pd?.isGiven(latest, row.nowMs) === true) return undefined;
+    if (pd?.isIssued(latest, region.nowMs) === true) return undefined;
   } catch (error) {
     return refusedFor(error);
   }
-  return refusedFor(call.kind === 'changes' ? unknownPlace() : tooLate(latest));
+  return refusedFor(call.kind === 'changes' ? tokenFromFuture() : timestampRefused(latest));
 }
 
 /** The highest timestamp of a call that may become a version of the region, or 0. */
 function latestTimestampOf(call: Call): number {
-  if (call.kind === 'write') return call.start ?? 0;
-  if (call.kind === 'lock') return Math.max(call.transaction.start, call.start ?? 0);
-  if (call.kind === 'settle') return Math.max(call.transaction.start, call.version);
-  if (call.kind === 'validate') return Math.max(call.start, call.version);
+  if (call.kind === 'write') return call.startTs ?? 0;
+  if (call.kind === 'lock') return Math.max(call.transaction.startTs, call.startTs ?? 0);
+  if (call.kind === 'settle') return Math.max(call.transaction.startTs, call.commitTs);
+  if (call.kind === 'validate') return Math.max(call.startTs, call.commitTs);
   return call.kind === 'changes' ? Math.max(call.upTo, call.after?.version ?? 0) : 0;
 }

@@ -4,23 +4,23 @@
  */
 import type { Clock } from '../base/env.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
-import type { Answer, Call, Request } from '../rpc/messages/calls.js';
+import type { Call, Request, RpcResponse } from '../rpc/messages/calls.js';
 import type { Transport } from '../rpc/services.js';
-import type { Orders } from './admin/admin-commands.js';
+import type { AdminCommands } from './admin/admin-commands.js';
 import { olderMemberRefusal } from './admin/upgrade-guard.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { Peer } from './peer.js';
 import { digestPage } from './read/digest.js';
 import { estimateRegion } from './read/estimate.js';
 import { NO_ROWS } from './read/region-reader.js';
-import { holdsKey } from './region/contains.js';
+import { containsKey } from './region/contains.js';
 import { WHOLE_REGION } from './region/initial-regions.js';
 import type { Regions } from './regions.js';
 import { futureTimestampRefusal } from './request-checks.js';
 import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply } from './responses.js';
-import type { CopyInstaller } from './snapshot/install.js';
+import type { SnapshotInstaller } from './snapshot/install.js';
 import type { ClockExchange } from './time/clock-exchange.js';
-import { giveNumbers, passOn } from './time/store-timestamps.js';
+import { forwardAllocation, forwardToPd } from './time/store-timestamps.js';
 import { toClusterTime, toWallTime } from './time/wall-times.js';
 
 export interface RequestRouterHost {
@@ -29,9 +29,9 @@ export interface RequestRouterHost {
   readonly transport: Transport;
   readonly regions: Regions;
   readonly bootstrap: Bootstrap;
-  readonly admin: Orders;
+  readonly admin: AdminCommands;
   readonly clockExchange: ClockExchange;
-  readonly installer: CopyInstaller;
+  readonly installer: SnapshotInstaller;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
   /** True while the Raft log cannot be written or synced. */
@@ -57,9 +57,9 @@ function newHandlers(host: RequestRouterHost): Handlers {
       host.stoppedReply() ??
       (peer === undefined ? noPeerReply(host, request.regionId) : handler(call, request, peer));
 
-  const adminCommand = withPeer<Parameters<Orders['take']>[1]>((call, request, peer) => {
-    regions.onWork(peer);
-    return admin.take(peer, call, request.rangeVersion);
+  const adminCommand = withPeer<Parameters<AdminCommands['handle']>[1]>((call, request, peer) => {
+    regions.schedule(peer);
+    return admin.handle(peer, call, request.rangeVersion);
   });
 
   const throughRaft = withPeer<Call>((call, _request, peer) => {
@@ -71,14 +71,14 @@ function newHandlers(host: RequestRouterHost): Handlers {
   return {
     // Requests to the store itself.
     status: () => admin.status(),
-    join: (call, { regionId }) => admin.enter(call, regionId || WHOLE_REGION),
-    forget: (call, { regionId }) => admin.enter(call, regionId || WHOLE_REGION),
+    join: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
+    forget: (call, { regionId }) => admin.joinOrForget(call, regionId || WHOLE_REGION),
     'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),
     // Requests that the store forwards to PD.
-    timestamp: (call) => giveNumbers(regions.timestamps, call),
-    ids: (call) => giveNumbers(regions.timestamps, call),
-    stores: (call) => passOn(regions.timestamps, call),
-    view: (call) => passOn(regions.timestamps, call),
+    timestamp: (call) => forwardAllocation(regions.timestamps, call),
+    ids: (call) => forwardAllocation(regions.timestamps, call),
+    stores: (call) => forwardToPd(regions.timestamps, call),
+    view: (call) => forwardToPd(regions.timestamps, call),
     // Admin commands for the leader of a region.
     lead: adminCommand,
     members: adminCommand,
@@ -88,7 +88,9 @@ function newHandlers(host: RequestRouterHost): Handlers {
     // Requests that read the local replica without Raft.
     estimate: withPeer((call, _request, peer) => estimateRegion(db, peer, call)),
     digest: withPeer((call, { rangeVersion }, peer) =>
-      installer.replaces(peer) ? OVERLOADED : digestPage(clock, db, peer, call, rangeVersion),
+      installer.isInstallingFor(peer)
+        ? OVERLOADED
+        : digestPage(clock, db, peer, call, rangeVersion),
     ),
     // Reads, writes and transactions.
     get: throughRaft,
@@ -114,7 +116,7 @@ export class RequestRouter {
   }
 
   /** `isGone` reports whether the caller has disconnected, so that a queued request can be dropped. */
-  async handle(received: Request, isGone: () => boolean): Promise<Answer> {
+  async handle(received: Request, isGone: () => boolean): Promise<RpcResponse> {
     const { clock, regions, admin } = this.#host;
     // A status request for a given term goes through ReadIndex as an empty read, because a deposed leader may still believe that it leads.
     const isLeaderStatus = received.call.kind === 'status' && received.term !== 0;
@@ -132,7 +134,7 @@ export class RequestRouter {
       }
       const untilMs = clock.monotonicMs() + request.leftMs;
       (peer as Peer).handle({ request, untilMs, isGone, resolve });
-      regions.onWork(peer as Peer);
+      regions.schedule(peer as Peer);
     });
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
@@ -157,13 +159,15 @@ function noPeerReply({ regions, bootstrap }: RequestRouterHost, regionId: number
 function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request): Peer | undefined {
   if (regionId !== 0) return peers.get(regionId);
   const whole = peers.get(WHOLE_REGION);
-  if (whole !== undefined && whole.row.start === undefined && whole.row.end === undefined) {
+  if (whole !== undefined && whole.region.start === undefined && whole.region.end === undefined) {
     return whole;
   }
   const key = firstKeyOf(call);
   if (key === undefined) return whole;
   // An uninitialized peer has no bounds, but contains no key.
-  return [...peers.values()].find((peer) => peer.row.rangeVersion > 0 && holdsKey(peer.row, key));
+  return [...peers.values()].find(
+    (peer) => peer.region.rangeVersion > 0 && containsKey(peer.region, key),
+  );
 }
 
 function firstKeyOf(call: Call): Uint8Array | undefined {

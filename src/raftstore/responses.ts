@@ -1,9 +1,9 @@
 /** Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and outcome. */
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
-import type { Answer, Failure, Result } from '../rpc/messages/calls.js';
+import type { Failure, Result, RpcResponse } from '../rpc/messages/calls.js';
 
 /** A response without the fields that the request router adds: the store's clock, the leader and the term. */
-export type Reply = Omit<Answer, 'clockMs' | 'leaderStore' | 'term'>;
+export type Reply = Omit<RpcResponse, 'clockMs' | 'leaderStore' | 'term'>;
 
 const WRITTEN = found({ kind: 'write', unmet: -1 });
 

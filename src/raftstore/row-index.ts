@@ -3,7 +3,8 @@
  * 200,000 ranges, and the list may have 100,000 rows, so the list is sorted once it has been searched a few times.
  */
 import { compareArrays } from '../base/bytes.js';
-import type { RowKey, RowRange } from '../rpc/messages/calls.js';
+import type { RowRange } from '../rpc/messages/kv.js';
+import type { RowKey } from '../rpc/messages/txn.js';
 
 /** Sorting costs about as much as this many linear searches. */
 const LINEAR_SEARCHES_MAX = 16;

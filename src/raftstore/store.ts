@@ -16,9 +16,10 @@ import type { Env } from '../base/env.js';
 import { CorruptionError, NokvError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
-import type { Answer, Pd, Request } from '../rpc/messages/calls.js';
+import type { Request, RpcResponse } from '../rpc/messages/calls.js';
+import type { Pd } from '../rpc/messages/pd.js';
+import type { PeerMessage, RaftEnvelope } from '../rpc/messages/peer.js';
 import type { StoreService, Transport } from '../rpc/services.js';
-import type { PeerNote, RaftEnvelope } from '../rpc/messages/peer.js';
 import { hostOf } from '../rpc/address.js';
 import {
   HardState,
@@ -30,33 +31,33 @@ import {
   MSG_SNAP,
 } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
-import { Orders } from './admin/admin-commands.js';
+import { AdminCommands } from './admin/admin-commands.js';
 import { FollowerActivity } from './admin/follower-activity.js';
 import { Merges } from './admin/merge.js';
-import { handOver } from './admin/transfer-leader.js';
+import { drainLeaders } from './admin/transfer-leader.js';
 import { Applier } from './applier.js';
 import { StoredChanges } from './changefeed/stored-changes.js';
 import { AddressBook } from './cluster/address-book.js';
 import type { ClusterState } from './cluster/cluster-state.js';
 import { Bootstrap, type BootstrapHost } from './lifecycle/bootstrap.js';
 import { Destroyer } from './lifecycle/destroy.js';
-import { Resting } from './lifecycle/hibernate.js';
+import { Hibernation } from './lifecycle/hibernate.js';
 import { Joiner } from './lifecycle/join.js';
-import { DEFAULT_LOG_LIMITS, type LogLimits, LogShare } from './lifecycle/log-budget.js';
+import { DEFAULT_LOG_LIMITS, type LogLimits, LogBudget } from './lifecycle/log-budget.js';
 import { LogSyncer } from './lifecycle/log-syncer.js';
-import { LogKeeper } from './lifecycle/log-truncation.js';
-import { UnownedRows } from './lifecycle/orphaned-data.js';
+import { LogTruncator } from './lifecycle/log-truncation.js';
+import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
 import type { Peer, RaftTimes } from './peer.js';
 import { assertDisjoint } from './region/invariants.js';
-import { decodeRegionRow } from './region/metadata.js';
+import { decodeRegionMeta } from './region/metadata.js';
 import { regionKey } from './region/store-rows.js';
 import { wallMsOf } from './region/timestamp.js';
 import { Regions } from './regions.js';
 import { RequestRouter } from './request-router.js';
 import { refused, type Reply, STOPPING } from './responses.js';
-import { CopyInstaller } from './snapshot/install.js';
-import { CopyReceiver } from './snapshot/receive.js';
-import { CopySender } from './snapshot/send.js';
+import { SnapshotInstaller } from './snapshot/install.js';
+import { SnapshotReceiver } from './snapshot/receive.js';
+import { SnapshotSender } from './snapshot/send.js';
 import { StoreSizes } from './status/store-sizes.js';
 import { ClockExchange, storedTimeOffset } from './time/clock-exchange.js';
 import { NodeClocks } from './time/node-clocks.js';
@@ -94,7 +95,7 @@ const READYS_MAX = 8;
 export class Store implements StoreService {
   readonly options: StoreOptions;
   readonly regions: Regions;
-  readonly book: AddressBook;
+  readonly addressBook: AddressBook;
   readonly bootstrap: Bootstrap;
   readonly syncer: LogSyncer;
   /** Counters for the metrics. */
@@ -105,16 +106,16 @@ export class Store implements StoreService {
   readonly #transport: Transport;
   readonly #joiner: Joiner;
   readonly #destroyer: Destroyer;
-  readonly #orphanedData: UnownedRows;
-  readonly #admin: Orders;
+  readonly #orphanedData: OrphanedDataCleaner;
+  readonly #admin: AdminCommands;
   readonly #activity: FollowerActivity;
-  readonly #truncator: LogKeeper;
+  readonly #truncator: LogTruncator;
   readonly #applier: Applier;
-  readonly #sender: CopySender;
-  readonly #receiver: CopyReceiver;
-  readonly #installer: CopyInstaller;
+  readonly #sender: SnapshotSender;
+  readonly #receiver: SnapshotReceiver;
+  readonly #installer: SnapshotInstaller;
   readonly #merges: Merges;
-  readonly #hibernation: Resting;
+  readonly #hibernation: Hibernation;
   readonly #clocks: ClockExchange;
   readonly #router: RequestRouter;
   /** The peers that the next turn processes. */
@@ -138,14 +139,18 @@ export class Store implements StoreService {
     this.#db = db;
     this.#log = log;
     this.#transport = transport;
-    const book = (this.book = new AddressBook(transport, options.storeId, options.addresses));
+    const book = (this.addressBook = new AddressBook(
+      transport,
+      options.storeId,
+      options.addresses,
+    ));
     const regions = (this.regions = this.#newRegions(parts.cluster));
 
-    const broadcast = (message: PeerNote): void => {
+    const broadcast = (message: PeerMessage): void => {
       for (const storeId of book.others) transport.send(storeId, message);
     };
     const isInstalling = (): boolean => this.#installer.isBusy;
-    this.#orphanedData = new UnownedRows({ db, log: env.log, regions, isInstalling });
+    this.#orphanedData = new OrphanedDataCleaner({ db, log: env.log, regions, isInstalling });
     this.bootstrap = new Bootstrap({ ...parts, log: env.log, raftLog: log, regions, broadcast });
     const joiner = (this.#joiner = new Joiner(env.random, regions, this.bootstrap));
     const destroyer = (this.#destroyer = this.#newDestroyer(broadcast));
@@ -154,22 +159,22 @@ export class Store implements StoreService {
     this.#clocks = new ClockExchange({ env, db, regions, book, transport });
     this.#activity = new FollowerActivity(times.electionTicks);
     this.#admin = this.#newAdmin();
-    this.#truncator = new LogKeeper(
+    this.#truncator = new LogTruncator(
       db,
       log,
       regions.logShare,
-      (peer) => this.#sender.isCopying(peer) || this.#installer.replaces(peer),
+      (peer) => this.#sender.isSending(peer) || this.#installer.isInstallingFor(peer),
     );
-    const historyOf = regions.historyOf.bind(regions);
-    this.#sender = new CopySender({ env, db, transport, historyOf });
+    const gcSafePointOf = regions.gcSafePointOf.bind(regions);
+    this.#sender = new SnapshotSender({ env, db, transport, gcSafePointOf });
     this.#installer = this.#newInstaller();
-    this.#receiver = new CopyReceiver({
+    this.#receiver = new SnapshotReceiver({
       env,
       transport,
       directory: env.fs.join(db.db.workdir, INCOMING_DIRECTORY),
       installer: this.#installer,
     });
-    this.#hibernation = new Resting({ clock, times, transport });
+    this.#hibernation = new Hibernation({ clock, times, transport });
     this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.#applier = this.#newApplier();
     this.syncer = this.#newSyncer();
@@ -187,7 +192,7 @@ export class Store implements StoreService {
       cluster,
       times,
       timestamps: pd === undefined ? undefined : new StoreTimestamps(pd, env.clock),
-      logShare: new LogShare(limits),
+      logShare: new LogBudget(limits),
       stored: new StoredChanges(db, env.clock),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
       createSnapshot: (leader) => this.#sender.offer(leader),
@@ -197,7 +202,7 @@ export class Store implements StoreService {
     });
   }
 
-  #newDestroyer(broadcast: (message: PeerNote) => void): Destroyer {
+  #newDestroyer(broadcast: (message: PeerMessage) => void): Destroyer {
     return new Destroyer({
       env: this.#env,
       times: this.options.times,
@@ -220,29 +225,29 @@ export class Store implements StoreService {
       const file = `${this.#db.db.workdir} (row of region ${regionId})`;
       if (bytes === undefined)
         throw new CorruptionError('region metadata is missing', { file, offset: 0 });
-      const region = decodeRegionRow(bytes, file);
+      const region = decodeRegionMeta(bytes, file);
       this.bootstrap.checkMembers(region);
       if (region.state === 'live') this.regions.startPeer(region);
       else if (region.state === 'gone') this.#destroyer.resume(region);
       else this.bootstrap.addPending(region);
     }
-    for (const peer of this.peers) this.book.fill(peer.row.addresses);
+    for (const peer of this.peers) this.addressBook.fill(peer.region.addresses);
   }
 
-  #newAdmin(): Orders {
-    const { options, regions, book } = this;
+  #newAdmin(): AdminCommands {
+    const { options, regions, addressBook } = this;
     const { clock } = this.#env;
-    return new Orders({
+    return new AdminCommands({
       clock,
       times: options.times,
       activity: this.#activity,
       nodeClock: () => this.#clocks.status,
       regions,
       joiner: this.#joiner,
-      book,
+      book: addressBook,
       transport: this.#transport,
       sizes: new StoreSizes(this.#env, this.#db),
-      host: options.host ?? hostOf(book.addressOf(options.storeId)),
+      host: options.host ?? hostOf(addressBook.addressOf(options.storeId)),
       nowMs: () => clock.monotonicMs(),
       trouble: () => this.trouble,
     });
@@ -263,13 +268,13 @@ export class Store implements StoreService {
         this.#wakeFor(this.regions.createFromSplit(region, parent));
       },
       onApplied: (peer, message) => {
-        if (peer.row.state === 'gone') {
+        if (peer.region.state === 'gone') {
           this.#destroyer.destroyRemoved(peer);
           return;
         }
-        this.book.fill(peer.row.addresses);
+        this.addressBook.fill(peer.region.addresses);
         this.#respond(peer, message.responses);
-        if (peer.row.tie !== undefined) this.#merges.report(peer);
+        if (peer.region.dependsOn !== undefined) this.#merges.report(peer);
         this.#wake();
       },
       onFailure: (error) => {
@@ -278,8 +283,8 @@ export class Store implements StoreService {
     });
   }
 
-  #newInstaller(): CopyInstaller {
-    return new CopyInstaller({
+  #newInstaller(): SnapshotInstaller {
+    return new SnapshotInstaller({
       db: this.#db,
       regions: this.regions,
       destroyer: this.#destroyer,
@@ -287,7 +292,7 @@ export class Store implements StoreService {
       isRunning: () => !this.#isClosed && this.#failure === '',
       drained: (peer) => this.#drained(peer),
       onEnd: () => {
-        for (const peer of this.peers) this.book.fill(peer.row.addresses);
+        for (const peer of this.peers) this.addressBook.fill(peer.region.addresses);
         this.#wake();
       },
       onFailure: (error) => {
@@ -309,7 +314,7 @@ export class Store implements StoreService {
       onFailure: (error) => {
         this.#fail(error);
       },
-      onSilence: (ms) => {
+      onHung: (ms) => {
         this.#env.log.write('warn', DISK_SILENT, { ms });
       },
     });
@@ -326,7 +331,7 @@ export class Store implements StoreService {
       clockExchange: this.#clocks,
       installer: this.#installer,
       stoppedReply: () => this.#stoppedReply(),
-      isLogStalled: () => this.#logWriteError !== undefined || this.syncer.isSilent,
+      isLogStalled: () => this.#logWriteError !== undefined || this.syncer.isHung,
     });
   }
 
@@ -339,9 +344,9 @@ export class Store implements StoreService {
     return this.regions.store.clusterId;
   }
 
-  greeted(storeId: number, address: string): void {
-    this.#clocks.greeted(storeId);
-    if (address !== '') this.book.learn(storeId, address);
+  onStoreConnected(storeId: number, address: string): void {
+    this.#clocks.onStoreConnected(storeId);
+    if (address !== '') this.addressBook.learn(storeId, address);
   }
 
   get peers(): Iterable<Peer> {
@@ -350,51 +355,55 @@ export class Store implements StoreService {
 
   /** Why the store temporarily cannot write, such as a full disk. Empty if it can. The store recovers without a restart. */
   get trouble(): string {
-    if (this.syncer.isSilent) return DISK_SILENT;
+    if (this.syncer.isHung) return DISK_SILENT;
     if (this.#logWriteError !== undefined) return this.#logWriteError;
     return this.#applier.stuckSinceMs === undefined ? '' : this.#applier.stuckBy;
   }
 
   /** The state of the first pending replica, for the health check. Empty if no replica is pending. */
-  get idleness(): string {
+  get pendingStatus(): string {
     const [waiting] = this.regions.pending.values();
     return waiting === undefined ? '' : `${waiting.role}: ${waiting.problem}`;
   }
 
-  receive(fromStore: number, notes: readonly PeerNote[]): void {
+  receive(fromStore: number, notes: readonly PeerMessage[]): void {
     if (this.#isClosed) return;
-    this.#hibernation.heard(fromStore);
-    for (const note of notes) this.#receiveOne(fromStore, note);
+    this.#hibernation.recordMessageFrom(fromStore);
+    for (const message of notes) this.#receiveOne(fromStore, message);
     this.#wake();
   }
 
-  #receiveOne(fromStore: number, note: PeerNote): void {
-    switch (note.kind) {
+  #receiveOne(fromStore: number, message: PeerMessage): void {
+    switch (message.kind) {
       case 'raft':
-        this.#stepFrom(fromStore, note.envelope);
+        this.#stepFrom(fromStore, message.envelope);
         return;
       case 'first-start':
-        this.bootstrap.receive(note.note);
+        this.bootstrap.receive(message.note);
         return;
       case 'pull':
-        this.#sender.pull(fromStore, note.note);
+        this.#sender.pull(fromStore, message.note);
         return;
       case 'piece':
-        this.#receiver.piece(fromStore, note.note);
+        this.#receiver.receiveChunk(fromStore, message.note);
         return;
       case 'removal':
-        this.#destroyer.receive(fromStore, note.note);
+        this.#destroyer.receive(fromStore, message.note);
         return;
       case 'rest':
-        this.#hibernation.hear(fromStore, note.note, this.regions.peers.get(note.note.regionId));
+        this.#hibernation.receive(
+          fromStore,
+          message.note,
+          this.regions.peers.get(message.note.regionId),
+        );
         return;
       case 'identity': // The node's IdentitySearch has handled it.
         return;
       case 'clock':
-        this.#clocks.hear(fromStore, note.note);
+        this.#clocks.receive(fromStore, message.note);
         return;
       case 'merge':
-        this.#merges.receive(fromStore, note.note);
+        this.#merges.receive(fromStore, message.note);
     }
   }
 
@@ -403,14 +412,14 @@ export class Store implements StoreService {
       this.regions.peers.get(regionId) ??
       this.#joiner.createUninitializedPeer(regionId, message.to);
     // Drop messages to an earlier replica on this store. Messages from a removed peer fail the check of the sender below.
-    if (peer?.row.peerId !== message.to) return;
+    if (peer?.region.peerId !== message.to) return;
     // The sender may have joined through a configuration change that this replica has not applied yet.
-    if (memberVersion > peer.row.memberVersion) peer.meet(message.from, fromStore);
+    if (memberVersion > peer.region.memberVersion) peer.rememberPeerStore(message.from, fromStore);
     if (peer.storeOf(message.from) !== fromStore) return;
     if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
-    if (this.#installer.replaces(peer)) return;
+    if (this.#installer.isInstallingFor(peer)) return;
     if (message.type === MSG_SNAP) {
-      if (!peer.isLeader) this.#receiver.offered(fromStore, peer, message);
+      if (!peer.isLeader) this.#receiver.receiveOffer(fromStore, peer, message);
       return;
     }
     this.#due.add(peer);
@@ -418,7 +427,7 @@ export class Store implements StoreService {
     peer.step(message);
   }
 
-  handle(request: Request, isGone: () => boolean): Promise<Answer> {
+  handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
     this.counters.requests++;
     return this.#router.handle(request, isGone);
   }
@@ -431,7 +440,7 @@ export class Store implements StoreService {
 
   /** Transfers the leadership of all regions to other stores, before a graceful shutdown. */
   handOver(): Promise<void> {
-    return handOver({
+    return drainLeaders({
       clock: this.#env.clock,
       times: this.options.times,
       leading: () => {
@@ -445,7 +454,7 @@ export class Store implements StoreService {
   }
 
   #reachesOtherReplica(peer: Peer): boolean {
-    return [...peer.row.stores.values()].some((id) => this.book.isConnected(id));
+    return [...peer.region.stores.values()].some((id) => this.addressBook.isConnected(id));
   }
 
   #wakeFor(peer: Peer): void {
@@ -498,18 +507,18 @@ export class Store implements StoreService {
       }
       const ready = peer.takeReady();
       for (const message of ready.messages) this.#dispatch(peer, message);
-      if (ready.readStates.length > 0) peer.confirm(ready.readStates);
+      if (ready.readStates.length > 0) peer.onReadStates(ready.readStates);
     }
   }
 
   /** False if the peer has been destroyed or replaced, or if a snapshot is being installed for it. */
   #isActive(peer: Peer): boolean {
-    return !this.#installer.replaces(peer) && this.regions.isCurrent(peer);
+    return !this.#installer.isInstallingFor(peer) && this.regions.isCurrent(peer);
   }
 
   /** Resolves when the applier has no more entries of the peer, or the store has closed. */
   async #drained(peer: Peer): Promise<void> {
-    while (this.#applier.holds(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
+    while (this.#applier.hasWorkFor(peer) && !this.#isClosed) await this.#env.clock.nextTurn();
   }
 
   #dispatch(peer: Peer, message: Message): void {
@@ -519,7 +528,7 @@ export class Store implements StoreService {
   }
 
   #send(peer: Peer, message: Message): void {
-    const { regionId, rangeVersion, memberVersion } = peer.row;
+    const { regionId, rangeVersion, memberVersion } = peer.region;
     const storeId = peer.storeOf(message.to);
     if (storeId === 0) return;
     if (message.type === MSG_SNAP) this.#sender.sentTo(message.to);
@@ -536,7 +545,7 @@ export class Store implements StoreService {
       hardState !== undefined && (term !== log.hardState.term || vote !== log.hardState.vote);
     if (entries.length > 0 || hardState !== undefined) {
       this.#log.append(peer.regionId, entries, hardState);
-      peer.place(entries);
+      peer.onAppended(entries);
     }
     this.syncer.expect(peer, responses, entries.length > 0 || isVoteNew);
   }
@@ -545,7 +554,7 @@ export class Store implements StoreService {
     if (!this.#isActive(peer)) return;
     this.#due.add(peer);
     for (const message of responses) {
-      if (message.to === peer.row.peerId) peer.step(message);
+      if (message.to === peer.region.peerId) peer.step(message);
       else this.#send(peer, message);
     }
   }
@@ -582,28 +591,32 @@ export class Store implements StoreService {
     this.bootstrap.tick();
     this.#sender.tick();
     this.#receiver.tick();
-    this.syncer.watch();
+    this.syncer.checkHung();
     // A store that cannot write must neither campaign nor lead.
     const isStuck = this.trouble !== '';
     this.#hibernation.tick();
     this.#clocks.tick();
     for (const peer of this.peers) {
-      if (this.#installer.replaces(peer) || (!isStuck && this.#hibernation.keeps(peer))) continue;
+      if (
+        this.#installer.isInstallingFor(peer) ||
+        (!isStuck && this.#hibernation.shouldSkipTick(peer))
+      )
+        continue;
       this.#destroyer.checkStalePeer(peer);
       if (!isStuck) peer.tick();
-      else if (peer.isLeader) peer.stepAside();
+      else if (peer.isLeader) peer.giveUpLeadership();
       if (peer.hasWork) this.#due.add(peer);
     }
     this.#merges.tick();
     this.#orphanedData.tick();
     this.#runMaintenance();
-    this.#background(this.#truncator.tidy(this.peers));
+    this.#background(this.#truncator.truncate(this.peers));
     this.#wake();
   }
 
   /** Runs the costly assertions. A failure stops the store, as it does when a cheap assertion fails in a turn. */
   #checkInvariants(): void {
-    const all = Array.from(this.peers, (peer) => peer.row);
+    const all = Array.from(this.peers, (peer) => peer.region);
     try {
       assertDisjoint(all.filter(({ state }) => state === 'live'));
     } catch (error) {
@@ -618,11 +631,11 @@ export class Store implements StoreService {
   #runMaintenance(): void {
     for (const peer of this.peers) {
       if (!peer.isLeader) continue;
-      this.#admin.goOn(peer);
-      peer.tellNews();
+      this.#admin.tick(peer);
+      peer.proposeMaintenance();
     }
     this.regions.timestamps?.tick(() => this.#admin.nodeStatus());
-    const version = this.regions.historyOfAll;
+    const version = this.regions.gcSafePoint;
     if (version > 0) this.#db.keepHistoryFrom({ version, wallMs: wallMsOf(version) });
   }
 

@@ -58,7 +58,7 @@ export class TableEntry<C extends CommandSpec = CommandSpec> {
     this.latency = new LatencyHistogram();
   }
 
-  resetFigures(): void {
+  resetMetrics(): void {
     this.calls = 0;
     this.failed = 0;
     this.rejected = 0;

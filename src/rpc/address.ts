@@ -30,6 +30,6 @@ export function hostOf(text: string): string {
 }
 
 /** True for a wildcard address such as "0.0.0.0:20170". A node can listen on it, but other nodes cannot connect to it. */
-export function isEverywhere(text: string): boolean {
+export function isWildcard(text: string): boolean {
   return /^(0\.0\.0\.0|\[::\]):/.test(text.trim());
 }

@@ -32,7 +32,7 @@ export const KIND_WELCOME = 2;
 export const KIND_PROOF = 3;
 export const KIND_REFUSAL = 4;
 export const KIND_REQUEST = 5;
-export const KIND_ANSWER = 6;
+export const KIND_RESPONSE = 6;
 export const KIND_CANCEL = 7;
 export const KIND_PING = 8;
 export const KIND_PONG = 9;
@@ -42,7 +42,7 @@ export const KIND_PULL = 12;
 export const KIND_PIECE = 13;
 export const KIND_REMOVAL = 14;
 export const KIND_MERGE = 15;
-export const KIND_REST = 16;
+export const KIND_HIBERNATE = 16;
 export const KIND_RECORD = 17;
 export const KIND_IDENTITY = 18;
 export const KIND_CLOCK = 19;
@@ -52,7 +52,7 @@ export const FRAME_BYTES_MAX_OPENING = 4 * KIB;
 /** The size limit of a frame to a node. It fits a write of 16 MiB, a read set of 16 MiB, and their overhead. */
 export const FRAME_BYTES_MAX_CALL = 40 * MIB;
 /** The size limit of a frame to a caller. It fits the largest value that a migrated embedded database can hold. */
-export const FRAME_BYTES_MAX_ANSWER = 576 * MIB;
+export const FRAME_BYTES_MAX_RESPONSE = 576 * MIB;
 /** Once a frame has reached this size, the next message starts a new frame. */
 export const FRAME_BYTES_FULL = 256 * KIB;
 
@@ -65,7 +65,7 @@ export const NODE_SILENCE_MS_MAX = 3_000;
 export const CALLER_SILENCE_MS_MAX = 60_000;
 
 /** Returns the error for a protocol violation by the other side. It closes that connection and has no other effect. */
-export function nonsense(reason: string): NokvError {
+export function protocolViolation(reason: string): NokvError {
   return new NokvError('NOKV_REFUSED', `Cannot understand the other side: ${reason}`, {
     hint: 'Check that the address belongs to a nokv node, and that both sides run compatible versions',
     details: { reason },

@@ -1,7 +1,7 @@
 /** The two interfaces between a store and the network: the service that a server calls, and the transport to other stores. */
-import type { Answer, Request } from './messages/calls.js';
+import type { Request, RpcResponse } from './messages/calls.js';
 import type { RecordHolder, Remote } from './messages/cluster-record.js';
-import type { PeerNote } from './messages/peer.js';
+import type { PeerMessage } from './messages/peer.js';
 
 /** The interface that a node's RPC server calls. A store and a PD member implement it. */
 export interface StoreService {
@@ -10,11 +10,11 @@ export interface StoreService {
   /** Decides which nodes may connect. Without it, all nodes with the right cluster id may. */
   readonly records?: RecordHolder;
   /** Called when another store has connected, and again when its cluster record changes. `address` is empty if it advertises none. */
-  greeted(storeId: number, address: string, caller?: Remote): void;
+  onStoreConnected(storeId: number, address: string, caller?: Remote): void;
   /** Delivers peer messages from another store. Never throws. */
-  receive(fromStore: number, notes: readonly PeerNote[]): void;
+  receive(fromStore: number, notes: readonly PeerMessage[]): void;
   /** Never rejects. `isGone` is true once the caller has stopped waiting. `caller` is absent for a call within the process. */
-  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer>;
+  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<RpcResponse>;
 }
 
 /** Sends peer messages to other stores. It never throws and never blocks: a message that cannot be sent is dropped. */
@@ -22,9 +22,9 @@ export interface Transport {
   /** The transport talks only to nodes with this cluster id. '' means that the store does not know it yet. */
   clusterId: string;
   /** Sets the address of a new store, or of one that has moved. The address must be valid for `addressOf`. */
-  reach(toStore: number, address: string): void;
+  setAddress(toStore: number, address: string): void;
   /** Queues a message. All messages of one turn of the event loop are sent together. */
-  send(toStore: number, note: PeerNote): void;
+  send(toStore: number, note: PeerMessage): void;
   /** True if the connection to this store is open. */
   isConnected(toStore: number): boolean;
   /** The protocol version of the most recent connection to this store. */

@@ -9,7 +9,7 @@ import {
   type PutOptions,
   type ReadOptions,
 } from '../engine/requests.js';
-import { WRITE_BYTES_MAX } from '../rpc/messages/calls.js';
+import { WRITE_BYTES_MAX } from '../rpc/messages/kv.js';
 import type { ImportNotes, RowRange, RowStore, RowWrite, StoredRow } from '../api/row-store.js';
 
 /**
@@ -48,7 +48,7 @@ export class ClusterRows implements RowStore {
     this.#last = Promise.resolve();
   }
 
-  holdMoment(): void {
+  holdSnapshot(): void {
     if (this.#past.asOf === undefined) this.#view ??= this.#client.begin({ readOnly: true });
   }
 

@@ -4,11 +4,11 @@ import { openDb } from '../engine/db.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { DbRows } from './transfer/db-rows.js';
 import type { RowStore } from '../api/row-store.js';
-import type { ClusterPlace } from '../client/connect-to.js';
+import type { ClusterFlags } from '../client/connect-to.js';
 import { openWorkdir, type OwnOptions } from '../api/open-workdir.js';
 
 /** The flags that select a workdir or a cluster. */
-export interface RowPlace extends ClusterPlace {
+export interface RowPlace extends ClusterFlags {
   readonly workdir: string | undefined;
   /** For a cluster: reads the state at this wall time, in milliseconds. */
   readonly 'as-of'?: number | undefined;

@@ -161,6 +161,6 @@ describe('bench ycsb --cluster', () => {
     expect((await nokv(['put', 'user', 'of somebody', '--cluster', address])).status).toBe(0);
     const refused = await nokv([...args, ...small]);
     expect(refused.status).toBe(2);
-    expect(refused.stdout).toContain('the cluster has rows of somebody');
+    expect(refused.stdout).toContain('the cluster has rows that no benchmark wrote');
   });
 });

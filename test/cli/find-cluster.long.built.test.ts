@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
-import { FAMILY_DEFAULT, locksOf, outcomesOf } from '../../src/engine/key.js';
+import { FAMILY_DEFAULT, locksOf, commitRecordsOf } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
-import { encodeLock, encodeOutcome } from '../../src/raftstore/region/transaction-rows.js';
+import { encodeLock, encodeCommitRecord } from '../../src/raftstore/region/transaction-rows.js';
 import { writeClusterFile } from './cluster-at-own-ports.js';
 import { nokv } from './spawn.js';
 
@@ -51,14 +51,19 @@ describe('nokv find on a node', () => {
     const start = timestampOf(Date.now());
     const { db } = await openClusterDb(createNodeEnv(), workdir, {});
     const key = (text: string): Uint8Array => new TextEncoder().encode(text);
-    const lock = { start, primaryFamily: FAMILY_DEFAULT, untilMs: 5, expiresAt: 0 };
+    const lock = { startTs: start, primaryFamily: FAMILY_DEFAULT, untilMs: 5, expiresAt: 0 };
     const row = { kind: KIND_PUT, expiresAt: 0, version: start };
     const lockOn = (name: string, primary: string): object => ({
       ...{ ...row, family: locksOf(FAMILY_DEFAULT), key: key(name) },
       value: encodeLock({ ...lock, primaryKey: key(primary), value: key('new') }),
     });
-    const outcome = encodeOutcome({ start, version: start + 1 });
-    const done = { ...row, family: outcomesOf(FAMILY_DEFAULT), key: key('plum'), value: outcome };
+    const outcome = encodeCommitRecord({ startTs: start, commitTs: start + 1 });
+    const done = {
+      ...row,
+      family: commitRecordsOf(FAMILY_DEFAULT),
+      key: key('plum'),
+      value: outcome,
+    };
     type Operations = Parameters<typeof db.commit>[0];
     const operations = [lockOn('apple', 'plum'), lockOn('fig', 'zebra'), done] as Operations;
     await db.commit(operations, 'disk');

@@ -132,11 +132,11 @@ describe('a client of a cluster with several regions', () => {
     await world.settled(db.put('a', 'old'));
     const { calls, nodes } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
     const primary = { family: FAMILY_DEFAULT, key: Buffer.from('a') };
-    const start = (await world.settled(calls.moment()))?.version ?? 0;
+    const start = (await world.settled(calls.snapshot()))?.version ?? 0;
     const lock = (key: string): Promise<unknown> => {
       const row = { type: 'put', family: FAMILY_DEFAULT, key: Buffer.from(key) } as const;
       const operations = [{ ...row, value: Buffer.from('new'), ttlMs: 0, expiresAt: 0 }];
-      const transaction = { start, primary };
+      const transaction = { startTs: start, primary };
       return calls.run('lock', { kind: 'lock', transaction, conditions: [], operations }, 0);
     };
     await world.settled(Promise.all([lock('a'), lock('z')]));

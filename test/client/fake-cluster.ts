@@ -8,19 +8,15 @@ import type { Env } from '../../src/base/env.js';
 import type { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connectWithEnv, type ConnectOptions } from '../../src/client/index.js';
-import {
-  type Answer,
-  type Call,
-  type FoundRow,
-  type GetCall,
-  NO_TRAFFIC,
-  type ReadMoment,
-  type RegionStatus,
-  type Request,
-  type Result,
-  type ScanCall,
-  type WriteCall,
-} from '../../src/rpc/messages/calls.js';
+import type { Call, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type {
+  FoundRow,
+  GetCall,
+  ReadSnapshot,
+  ScanCall,
+  WriteCall,
+} from '../../src/rpc/messages/kv.js';
+import { NO_TRAFFIC, type RegionStatus } from '../../src/rpc/messages/status.js';
 import type { StoreService } from '../../src/rpc/services.js';
 import type { RpcServer } from '../../src/rpc/net/server.js';
 import { PORT, RpcWorld } from '../rpc/rpc-world.js';
@@ -91,7 +87,7 @@ export class FakeCluster {
   #service(storeId: number, env: Env): StoreService {
     return {
       clusterId: 'c-1',
-      greeted: () => undefined,
+      onStoreConnected: () => undefined,
       receive: () => undefined,
       handle: async (request) => {
         const reply = await this.#handle(storeId, env, request);
@@ -101,7 +97,11 @@ export class FakeCluster {
     };
   }
 
-  async #handle(storeId: number, env: Env, request: Request): Promise<Partial<Answer> & Reply> {
+  async #handle(
+    storeId: number,
+    env: Env,
+    request: Request,
+  ): Promise<Partial<RpcResponse> & Reply> {
     if (request.call.kind === 'status') return done(this.#status(storeId));
     this.requests++;
     const name = nameOf(request);
@@ -126,7 +126,7 @@ export class FakeCluster {
   }
 
   /** Does the client keep its word about the name? */
-  #check(name: string, { call, command }: Request, env: Env): void {
+  #check(name: string, { call, requestId: command }: Request, env: Env): void {
     const text = summaryOf(call);
     const heardUs = this.rpc.world.nowUs;
     const first = this.#first.get(name);
@@ -198,14 +198,14 @@ export class FakeCluster {
     return { kind: 'write', unmet };
   }
 
-  #find(family: number, key: Uint8Array, at: ReadMoment): Version | undefined {
+  #find(family: number, key: Uint8Array, at: ReadSnapshot): Version | undefined {
     const versions = this.#rows.get(rowId(family, key)) ?? [];
     const found = versions.findLast(({ version }) => version <= at.version);
     if (found?.value === undefined) return undefined;
     return found.expiresAt === 0 || found.expiresAt > at.timeMs ? found : undefined;
   }
 
-  #get({ family, keys, bytesMax }: GetCall, at: ReadMoment): Result {
+  #get({ family, keys, bytesMax }: GetCall, at: ReadSnapshot): Result {
     const values = [];
     let bytes = 0;
     for (const key of keys) {
@@ -217,7 +217,7 @@ export class FakeCluster {
     return { kind: 'get', values, at, nowMs: at.timeMs };
   }
 
-  #scan(call: ScanCall, at: ReadMoment): Result {
+  #scan(call: ScanCall, at: ReadSnapshot): Result {
     const keys = [...this.#rows.keys()]
       .filter((id) => id.startsWith(`${call.family}:`))
       .map((id) => Buffer.from(id.slice(id.indexOf(':') + 1), 'hex'))
@@ -270,7 +270,7 @@ const NEVER_SAFE = {
   traffic: NO_TRAFFIC,
 };
 
-type Reply = Pick<Answer, 'outcome' | 'result' | 'failure'>;
+type Reply = Pick<RpcResponse, 'outcome' | 'result' | 'failure'>;
 
 const done = (result: Result): Reply => ({ outcome: 'done', result, failure: undefined });
 
@@ -297,7 +297,7 @@ function summaryOf(call: Call): string {
 const rowId = (family: number, key: Uint8Array): string =>
   `${family}:${Buffer.from(key).toString('hex')}`;
 
-function nameOf({ command }: Request): string | undefined {
+function nameOf({ requestId: command }: Request): string | undefined {
   return command === undefined ? undefined : `${command.client}/${command.number}`;
 }
 

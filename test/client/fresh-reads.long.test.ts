@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import type { ReadMoment } from '../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { intercept, keepSecondaryLock, refusal, text } from './intercept.js';
 import { SplitWorld } from './split-world.js';
@@ -17,7 +17,7 @@ const putAll = (db: ClusterClient, keys: readonly string[], ttlMs?: number): Pro
 /** Reads one key after the other at the snapshot of the first answer, as the Redis gateway does. */
 async function stepReader(world: SplitWorld) {
   const { calls } = await world.settled(reachCluster(world.clientEnv(), world.addresses));
-  let at: ReadMoment | undefined;
+  let at: ReadSnapshot | undefined;
   return async (key: string): Promise<string | undefined> => {
     const keys = [Buffer.from(key)];
     const call = { kind: 'get', family: FAMILY_DEFAULT, keys, bytesMax: 1e6, at } as const;

@@ -2,11 +2,11 @@
 import { onTestFinished } from 'vitest';
 import { refused } from '../../src/raftstore/responses.js';
 import { Store } from '../../src/raftstore/store.js';
-import type { Answer, Call, Failure } from '../../src/rpc/messages/calls.js';
+import type { Call, Failure, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { patch } from '../patch.js';
 
 /** `handle` lets the store do the request. */
-type Interceptor = (call: Call, handle: () => Promise<Answer>) => Promise<Answer>;
+type Interceptor = (call: Call, handle: () => Promise<RpcResponse>) => Promise<RpcResponse>;
 
 /** Lasts until the end of the test, or until the returned function is called. */
 export function intercept(interceptor: Interceptor): () => void {
@@ -25,13 +25,13 @@ export function intercept(interceptor: Interceptor): () => void {
 export function refusal(
   code: Failure['code'],
   init: Parameters<typeof refused>[2] = {},
-): Promise<Answer> {
+): Promise<RpcResponse> {
   const reply = refused(code, 'refused by the test', init);
   return Promise.resolve({ ...reply, clockMs: 0, leaderStore: 0, term: 0 });
 }
 
 /** The answer of a leader that lost its leadership after it had proposed the request. */
-export const inDoubt = (): Promise<Answer> =>
+export const inDoubt = (): Promise<RpcResponse> =>
   refusal('NOKV_TIMEOUT', { outcome: 'unknown', isRetryable: true });
 
 export const text = (bytes: Uint8Array | undefined): string | undefined =>

@@ -3,15 +3,15 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { ReadSet } from '../../src/client/txn/read-set.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK } from '../../src/engine/key.js';
-import { holdsKey } from '../../src/raftstore/region/contains.js';
+import { containsKey } from '../../src/raftstore/region/contains.js';
 import { checkWrite } from '../../src/raftstore/write/write-evaluator.js';
-import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/calls.js';
+import { type Unchanged, UNCHANGED_MAX } from '../../src/rpc/messages/kv.js';
 import { SplitWorld } from './split-world.js';
 
 const covering = (reads: readonly Unchanged[], family: number, key: string): Unchanged[] =>
   reads.filter(({ family: other, rows }) => {
     const bytes = Buffer.from(key);
-    return other === family && ('key' in rows ? bytes.equals(rows.key) : holdsKey(rows, bytes));
+    return other === family && ('key' in rows ? bytes.equals(rows.key) : containsKey(rows, bytes));
   });
 
 const mustFit = (unchanged: readonly Unchanged[]): number =>

@@ -2,7 +2,8 @@
 import { ConflictError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { type ClusterIsolation, ClusterTransaction } from '../../src/client/txn/transaction.js';
-import type { Call, ReadMoment, Result } from '../../src/rpc/messages/calls.js';
+import type { Call, Result } from '../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { Peer } from '../../src/raftstore/peer.js';
 import { patch, type Undo } from '../patch.js';
 import { StoreGroup } from '../raftstore/store-group.js';
@@ -69,7 +70,7 @@ export class TransactionRun {
       _: string,
       family: number,
       keys: readonly Uint8Array[],
-      at?: ReadMoment,
+      at?: ReadSnapshot,
     ) => {
       const result = await this.#ask({ kind: 'get', family, keys, bytesMax: 1e6, at });
       if (result.kind !== 'get') throw new Error('no answer');
@@ -141,7 +142,7 @@ export class TransactionRun {
     const writers = this.#writers;
     return patch(
       Peer.prototype,
-      'applied',
+      'onApplied',
       (original) =>
         function (this: Peer, entries, row, decoded, ...rest) {
           for (const { value } of decoded.flatMap(({ operations }) => operations)) {

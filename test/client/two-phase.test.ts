@@ -2,31 +2,34 @@
 import { describe, expect, it } from 'vitest';
 import { LockResolver } from '../../src/client/txn/lock-resolver.js';
 import type { WritePart } from '../../src/client/txn/split-write.js';
-import { commitAcross, type TwoPhaseHost } from '../../src/client/txn/two-phase-commit.js';
-import type { TransactionState } from '../../src/rpc/messages/calls.js';
+import { twoPhaseCommit, type TwoPhaseHost } from '../../src/client/txn/two-phase-commit.js';
+import type { TransactionState } from '../../src/rpc/messages/txn.js';
 import { put, TwoRegions } from '../raftstore/two-regions.js';
 
 const partOf = (regionId: number, key: string): WritePart => {
   const range = { start: undefined, end: undefined, rangeVersion: 1, memberVersion: 1, stores: [] };
-  const lists = { conditions: [], unchanged: [], clears: [], places: [] };
+  const lists = { conditions: [], unchanged: [], clears: [], indexes: [] };
   return { route: { regionId, ...range }, ...lists, operations: [put(key, 'new')] };
 };
 
 /** `beforeLock`: what others do before a row is locked. */
 function hostOf(two: TwoRegions, beforeLock: (key: string) => Promise<void>): TwoPhaseHost {
-  const settle: TwoPhaseHost['settle'] = async (key, { transaction, step, version }) => {
+  const settle: TwoPhaseHost['sendTxnStep'] = async (
+    key,
+    { transaction, step, commitTs: version },
+  ) => {
     const state = await two.settle(transaction, Buffer.from(key).toString(), step, version);
-    return { state: state as TransactionState, version };
+    return { state: state as TransactionState, commitTs: version };
   };
   return {
     env: { clock: two.group.clock },
     locks: new LockResolver(settle),
-    settle,
+    sendTxnStep: settle,
     hasRangeLocks: () => true,
     commitPrimary: (transaction, version, endMs) =>
       settle(
         transaction.primary.key,
-        { transaction, step: 'commit', version, isOverdue: false },
+        { transaction, step: 'commit', commitTs: version, isExpired: false },
         endMs,
       ),
     timestamp: () => two.timestamp(),
@@ -54,7 +57,7 @@ describe('a commit over two regions', () => {
     });
     const write = { conditions: [], operations: [put('a', 'new'), put('z', 'new')] };
     const parts = [partOf(1, 'a'), partOf(2, 'z')];
-    expect(await commitAcross(host, write, parts, Infinity, 0)).toBe(-1);
+    expect(await twoPhaseCommit(host, write, parts, Infinity, 0)).toBe(-1);
     await two.group.until(() => !two.isLocked('z'));
     expect([await two.read('z', moment), await two.read('z')]).toEqual(['-', 'new']);
     await two.close();

@@ -20,7 +20,7 @@ export class ExtremeWorld extends SplitWorld {
     const limitMs = this.env.clock.nowMs() + AHEAD_MS_MAX;
     const problems = [...this.nodes.values()].flatMap(({ store }) => [
       store.failure,
-      ...[...store.peers].flatMap(({ problem, row }) => [
+      ...[...store.peers].flatMap(({ problem, region: row }) => [
         problem,
         Math.max(row.nowMs, wallMsOf(row.maxVersion)) > limitMs ? 'the time has leaped' : '',
       ]),

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { KIND_PUT } from '../../src/engine/entry.js';
-import { FAMILY_DEFAULT, FAMILY_SYSTEM, outcomesOf } from '../../src/engine/key.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, commitRecordsOf } from '../../src/engine/key.js';
 import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/entry.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import { wallMsOf } from '../../src/raftstore/region/timestamp.js';
@@ -23,7 +23,7 @@ async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
   const db = await world.connect({ timeoutMs: 5000 });
   await world.settled(db.put('d', 'v'));
   const peers = [...world.nodes.values()].flatMap(({ store }) => [...store.peers]);
-  const { node, row } = peers.find(({ isLeader }) => isLeader) as Peer;
+  const { node, region: row } = peers.find(({ isLeader }) => isLeader) as Peer;
   const version = row.maxVersion + 1;
   const head = {
     rangeVersion: row.rangeVersion,
@@ -33,7 +33,7 @@ async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
     keepFrom: 0,
   };
   node.propose(encodeRegionEntry({ ...head, commands: [], operations: [], ...poison(version) }));
-  await world.until(() => peers.every((peer) => peer.row.applied > row.applied), 5000);
+  await world.until(() => peers.every((peer) => peer.region.applied > row.applied), 5000);
   for (const id of [1, 2, 3]) world.kill(id);
   await world.settled(Promise.all([1, 2, 3].map((id) => world.startStore(id))));
   const failures = (): string[] => [...world.nodes.values()].map(({ store }) => store.failure);
@@ -42,7 +42,7 @@ async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
 
 describe('a log with a poisoned entry', () => {
   it.each([
-    ['an oversized key', outcomesOf(FAMILY_DEFAULT), new Uint8Array(KEY_BYTES_MAX + 1)],
+    ['an oversized key', commitRecordsOf(FAMILY_DEFAULT), new Uint8Array(KEY_BYTES_MAX + 1)],
     ['the key of a system row', FAMILY_SYSTEM, STORE_KEY],
   ])('is applied without a commit record that has %s', async (_name, family, key) => {
     const { world } = await poisonedWith((version) => commitRecord(family, key, version));

@@ -4,16 +4,11 @@ import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../src/engine/key.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import { addressOf } from '../../src/rpc/address.js';
-import {
-  type Answer,
-  type Call,
-  type LockCall,
-  NO_REPLICA,
-  type Request,
-  type SettleCall,
-} from '../../src/rpc/messages/calls.js';
-import { ClientConnection } from '../../src/rpc/net/client-connection.js';
+import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { LEGACY_RECORD } from '../../src/rpc/messages/cluster-record.js';
+import { NO_REPLICA } from '../../src/rpc/messages/status.js';
+import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
+import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';
 import { MANY, variantsOf } from './variants.js';
@@ -65,9 +60,9 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
     { type: 'del', family, key },
   ] as const;
   const conditions = [{ family, key: Buffer.from('f'), value: undefined }];
-  const write = { conditions, unchanged, clears: [range], operations, start: ts };
-  const transaction = { start: ts, primary: { family, key } };
-  const settle = { kind: 'settle', transaction, key, version: 0, isOverdue: true } as const;
+  const write = { conditions, unchanged, clears: [range], operations, startTs: ts };
+  const transaction = { startTs: ts, primary: { family, key } };
+  const settle = { kind: 'settle', transaction, key, commitTs: 0, isExpired: true } as const;
   const page = { ...range, isReverse: false, isKeysOnly: false, rowsMax: 10, bytesMax: 100 };
   const changes = {
     kind: 'changes',
@@ -101,10 +96,10 @@ function samplesAt(ts: number, nowMs: number): Record<Call['kind'], readonly Cal
     write: [{ kind: 'write', ...write }],
     lock: [{ kind: 'lock', transaction, ...write }],
     settle: [
-      { ...settle, step: 'commit', version: ts + 1 },
+      { ...settle, step: 'commit', commitTs: ts + 1 },
       ...(['roll-back', 'ask', 'extend'] as const).map((step) => ({ ...settle, step })),
     ],
-    validate: [{ kind: 'validate', unchanged, start: ts, version: ts + 1 }],
+    validate: [{ kind: 'validate', unchanged, startTs: ts, commitTs: ts + 1 }],
     get: moments.map((one) => ({ kind: 'get', family, keys: [key], bytesMax: 100, at: one })),
     scan: moments.map((one) => ({ kind: 'scan', ...page, at: one })),
     estimate: [{ kind: 'estimate', ...range }],
@@ -158,7 +153,7 @@ class RequestWorld extends ExtremeWorld {
     const call = samplesAt(timestampOf(nowMs), nowMs)[kind][index] as Call;
     const command = { client: 7, number: ++this.#commands, sentMs: 2 ** 40, isRepeated: false };
     const named = kind === 'write' ? command : undefined;
-    return { leftMs: 200, regionId: 1, rangeVersion: 0, term: 0, command: named, call };
+    return { leftMs: 200, regionId: 1, rangeVersion: 0, term: 0, requestId: named, call };
   }
 
   get leaderAddress(): string {
@@ -169,18 +164,18 @@ class RequestWorld extends ExtremeWorld {
   }
 
   /** Sends a request to the leader. A step of two-phase commit gets the other steps around it, so that it has an effect and leaves no lock. */
-  async sendInPlace(request: Request, sample: Request): Promise<Answer> {
-    const send = (call: Call): Promise<Answer> =>
+  async sendInPlace(request: Request, sample: Request): Promise<RpcResponse> {
+    const send = (call: Call): Promise<RpcResponse> =>
       this.send(this.leaderAddress, { ...sample, call });
-    const step = ({ transaction }: LockCall | SettleCall, version: number): Call => {
+    const step = ({ transaction }: PrewriteCall | ResolveCall, version: number): Call => {
       const key = Buffer.from('d');
       return {
         kind: 'settle',
         transaction,
         key,
         step: version > 0 ? 'commit' : 'roll-back',
-        version,
-        isOverdue: false,
+        commitTs: version,
+        isExpired: false,
       };
     };
     const { call } = request;
@@ -200,7 +195,7 @@ class RequestWorld extends ExtremeWorld {
     return answer;
   }
 
-  async send(address: string, request: Request): Promise<Answer> {
+  async send(address: string, request: Request): Promise<RpcResponse> {
     let connection = this.#connections.get(address);
     if (connection?.isOpen !== true) {
       const identity = {
@@ -218,8 +213,8 @@ class RequestWorld extends ExtremeWorld {
     }
     const open = connection;
     return this.settled(
-      new Promise<Answer>((resolve, reject) =>
-        open.ask({ request: () => request, answered: resolve, unanswered: reject }),
+      new Promise<RpcResponse>((resolve, reject) =>
+        open.send({ request: () => request, onResponse: resolve, onConnectionLost: reject }),
       ),
     );
   }
@@ -294,7 +289,7 @@ it('a leader refuses locks that would not fit a frame to its followers', async (
   const operations = Array.from({ length: 1000 }, (_, i) => {
     return { type: 'del', family: FAMILY_DEFAULT, key: Buffer.from(`d${i}`) } as const;
   });
-  const transaction = { start: timestampOf(world.env.clock.nowMs()), primary };
+  const transaction = { startTs: timestampOf(world.env.clock.nowMs()), primary };
   const call = { kind: 'lock', transaction, conditions: [], operations } as const;
   const answer = await world.send(world.leaderAddress, { ...world.requestOf('lock', 0), call });
   expect(answer).toMatchObject({ outcome: 'none', failure: { code: 'NOKV_INVALID' } });

@@ -5,8 +5,8 @@ import { type Db, openDb } from '../../src/engine/db.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { initWorkdir, rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
-import type { Answer, Call, Pd, SafePoints } from '../../src/rpc/messages/calls.js';
-import type { StoresReport } from '../../src/rpc/messages/pd.js';
+import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
 import {
   during,
@@ -83,8 +83,8 @@ function forgetfulPd(env: SimEnv): Pd {
 /** From then on the control plane says which versions may go. */
 async function splitOnce(env: SimEnv, { store }: OpenedStore): Promise<void> {
   if ([...store.peers].length > 1) return;
-  const ask = async (regionId: number, call: Call): Promise<Answer> => {
-    const request = { leftMs: 1000, regionId, rangeVersion: 0, term: 0, command: undefined };
+  const ask = async (regionId: number, call: Call): Promise<RpcResponse> => {
+    const request = { leftMs: 1000, regionId, rangeVersion: 0, term: 0, requestId: undefined };
     const answer = await during(
       env,
       store.handle({ ...request, call }, () => false),
@@ -100,7 +100,7 @@ async function splitOnce(env: SimEnv, { store }: OpenedStore): Promise<void> {
 }
 
 async function dropHistory(env: SimEnv, { store }: OpenedStore): Promise<void> {
-  const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, command: undefined };
+  const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
   const asked = store.handle({ ...request, call: { kind: 'drop-history' } }, () => false);
   expect((await during(env, asked)).outcome).toBe('done');
 }

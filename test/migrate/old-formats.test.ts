@@ -47,7 +47,7 @@ async function servedBy(env: SimEnv, { store }: OpenedStore): Promise<string[]> 
   const limits = { rowsMax: 1e6, bytesMax: 1e9, at: undefined };
   for (const [i, family] of [FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE].entries()) {
     const call = { kind: 'scan', family, ...range, ...limits } as const;
-    const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, command: undefined };
+    const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
     const asked = store.handle({ ...request, call }, () => false);
     const { result } = await during(env, asked);
     if (result?.kind !== 'scan') throw new Error('no rows');

@@ -6,7 +6,7 @@ import type { FamilyName } from '../../src/engine/options.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import type { Pd } from '../../src/rpc/messages/calls.js';
+import type { Pd } from '../../src/rpc/messages/pd.js';
 import { silentTransport } from '../../src/rpc/net/silent-transport.js';
 import { openStore, type OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { StoredRow } from '../../src/api/row-store.js';
@@ -121,7 +121,14 @@ export async function put(
       sentMs: Number.MAX_SAFE_INTEGER,
       isRepeated: false,
     };
-    const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, command, call };
+    const request = {
+      leftMs: 1000,
+      regionId: 1,
+      rangeVersion: 0,
+      term: 0,
+      requestId: command,
+      call,
+    };
     const answer = await during(
       env,
       store.handle(request, () => false),

@@ -5,7 +5,7 @@ import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../src/engine/key.js';
 import { encodeHead } from '../../src/redis/keyspace/head.js';
 import { ELEMENT_ROWS } from '../../src/redis/keyspace/row-keys.js';
-import type { FirstRegion } from '../../src/raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import { STORE_KEY } from '../../src/raftstore/region/store-rows.js';
 import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
@@ -58,7 +58,7 @@ const range = (count: number): number[] => Array.from({ length: count }, (_, i) 
 class Cluster {
   readonly stores = new Map<number, ClusterNode>();
   readonly members = new Map<number, PdMember>();
-  regions: readonly FirstRegion[] | undefined;
+  regions: readonly InitialRegion[] | undefined;
   readonly #world: SimulatedWorld;
   readonly #net: number;
   readonly #storeIds: number[];
@@ -240,7 +240,7 @@ describe.each([
     await other.restart(1, { stores });
     await world.world.run(3000);
     expect(other.records[0]?.identity).not.toBe(identity);
-    expect(ours.stores.get(2)?.store.book.addressOf(1)).toBe(ours.address(1));
+    expect(ours.stores.get(2)?.store.addressBook.addressOf(1)).toBe(ours.address(1));
     await world.settled((await ours.connect(ours.address(2))).put('a', '1'));
   });
 });
@@ -258,7 +258,7 @@ it('a store that is upgraded and moved at once learns the identity from its peer
   const stores = [cluster.address(1), moved].map((address, i) => ({ storeId: i + 1, address }));
   await world.settled(cluster.startStore(2, { listen, stores }));
   expect((await cluster.agreed()).identity).toBe(77);
-  expect(first.store.book.addressOf(2)).toBe(moved);
+  expect(first.store.addressBook.addressOf(2)).toBe(moved);
 });
 
 it('a PD that is rebuilt from empty disks learns the record from the stores', async () => {
@@ -382,7 +382,7 @@ describe('the cluster version', () => {
     await cluster.restart(3);
     await world.world.run(3000);
     const first = cluster.stores.get(1)!;
-    expect([2, 3].map((id) => first.store.book.isConnected(id))).toEqual([true, false]);
+    expect([2, 3].map((id) => first.store.addressBook.isConnected(id))).toEqual([true, false]);
     expect(first.server.connections.stores).toBe(1);
   });
 

@@ -5,7 +5,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { SILENT_LOG } from '../../src/base/env.js';
-import type { Answer, Call } from '../../src/rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { type ClusterNode, startNode } from '../../src/node/store/node.js';
 import { freePort, freePorts } from '../ports.js';
 
@@ -60,9 +60,16 @@ describe('startNode', () => {
       const options = { workdir, clusterId: 'c', storeId, listen, stores, isFirstStart: true };
       nodes.push(await startNode(envOf(), options));
     }
-    const ask = async (call: Call, number: number): Promise<Answer> => {
+    const ask = async (call: Call, number: number): Promise<RpcResponse> => {
       const command = { client: 1, number, sentMs: 1e15, isRepeated: false };
-      const request = { leftMs: 3000, regionId: 1, rangeVersion: 0, term: 0, command, call };
+      const request = {
+        leftMs: 3000,
+        regionId: 1,
+        rangeVersion: 0,
+        term: 0,
+        requestId: command,
+        call,
+      };
       for (;;) {
         for (const { store } of nodes) {
           const answer = await store.handle(request, () => false);

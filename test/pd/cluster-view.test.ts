@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
-import { PastRegions, pictureOf } from '../../src/pd/cluster-view.js';
+import { RegionHistory, snapshotOf } from '../../src/pd/cluster-view.js';
 import { Registry } from '../../src/pd/registry.js';
-import type { Picture } from '../../src/pd/schedule/snapshot.js';
-import { StoreOrders } from '../../src/pd/store-commands.js';
+import type { ClusterSnapshot } from '../../src/pd/schedule/snapshot.js';
+import { StoreCommands } from '../../src/pd/store-commands.js';
 import { regionOf, statusOf } from './reports.js';
 
 it('takes no burst for work that lasts, and no new leader for an idle one', () => {
   const registry = new Registry([], 0);
-  const past = new PastRegions();
+  const past = new RegionHistory();
   const loadAfter = (fromMs: number, ms: number, reads: number): number => {
     const traffic = { reads, writes: 0, readBytes: 0, writtenBytes: 0 };
     for (let nowMs = fromMs; nowMs <= fromMs + ms; nowMs += 1000) {
-      registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
-      past.look(registry.routes, nowMs);
+      registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
+      past.update(registry.routes, nowMs);
     }
     return past.of(1, fromMs + ms).load;
   };
@@ -30,12 +30,12 @@ it('takes no replica for lost before the leader of its region has spoken once mo
   ] as const;
   const region = { ...regionOf(1, '', ''), members };
   const lostAt = (nowMs: number): readonly number[] | undefined =>
-    pictureOf(registry, new Set(), new PastRegions(), nowMs).regions[0]?.lost;
-  registry.hear(statusOf(1, [region]), 1000);
+    snapshotOf(registry, new Set(), new RegionHistory(), nowMs).regions[0]?.lost;
+  registry.applyReport(statusOf(1, [region]), 1000);
   // It was merged away there, or the disk is empty: who leads knows.
-  registry.hear(statusOf(2, []), 1500);
+  registry.applyReport(statusOf(2, []), 1500);
   expect(lostAt(1600)).toEqual([]);
-  registry.hear(statusOf(1, [region]), 2000);
+  registry.applyReport(statusOf(1, [region]), 2000);
   expect(lostAt(2100)).toEqual([2]);
 });
 
@@ -44,15 +44,15 @@ const THREE = [1, 2, 3].map((storeId) => ({
   storeId,
   role: 'voter' as const,
 }));
-const pictureAt = (registry: Registry, nowMs: number): Picture =>
-  pictureOf(registry, new Set(), new PastRegions(), nowMs);
+const pictureAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
+  snapshotOf(registry, new Set(), new RegionHistory(), nowMs);
 
 it('takes no replica for lost because of an old report, even after a pardon', () => {
   const registry = new Registry([], 0);
   // Store 2 reports for the last time, and then a split creates the region.
-  registry.hear(statusOf(2, []), 1_000);
-  registry.pardon(29_000);
-  registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
+  registry.applyReport(statusOf(2, []), 1_000);
+  registry.resetSilence(29_000);
+  registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), members: THREE }]), 30_000);
   const { regions, stores } = pictureAt(registry, 30_000);
   expect(regions[0]?.lost).toEqual([]);
   expect(stores.find(({ storeId }) => storeId === 2)?.isReporting).toBe(false);
@@ -60,22 +60,22 @@ it('takes no replica for lost because of an old report, even after a pardon', ()
 
 it('marks a region as stale when its leader is silent or has stopped reporting it', () => {
   const registry = new Registry([], 0);
-  registry.hear(statusOf(1, [regionOf(1, '', '')]), 1_000);
+  registry.applyReport(statusOf(1, [regionOf(1, '', '')]), 1_000);
   const isStaleAt = (nowMs: number): boolean | undefined =>
     pictureAt(registry, nowMs).regions[0]?.isStale;
   expect([isStaleAt(2_000), isStaleAt(12_000)]).toEqual([false, true]);
-  registry.hear(statusOf(1, []), 2_000);
+  registry.applyReport(statusOf(1, []), 2_000);
   expect(isStaleAt(2_000)).toBe(true);
 });
 
 it('forgets no store while regions that may be on it have not reported', async () => {
   const registry = new Registry([], 0);
-  const orders = new StoreOrders(registry, [], 60_000, () => Promise.resolve());
+  const orders = new StoreCommands(registry, [], 60_000, () => Promise.resolve());
   const removal = { kind: 'stores', step: 'remove', storeId: 2 } as const;
-  registry.hear(statusOf(2, []), 0);
-  registry.hear(statusOf(1, [regionOf(1, '', 'm')]), 20_000);
-  await expect(orders.take(removal, 20_000)).rejects.toThrow('regions that have not reported');
-  registry.hear(statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
-  await orders.take(removal, 21_000);
+  registry.applyReport(statusOf(2, []), 0);
+  registry.applyReport(statusOf(1, [regionOf(1, '', 'm')]), 20_000);
+  await expect(orders.run(removal, 20_000)).rejects.toThrow('regions that have not reported');
+  registry.applyReport(statusOf(1, [regionOf(1, '', 'm'), regionOf(2, 'm', '')]), 21_000);
+  await orders.run(removal, 21_000);
   expect([...registry.known.keys()]).toEqual([1]);
 });

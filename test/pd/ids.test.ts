@@ -23,8 +23,8 @@ describe('Ids', () => {
 
   it('pass over those that are in use', () => {
     const ids = new Ids(0);
-    ids.pass(7);
-    ids.pass(2_000_000);
+    ids.markUsed(7);
+    ids.markUsed(2_000_000);
     raise(ids);
     expect(ids.take(1)).toBe(2_000_001);
   });
@@ -38,10 +38,10 @@ describe('OldestReads', () => {
   it('remembers for a minute, and knows nothing in its first one', () => {
     const reads = new OldestReads(0);
     expect(reads.at(59_000)).toBeUndefined();
-    reads.note(60_000, 500);
-    reads.note(60_500, 300);
-    reads.note(61_100, 900);
-    reads.note(61_100, 0);
+    reads.record(60_000, 500);
+    reads.record(60_500, 300);
+    reads.record(61_100, 900);
+    reads.record(61_100, 0);
     expect(reads.at(62_000)).toBe(300);
     expect(reads.at(121_500)).toBe(900);
     expect(reads.at(130_000)).toBe(0);

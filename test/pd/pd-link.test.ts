@@ -1,21 +1,21 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/env.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
-import type { Answer, Request } from '../../src/rpc/messages/calls.js';
+import type { Request, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { FakeService, PORT, RpcWorld } from '../rpc/rpc-world.js';
 import { statusOf } from './reports.js';
 
 const HOSTS = ['10.0.1.1', '10.0.1.2'] as const;
 
-function answerOf(given: Pick<Answer, 'result'> | Pick<Answer, 'failure'>): Answer {
+function answerOf(given: Pick<RpcResponse, 'result'> | Pick<RpcResponse, 'failure'>): RpcResponse {
   const outcome = 'result' in given ? 'done' : 'none';
   const rest = { clockMs: 0, leaderStore: 0, term: 0, result: undefined, failure: undefined };
   return { outcome, ...rest, ...given };
 }
 
-const numbers = (first: number): Answer => answerOf({ result: { kind: 'numbers', first } });
+const numbers = (first: number): RpcResponse => answerOf({ result: { kind: 'numbers', first } });
 
-function notLeader(leaderStore: number): Answer {
+function notLeader(leaderStore: number): RpcResponse {
   const details = { leaderStore };
   const text = { message: 'another one leads', hint: '' };
   return answerOf({ failure: { code: 'NOKV_NOT_LEADER', ...text, isRetryable: true, details } });

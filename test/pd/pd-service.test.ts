@@ -2,15 +2,22 @@ import { describe, expect, it } from 'vitest';
 import { PD_REGION, pdStoreId } from '../../src/rpc/pd-region.js';
 import { Registry } from '../../src/pd/registry.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
-import type { Answer, Call, NodeStatus } from '../../src/rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import { PdWorld } from './pd-world.js';
 import { regionOf, statusOf } from './reports.js';
 
 const LEFT = regionOf(1, '', 'm');
 const RIGHT = regionOf(2, 'm', '');
 
-function ask(pd: PdWorld, member: number, call: Call, regionId = 0, term = 0): Promise<Answer> {
-  const request = { leftMs: 1000, regionId, rangeVersion: 0, term, command: undefined, call };
+function ask(
+  pd: PdWorld,
+  member: number,
+  call: Call,
+  regionId = 0,
+  term = 0,
+): Promise<RpcResponse> {
+  const request = { leftMs: 1000, regionId, rangeVersion: 0, term, requestId: undefined, call };
   const service = pd.members.get(member)?.service;
   if (service === undefined) throw new Error(`member ${member} does not run`);
   return pd.settled(service.handle(request, () => false));
@@ -36,7 +43,7 @@ describe('PdService', () => {
     const registry = new Registry([], 0);
     const status = { ...statusOf(2, [LEFT]), freeBytes: 5 };
     const other = { ...RIGHT, peerId: 12, role: 'follower' } as const;
-    registry.hear({ ...status, regions: [...status.regions, other] }, 7);
+    registry.applyReport({ ...status, regions: [...status.regions, other] }, 7);
     const facts = { host: 'host-2', freeBytes: 5, peerIds: new Set([11, 12]) };
     const known = { address: '10.0.0.2:20170', heardMs: 7, facts };
     expect(registry.known.get(2)).toMatchObject(known);

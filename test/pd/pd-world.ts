@@ -106,7 +106,7 @@ export class PdWorld extends SimulatedWorld {
   leader(): number | undefined {
     for (const [member, { store }] of this.members) {
       for (const peer of store.peers) {
-        if (peer.isLeader && peer.row.appliedTerm === peer.term) return member;
+        if (peer.isLeader && peer.region.appliedTerm === peer.term) return member;
       }
     }
     return undefined;

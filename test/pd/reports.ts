@@ -1,5 +1,5 @@
 /** What stores say of themselves, as a test wants it. */
-import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/calls.js';
+import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionStatus } from '../client/admin/node-statuses.js';
 
 /** As its leader on store 1 has it. '' : no bound. */

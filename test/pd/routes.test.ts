@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { coverAll, Routes } from '../../src/pd/routes.js';
-import type { RegionStatus } from '../../src/rpc/messages/calls.js';
+import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
 /** "1 a-m" */
@@ -12,7 +12,7 @@ const shown = (routes: Routes): string[] =>
 
 const heard = (...said: readonly RegionStatus[]): Routes => {
   const routes = new Routes();
-  for (const status of said) routes.hear(status);
+  for (const status of said) routes.applyReport(status);
   return routes;
 };
 
@@ -30,9 +30,9 @@ describe('Routes', () => {
 
   it('follow the leader of the greatest term', () => {
     const routes = heard({ ...regionOf(1, '', ''), term: 5, leaderStore: 2 });
-    routes.hear({ ...regionOf(1, '', ''), term: 4, leaderStore: 1 });
+    routes.applyReport({ ...regionOf(1, '', ''), term: 4, leaderStore: 1 });
     expect(routes.all[0]?.route.leaderStore).toBe(2);
-    routes.hear({ ...regionOf(1, '', ''), term: 6, leaderStore: 3 });
+    routes.applyReport({ ...regionOf(1, '', ''), term: 6, leaderStore: 3 });
     expect(routes.all[0]?.route.leaderStore).toBe(3);
   });
 
@@ -46,15 +46,15 @@ describe('Routes', () => {
     const routes = heard(whole, right);
     expect(shown(routes)).toEqual(['2 m-']);
     // A leader that has not split yet, or was overruled.
-    routes.hear(whole);
+    routes.applyReport(whole);
     expect(shown(routes)).toEqual(['2 m-']);
-    routes.hear(left);
+    routes.applyReport(left);
     expect(shown(routes)).toEqual(['1 -m', '2 m-']);
   });
 
   it('see a merge', () => {
     const routes = heard(regionOf(1, '', 'm'), regionOf(2, 'm', ''));
-    routes.hear(regionOf(1, '', '', 2));
+    routes.applyReport(regionOf(1, '', '', 2));
     expect(shown(routes)).toEqual(['1 -']);
   });
 });

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { type KnownRoute, Routes } from '../../src/pd/routes.js';
 import { nextSafePoints } from '../../src/pd/safe-points.js';
 import { timestampOf } from '../../src/raftstore/region/timestamp.js';
-import type { RegionStatus } from '../../src/rpc/messages/calls.js';
+import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
 const NOW_MS = 1_800_000_000_000;
@@ -12,8 +12,8 @@ const ago = (minutes: number): number => timestampOf(NOW_MS - minutes * 60_000);
 /** Two regions with all keys. */
 function regions(left: Partial<RegionStatus>, right: Partial<RegionStatus>): readonly KnownRoute[] {
   const routes = new Routes();
-  routes.hear({ ...regionOf(1, '', 'm'), ...left });
-  routes.hear({ ...regionOf(2, 'm', ''), ...right });
+  routes.applyReport({ ...regionOf(1, '', 'm'), ...left });
+  routes.applyReport({ ...regionOf(2, 'm', ''), ...right });
   return routes.all;
 }
 
@@ -93,7 +93,7 @@ describe('nextSafePoints', () => {
 
   it('does nothing while a region is not heard of', () => {
     const routes = new Routes([regionOf(2, 'm', '')]);
-    routes.hear({ ...regionOf(1, '', 'm'), safePoint: ago(11) });
+    routes.applyReport({ ...regionOf(1, '', 'm'), safePoint: ago(11) });
     const facts = { nowMs: NOW_MS, oldestRead: 0, routes: routes.all };
     expect(nextSafePoints(set, facts)).toEqual(set);
   });

@@ -126,7 +126,7 @@ export class SpreadingWorld extends SimulatedWorld {
   voters(): ReadonlyMap<number, readonly number[]> {
     const found = new Map<number, readonly number[]>();
     for (const { store } of this.nodes.values()) {
-      for (const { row, isLeader, regionId } of store.peers) {
+      for (const { region: row, isLeader, regionId } of store.peers) {
         if (!isLeader || row.members.learners.length > 0) continue;
         const stores = row.members.voters.map((id) => row.stores.get(id) ?? 0);
         found.set(

@@ -59,7 +59,7 @@ describe('Timestamps', () => {
     const above = timestampOf(SIM_START_MS + 1000) + 7;
     expect(timestamps.take({ count: 1, above })).toBe(above + 1);
     expect(timestamps.take(one)).toBe(above + 2);
-    timestamps.pass(above + 10);
+    timestamps.advancePast(above + 10);
     expect(timestamps.take(one)).toBe(above + 11);
   });
 
@@ -67,7 +67,7 @@ describe('Timestamps', () => {
     const timestamps = begin();
     const above = timestampOf(SIM_START_MS + 25 * HOUR_MS);
     expect(() => timestamps.take({ count: 1, above })).toThrow(/later day/);
-    timestamps.pass(above);
+    timestamps.advancePast(above);
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS));
     // Time itself was so far ahead once.
     expect(begin(new SimClock(), above + 10).take({ count: 1, above })).toBe(above + 10);
@@ -76,7 +76,7 @@ describe('Timestamps', () => {
   it('are not pushed ahead a day at a time', () => {
     const timestamps = begin();
     const after = (hours: number): number => timestampOf(SIM_START_MS + hours * HOUR_MS);
-    timestamps.pass(after(20));
+    timestamps.advancePast(after(20));
     expect(() => timestamps.take({ count: 1, above: after(40) })).toThrow(/later day/);
   });
 
@@ -84,7 +84,7 @@ describe('Timestamps', () => {
     const leaped = timestampOf(SIM_START_MS + 48 * HOUR_MS);
     const timestamps = begin(new SimClock(), leaped);
     const above = timestampOf(SIM_START_MS + 49 * HOUR_MS);
-    timestamps.pass(above);
+    timestamps.advancePast(above);
     timestamps.raised(timestamps.boundFor(1));
     expect(timestamps.take({ count: 1, above })).toBe(above + 1);
   });

@@ -18,7 +18,7 @@ function routesOf(written: Readonly<Record<string, number>>): Routes {
   starts.forEach((start, i) => {
     const writtenBytes = written[start] ?? 0;
     const traffic = { reads: 1, writes: 2, readBytes: 3, writtenBytes };
-    routes.hear({ ...regionOf(i + 1, start, starts[i + 1] ?? ''), traffic });
+    routes.applyReport({ ...regionOf(i + 1, start, starts[i + 1] ?? ''), traffic });
   });
   return routes;
 }
@@ -32,11 +32,11 @@ function read(history: TrafficHistory, measure: Measure = 'writtenBytes'): unkno
 describe('TrafficHistory', () => {
   it('has the averages of each minute, region by region', () => {
     const history = new TrafficHistory();
-    history.look(routesOf({ '': 10, m: 100 }).all, 0, WALL_MS);
-    history.look(routesOf({ '': 30, m: 100 }).all, 10_000, WALL_MS + 10_000);
+    history.sample(routesOf({ '': 10, m: 100 }).all, 0, WALL_MS);
+    history.sample(routesOf({ '': 30, m: 100 }).all, 10_000, WALL_MS + 10_000);
     // Too soon to be new.
-    history.look(routesOf({ '': 999, m: 999 }).all, 12_000, WALL_MS + 12_000);
-    history.look(routesOf({ '': 0, m: 7 }).all, SPAN_MS, WALL_MS + SPAN_MS);
+    history.sample(routesOf({ '': 999, m: 999 }).all, 12_000, WALL_MS + 12_000);
+    history.sample(routesOf({ '': 0, m: 7 }).all, SPAN_MS, WALL_MS + SPAN_MS);
     expect(read(history)).toEqual([
       ['', 'm'],
       [
@@ -55,10 +55,10 @@ describe('TrafficHistory', () => {
 
   it('shares what a region had among those that it was split into', () => {
     const history = new TrafficHistory();
-    history.look(routesOf({ '': 10, m: 90 }).all, 0, WALL_MS);
+    history.sample(routesOf({ '': 10, m: 90 }).all, 0, WALL_MS);
     const split = routesOf({ '': 10, m: 20, p: 30, t: 40 }).all;
-    history.look(split, 10_000, WALL_MS + 10_000);
-    history.look(split, SPAN_MS, WALL_MS + SPAN_MS);
+    history.sample(split, 10_000, WALL_MS + 10_000);
+    history.sample(split, SPAN_MS, WALL_MS + SPAN_MS);
     expect(read(history)).toEqual([
       ['', 'm', 'p', 't'],
       [
@@ -77,7 +77,7 @@ describe('TrafficHistory', () => {
       );
     const [first, later] = [many(0), many(7)];
     for (let i = 0; i < 400; i++) {
-      history.look((i < 100 ? first : later).all, i * SPAN_MS, WALL_MS + i * SPAN_MS);
+      history.sample((i < 100 ? first : later).all, i * SPAN_MS, WALL_MS + i * SPAN_MS);
     }
     const { starts, spans } = history.read('writtenBytes');
     expect(spans).toHaveLength(360);

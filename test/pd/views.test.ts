@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { Registry } from '../../src/pd/registry.js';
 import { TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
 import { clusterView, trafficView } from '../../src/pd/dashboard/views.js';
-import type { RegionStatus } from '../../src/rpc/messages/calls.js';
+import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf, statusOf } from './reports.js';
 
 const NOTHING = { stores: [], operators: [] };
@@ -11,7 +11,7 @@ const WALL_MS = 1_800_000_000_000;
 /** As the leader on store 1 tells it, so many milliseconds later. */
 function viewOf(region: RegionStatus, laterMs = 0): readonly unknown[] {
   const registry = new Registry([], 0);
-  registry.hear(statusOf(1, [region]), 0);
+  registry.applyReport(statusOf(1, [region]), 0);
   return clusterView('c', registry, NOTHING, laterMs).regions[0] ?? [];
 }
 
@@ -57,8 +57,8 @@ describe('what the page is told', () => {
     const history = new TrafficHistory();
     const registry = new Registry([], 0);
     const traffic = { writes: 0, reads: 1, writtenBytes: 1023, readBytes: 0 };
-    registry.hear(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
-    history.look(registry.routes, 0, WALL_MS);
+    registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
+    history.sample(registry.routes, 0, WALL_MS);
     const levelsOf = (name: string): readonly number[] => [
       ...Buffer.from(trafficView(history, name).levels, 'base64'),
     ];

@@ -1,12 +1,12 @@
 /** The assertions of the raftstore fire when a planted bug breaks an invariant, and the store then stops. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { AssertionError } from '../../src/base/assert.js';
-import { firstRow } from '../../src/raftstore/lifecycle/initial-metadata.js';
+import { bootstrappedRegion } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { Peer } from '../../src/raftstore/peer.js';
 import type { Range } from '../../src/raftstore/region/contains.js';
 import { assertAdvances, assertDisjoint } from '../../src/raftstore/region/invariants.js';
-import type { RegionRow } from '../../src/raftstore/region/metadata.js';
-import { CopyInstaller } from '../../src/raftstore/snapshot/install.js';
+import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
+import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
 import { patch } from '../patch.js';
 import { IDS, putCall } from './store-group.js';
 import { bytes, TwoRegions } from './two-regions.js';
@@ -17,14 +17,14 @@ const range = (start?: string, end?: string): Range => ({
 });
 
 describe('assertAdvances', () => {
-  const previous: RegionRow = {
-    ...firstRow(1, 11, new Map([[1, 11]]), undefined),
+  const previous: RegionMeta = {
+    ...bootstrappedRegion(1, 11, new Map([[1, 11]]), undefined),
     ...range('b', 'm'),
     ...{ applied: 5, appliedTerm: 5, rangeVersion: 5, memberVersion: 5 },
     ...{ maxVersion: 5, safePoint: 5, nowMs: 5 },
   };
 
-  it.each<[string, Partial<RegionRow>]>([
+  it.each<[string, Partial<RegionMeta>]>([
     ['region id', { regionId: 2 }],
     ['peer id', { peerId: 12 }],
     ['applied index', { applied: 4 }],
@@ -83,7 +83,7 @@ describe('a running store', () => {
     onTestFinished(
       patch(
         Peer.prototype,
-        'applied',
+        'onApplied',
         (original) =>
           function (this: Peer, entries, region, ...rest) {
             const next = this === target ? { ...region, rangeVersion: 0 } : region;
@@ -100,7 +100,7 @@ describe('a running store', () => {
   it('stops when two of its regions overlap', async () => {
     const { two, failureOf } = await started();
     const upper = two.peerOn(3, 2) as Peer;
-    two.group.stores.get(3)?.regions.startPeer({ ...upper.row, start: bytes('k') });
+    two.group.stores.get(3)?.regions.startPeer({ ...upper.region, start: bytes('k') });
     await two.group.pass(200);
     expect(IDS.map(failureOf)).toEqual(['', '', expect.stringContaining('do not overlap')]);
   });
@@ -111,10 +111,10 @@ describe('a running store', () => {
     const victim = IDS.find((id) => id !== leader) ?? 0;
     onTestFinished(
       patch(
-        CopyInstaller.prototype,
+        SnapshotInstaller.prototype,
         'install',
         (original) =>
-          function (this: CopyInstaller, peer, snapshot, paths) {
+          function (this: SnapshotInstaller, peer, snapshot, paths) {
             return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths);
           },
       ),

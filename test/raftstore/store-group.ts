@@ -12,21 +12,22 @@ import {
   openStore,
   type OpenStoreOptions,
 } from '../../src/raftstore/lifecycle/open-store.js';
-import type { FirstRegion } from '../../src/raftstore/region/initial-regions.js';
-import type { Answer, Call, CommandId, Pd } from '../../src/rpc/messages/calls.js';
+import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
+import type { Call, RequestId, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { Pd } from '../../src/rpc/messages/pd.js';
+import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { Transport } from '../../src/rpc/services.js';
-import type { PeerNote } from '../../src/rpc/messages/peer.js';
 
 export const IDS = [1, 2, 3] as const;
 export const TICK_MS = 100;
 
 export interface GroupOptions {
   /** Default: one that covers all keys. */
-  readonly regions?: readonly FirstRegion[];
+  readonly regions?: readonly InitialRegion[];
   readonly pd?: Pd;
   readonly engine?: OpenOptions;
   /** As RaftTimes has it. */
-  readonly restTicks?: number;
+  readonly hibernateTicks?: number;
   readonly raftLog?: RaftLogOptions;
   readonly limits?: LogLimits;
   /** Of some stores, in the place of `limits`. */
@@ -43,7 +44,7 @@ export class StoreGroup {
   readonly disks = new Map<number, MemFs>();
   readonly cutOff = new Set<number>();
   /** Is this lost on its way? */
-  isLost: (note: PeerNote) => boolean = () => false;
+  isLost: (note: PeerMessage) => boolean = () => false;
   /** What the present life of each store has said. */
   readonly logs = new Map<number, RecordingLog>();
   /** Whom each store knows how to reach. */
@@ -88,7 +89,7 @@ export class StoreGroup {
         tickMs: TICK_MS,
         electionTicks: 6,
         heartbeatTicks: 2,
-        restTicks: this.#options.restTicks,
+        hibernateTicks: this.#options.hibernateTicks,
       },
       ...this.#options,
       limits: this.#options.limitsOf?.get(storeId) ?? this.#options.limits,
@@ -102,7 +103,7 @@ export class StoreGroup {
   #greet(from: number, to: number): void {
     if (from === to || !this.stores.has(from)) return;
     void this.clock.nextTurn().then(() => {
-      this.stores.get(to)?.store.greeted(from, addressOf(from));
+      this.stores.get(to)?.store.onStoreConnected(from, addressOf(from));
     });
   }
 
@@ -110,12 +111,12 @@ export class StoreGroup {
     const life = this.#lives;
     return {
       clusterId: '',
-      reach: (to, address) => {
+      setAddress: (to, address) => {
         if (address !== addressOf(to)) throw new Error(`store ${to} is not at ${address}`);
         this.#links.get(from)?.add(to);
         this.#greet(from, to);
       },
-      send: (to: number, note: PeerNote): void => {
+      send: (to: number, note: PeerMessage): void => {
         if (this.#links.get(from)?.has(to) !== true) return;
         void this.clock.nextTurn().then(() => {
           if (this.isLost(note) || this.cutOff.has(from) || this.cutOff.has(to) || life < 0) return;
@@ -143,7 +144,7 @@ export class StoreGroup {
     for (const opened of this.stores.values()) {
       for (const peer of opened.store.peers) {
         if (peer.regionId !== regionId) continue;
-        if (peer.isLeader && peer.row.appliedTerm === peer.term) return opened;
+        if (peer.isLeader && peer.region.appliedTerm === peer.term) return opened;
       }
     }
     return undefined;
@@ -160,35 +161,35 @@ export class StoreGroup {
     for (let i = 0; i < 20; i++) await this.clock.nextTurn();
   }
 
-  name(sentMs = Number.MAX_SAFE_INTEGER): CommandId {
+  name(sentMs = Number.MAX_SAFE_INTEGER): RequestId {
     return { client: 7, number: ++this.#numbers, sentMs, isRepeated: false };
   }
 
   ask(
     opened: OpenedStore,
     call: Call,
-    command?: CommandId,
+    command?: RequestId,
     leftMs = 2000,
     term = 0,
     regionId = 1,
-  ): Promise<Answer> {
-    const request = { leftMs, regionId, rangeVersion: 0, term, command, call };
+  ): Promise<RpcResponse> {
+    const request = { leftMs, regionId, rangeVersion: 0, term, requestId: command, call };
     return opened.store.handle(request, () => false);
   }
 
   /** At the leader; time passes until it is answered. */
-  async do(call: Call, command?: CommandId, regionId = 1): Promise<Answer> {
+  async do(call: Call, command?: RequestId, regionId = 1): Promise<RpcResponse> {
     await this.until(() => this.leader(regionId) !== undefined);
-    let answer: Answer | undefined;
+    let answer: RpcResponse | undefined;
     const leader = this.leader(regionId) as OpenedStore;
     void this.ask(leader, call, command, 2000, 0, regionId).then((given) => {
       answer = given;
     });
     await this.until(() => answer !== undefined);
-    return answer as unknown as Answer;
+    return answer as unknown as RpcResponse;
   }
 
-  put(key: string, value: string, ttlMs = 0): Promise<Answer> {
+  put(key: string, value: string, ttlMs = 0): Promise<RpcResponse> {
     return this.do(putCall(key, value, ttlMs), this.name());
   }
 

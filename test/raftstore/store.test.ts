@@ -3,7 +3,7 @@ import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
-import type { Answer } from '../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../src/rpc/messages/calls.js';
 import { IDS, putCall, StoreGroup, TICK_MS } from './store-group.js';
 
 const utf8 = new TextEncoder();
@@ -41,7 +41,7 @@ describe('a group of stores', () => {
     await group.start(first);
     await group.put('a', '3');
     const applied = () =>
-      [...group.stores.values()].map(({ store }) => [...store.peers][0]?.row.applied);
+      [...group.stores.values()].map(({ store }) => [...store.peers][0]?.region.applied);
     await group.until(() => new Set(applied()).size === 1);
     await group.closeAll();
   });
@@ -177,7 +177,7 @@ describe('a group of stores', () => {
     const old = group.leader() as OpenedStore;
     hanging = old.store.options.storeId;
     const command = group.name();
-    const answers: Answer[] = [];
+    const answers: RpcResponse[] = [];
     void group.ask(old, putCall('a', '2'), command, 60_000).then((given) => answers.push(given));
     await group.pass(6000);
     expect(answers).toMatchObject([{ outcome: 'unknown', failure: { isRetryable: true } }]);

@@ -1,20 +1,12 @@
 /** Three stores with two regions, below and from "m" on, and a control plane that a test can take away. */
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../src/raftstore/region/timestamp.js';
-import type {
-  Answer,
-  Call,
-  JoinCall,
-  NodeStatus,
-  Pd,
-  ReadMoment,
-  Result,
-  RowOperation,
-  SafePoints,
-  TransactionId,
-  Unchanged,
-} from '../../src/rpc/messages/calls.js';
-import type { StoresReport } from '../../src/rpc/messages/pd.js';
+import type { JoinCall } from '../../src/rpc/messages/admin.js';
+import type { Call, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { ReadSnapshot, RowOperation, Unchanged } from '../../src/rpc/messages/kv.js';
+import type { Pd, SafePoints, StoresReport } from '../../src/rpc/messages/pd.js';
+import type { NodeStatus } from '../../src/rpc/messages/status.js';
+import type { TransactionId } from '../../src/rpc/messages/txn.js';
 import { rowName } from '../../src/raftstore/row-name.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
@@ -93,7 +85,7 @@ export class TwoRegions {
 
   regionOf: (key: string) => number = (key) => (key < 'm' ? 1 : 2);
 
-  async ask(key: string, call: Call): Promise<Answer> {
+  async ask(key: string, call: Call): Promise<RpcResponse> {
     const command = call.kind === 'write' ? this.group.name() : undefined;
     return this.group.do(call, command, this.regionOf(key));
   }
@@ -141,7 +133,7 @@ export class TwoRegions {
   /** The live replica of a region on a store. */
   peerOn(storeId: number, regionId: number): Peer | undefined {
     const peers = [...(this.group.stores.get(storeId)?.store.peers ?? [])];
-    return peers.find((peer) => peer.regionId === regionId && peer.row.state === 'live');
+    return peers.find((peer) => peer.regionId === regionId && peer.region.state === 'live');
   }
 
   /** The store that leads a region. */
@@ -161,7 +153,7 @@ export class TwoRegions {
   /** Lets a replica of a new region wait on a store. Returns its peer id. */
   async join(storeId: number, regionId: number, from?: JoinCall['from']): Promise<number> {
     const opened = this.group.stores.get(storeId) as OpenedStore;
-    let answer: Answer | undefined;
+    let answer: RpcResponse | undefined;
     const call = { kind: 'join', clusterId: 'test', from } as const;
     void this.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
       answer = given;
@@ -181,20 +173,22 @@ export class TwoRegions {
   /** Is it, on every store? */
   get isOne(): boolean {
     const isTaken = (id: number): boolean =>
-      this.peerOn(id, 2) === undefined && this.peerOn(id, 1)?.row.end === undefined;
+      this.peerOn(id, 2) === undefined && this.peerOn(id, 1)?.region.end === undefined;
     return IDS.every(isTaken);
   }
 
   /** Has nobody written the row since the transaction began, up to the version of its commit? */
   async validate(id: TransactionId, key: string, version: number): Promise<string> {
-    const { start } = id;
+    const { startTs: start } = id;
     const unchanged = [{ family, rows: { key: bytes(key) }, since: start, expiresAt: 0 }];
-    return endOf(await this.ask(key, { kind: 'validate', unchanged, start, version }));
+    return endOf(
+      await this.ask(key, { kind: 'validate', unchanged, startTs: start, commitTs: version }),
+    );
   }
 
   /** Of a transaction that writes these rows, each with its first letter as the end of its key's name. */
   async lock(id: TransactionId, key: string, value: string): Promise<Result | string> {
-    const unchanged = [{ family, rows: { key: bytes(key) }, since: id.start, expiresAt: 0 }];
+    const unchanged = [{ family, rows: { key: bytes(key) }, since: id.startTs, expiresAt: 0 }];
     const operations = [put(key, value)];
     const call = { kind: 'lock', transaction: id, conditions: [], unchanged, operations } as const;
     const { result, failure } = await this.ask(key, call);
@@ -218,7 +212,14 @@ export class TwoRegions {
     isOverdue = false,
   ): Promise<string> {
     const row = { key: bytes(key) };
-    const call = { kind: 'settle', transaction, ...row, step, version, isOverdue } as const;
+    const call = {
+      kind: 'settle',
+      transaction,
+      ...row,
+      step,
+      commitTs: version,
+      isExpired: isOverdue,
+    } as const;
     const { result, failure } = await this.ask(key, call);
     return result?.kind === 'settle' ? result.state : (failure?.code ?? '');
   }
@@ -238,7 +239,7 @@ export class TwoRegions {
   }
 
   transaction(start: number, primary: string): TransactionId {
-    return { start, primary: { family, key: bytes(primary) } };
+    return { startTs: start, primary: { family, key: bytes(primary) } };
   }
 
   async close(): Promise<void> {
@@ -247,10 +248,10 @@ export class TwoRegions {
 }
 
 /** 0: now. */
-const momentAt = (version: number): ReadMoment | undefined =>
+const momentAt = (version: number): ReadSnapshot | undefined =>
   version === 0 ? undefined : { version, timeMs: wallMsOf(version), regionId: 0 };
 
-function endOf({ result, failure }: Answer): string {
+function endOf({ result, failure }: RpcResponse): string {
   if (result?.kind === 'write') return result.unmet < 0 ? 'done' : 'changed';
   return failure?.code ?? '';
 }

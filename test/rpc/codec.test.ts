@@ -3,12 +3,12 @@ import { crc32 } from '../../src/base/crc32.js';
 import { readU32, writeU32 } from '../../src/base/codec.js';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
-import { readAnswer, writeAnswer } from '../../src/rpc/messages/response-codec.js';
+import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FieldReader } from '../../src/rpc/messages/field-reader.js';
-import { FRAME_BYTES_MAX_CALL, KIND_ANSWER, KIND_REQUEST } from '../../src/rpc/format.js';
+import { FRAME_BYTES_MAX_CALL, KIND_RESPONSE, KIND_REQUEST } from '../../src/rpc/format.js';
 import { FrameReader } from '../../src/rpc/net/frame-reader.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
-import { readNote, writeNote } from '../../src/rpc/messages/peer-codec.js';
+import { readPeerMessage, writePeerMessage } from '../../src/rpc/messages/peer-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
@@ -37,10 +37,10 @@ function decode(kind: number, fields: FieldReader): unknown {
   switch (kind) {
     case KIND_REQUEST:
       return { id: fields.read(), request: readRequest(fields) };
-    case KIND_ANSWER:
-      return { id: fields.read(), answer: readAnswer(fields) };
+    case KIND_RESPONSE:
+      return { id: fields.read(), answer: readResponse(fields) };
     default: {
-      const note = readNote(kind, fields);
+      const note = readPeerMessage(kind, fields);
       if (note === undefined) fields.ok = false;
       return note;
     }
@@ -61,11 +61,11 @@ function drawn(seed: number, count: number): { bytes: Buffer; expected: unknown[
       expected.push({ id, request });
     } else if (which === 1) {
       const answer = messages.answer();
-      writeAnswer(writer, id, answer);
+      writeResponse(writer, id, answer);
       expected.push({ id, answer });
     } else {
       const note = messages.note();
-      writeNote(writer, note);
+      writePeerMessage(writer, note);
       expected.push(note);
     }
     if (random.chance(1, 4)) pieces.push(...writer.take().map((piece) => piece.slice()));
@@ -107,7 +107,7 @@ describe('the codec of messages', () => {
     const [request, answer] = [messages.request(), messages.answer()];
     const writer = new FrameWriter();
     writeRequest(writer, 1, { ...request, call: { kind: 'report', status, oldest: 0 } }, 3);
-    writeAnswer(writer, 1, { ...answer, outcome: 'done', result: { kind: 'status', status } }, 3);
+    writeResponse(writer, 1, { ...answer, outcome: 'done', result: { kind: 'status', status } }, 3);
     const receiver = new Receiver();
     receiver.add(Buffer.concat(writer.take()));
     const [sent, answered] = receiver.messages;

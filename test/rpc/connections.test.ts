@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { Connection, Env } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
 import { MSG_HEARTBEAT, Message } from '../../src/raft/core/index.js';
-import type { PeerNote } from '../../src/rpc/messages/peer.js';
+import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import { PeerTransport } from '../../src/rpc/net/peer-transport.js';
 import { serveRpc } from '../../src/rpc/net/server.js';
 import { answerOf, ask, FakeService, PORT, requestOf, RpcWorld, SECRET } from './rpc-world.js';
@@ -134,10 +134,10 @@ describe('serveRpc', () => {
     const connection = await rpc.connect(client, ONE);
     const asker = {
       request: () => requestOf('a'),
-      answered: () => expect.unreachable(),
-      unanswered: () => expect.unreachable(),
+      onResponse: () => expect.unreachable(),
+      onConnectionLost: () => expect.unreachable(),
     };
-    const id = connection.ask(asker);
+    const id = connection.send(asker);
     const other = ask(connection, requestOf('b')).catch((error: unknown) => String(error));
     await rpc.world.run(100);
     const gone = (): (boolean | undefined)[] => service.requests.map(({ isGone }) => isGone());
@@ -201,7 +201,7 @@ describe('ClientConnection', () => {
 });
 
 describe('PeerTransport', () => {
-  const heartbeat = (term: number): PeerNote => {
+  const heartbeat = (term: number): PeerMessage => {
     const message = new Message(MSG_HEARTBEAT, 22);
     [message.from, message.term] = [11, term];
     return {
@@ -270,7 +270,7 @@ describe('PeerTransport', () => {
     const transport = new PeerTransport(node, { ...identity, stores });
     await rpc.world.run(500);
     expect(two.callers).toEqual([[1, `${ONE}:${PORT}`]]);
-    transport.reach(2, `${THREE}:${PORT}`);
+    transport.setAddress(2, `${THREE}:${PORT}`);
     await rpc.world.run(5000);
     expect(transport.isConnected(2)).toBe(true);
     await rpc.settled(server.close());
@@ -280,7 +280,7 @@ describe('PeerTransport', () => {
     transport.close();
     const everywhere = [{ storeId: 1, address: `0.0.0.0:${PORT}` }];
     const other = new PeerTransport(node, { ...identity, stores: everywhere });
-    other.reach(2, `${THREE}:${PORT}`);
+    other.setAddress(2, `${THREE}:${PORT}`);
     await rpc.world.run(500);
     expect(two.callers.at(-1)).toEqual([1, '']);
   });

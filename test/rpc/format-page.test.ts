@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { writeAnswer } from '../../src/rpc/messages/response-codec.js';
+import { writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { answerOf, requestOf } from './rpc-world.js';
@@ -21,7 +21,7 @@ it('the page of the wire has a worked example that is true', () => {
   const writer = new FrameWriter();
   writeRequest(writer, 1, requestOf('a'));
   const request = dump(writer.take()[0] as Uint8Array);
-  writeAnswer(writer, 1, answerOf(-1, 12.5));
+  writeResponse(writer, 1, answerOf(-1, 12.5));
   const answer = dump(writer.take()[0] as Uint8Array);
   const page = readFileSync('docs/internals/formats/rpc.md', 'utf8');
   expect(page).toContain(request);

@@ -1,22 +1,17 @@
 /** Messages of every kind, drawn from a seed, with fields at the ends of their ranges among others. */
 import { Prng } from '../../src/base/prng.js';
 import { ConfState, Entry, Message, NO_DATA, Snapshot } from '../../src/raft/core/index.js';
+import type { Call, Failure, Request, Result, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { ChangePosition } from '../../src/rpc/messages/changes.js';
+import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/messages/cluster-record.js';
 import type {
-  Answer,
-  Call,
-  Failure,
-  NodeStatus,
-  ReadMoment,
-  RegionStatus,
-  Request,
-  Result,
+  ReadSnapshot,
   RowOperation,
   Unchanged,
   WriteCall,
-} from '../../src/rpc/messages/calls.js';
-import { type ClusterRecord, ISOLATIONS } from '../../src/rpc/messages/cluster-record.js';
-import type { ChangePlace } from '../../src/rpc/messages/changes.js';
-import type { PeerNote } from '../../src/rpc/messages/peer.js';
+} from '../../src/rpc/messages/kv.js';
+import type { PeerMessage } from '../../src/rpc/messages/peer.js';
+import type { NodeStatus, RegionStatus } from '../../src/rpc/messages/status.js';
 
 export class RandomMessages {
   readonly #random: Prng;
@@ -55,7 +50,7 @@ export class RandomMessages {
     return values[this.#random.below(values.length)] as T;
   }
 
-  #moment(): ReadMoment {
+  #moment(): ReadSnapshot {
     return { version: this.#int(), timeMs: this.#int(), regionId: this.#int() };
   }
 
@@ -142,7 +137,7 @@ export class RandomMessages {
       conditions: this.#list(() => ({ family, key: this.#bytes(), value: value() })),
       ...(unchanged.length > 0 ? { unchanged } : {}),
       ...(clears.length > 0 ? { clears } : {}),
-      ...(this.#random.chance(1, 2) ? { start: 1 + this.#random.below(1000) } : {}),
+      ...(this.#random.chance(1, 2) ? { startTs: 1 + this.#random.below(1000) } : {}),
       operations: this.#list(() => this.#operation()),
     };
   }
@@ -155,7 +150,7 @@ export class RandomMessages {
 
   #clusterCall(): Call {
     const primary = { family: this.#random.below(256), key: this.#bytes() };
-    const transaction = { start: this.#int(), primary };
+    const transaction = { startTs: this.#int(), primary };
     const version = this.#int();
     switch (this.#random.below(14)) {
       case 13:
@@ -195,12 +190,17 @@ export class RandomMessages {
           transaction,
           key,
           step,
-          version,
-          isOverdue: this.#random.chance(1, 2),
+          commitTs: version,
+          isExpired: this.#random.chance(1, 2),
         };
       }
       case 2:
-        return { kind: 'validate', start: this.#int(), version, unchanged: this.#unchanged() };
+        return {
+          kind: 'validate',
+          startTs: this.#int(),
+          commitTs: version,
+          unchanged: this.#unchanged(),
+        };
       case 3:
         return { kind: 'timestamp', count: this.#int(), above: version, oldest: this.#int() };
       case 4:
@@ -210,7 +210,7 @@ export class RandomMessages {
     }
   }
 
-  #place(): ChangePlace {
+  #place(): ChangePosition {
     return { version: this.#int(), key: this.#maybe(() => this.#bytes()) };
   }
 
@@ -256,7 +256,7 @@ export class RandomMessages {
       regionId: this.#int(),
       rangeVersion: this.#int(),
       term: this.#int(),
-      command: this.#maybe(() => {
+      requestId: this.#maybe(() => {
         return { client: this.#int(), number: this.#int(), sentMs: this.#clock(), isRepeated };
       }),
       call: this.#call(),
@@ -363,7 +363,7 @@ export class RandomMessages {
         return { kind: 'lock', unmet: this.#random.below(5) - 1, version: this.#int() };
       case 6: {
         const state = this.#oneOf(['open', 'committed', 'rolled-back'] as const);
-        return { kind: 'settle', state, version: this.#int() };
+        return { kind: 'settle', state, commitTs: this.#int() };
       }
       case 7:
         return { kind: 'numbers', first: this.#int() };
@@ -393,7 +393,7 @@ export class RandomMessages {
     }
   }
 
-  answer(): Answer {
+  answer(): RpcResponse {
     const place = { clockMs: this.#clock(), leaderStore: this.#int(), term: this.#int() };
     const outcome = this.#oneOf(['done', 'none', 'unknown'] as const);
     if (outcome === 'done') {
@@ -409,7 +409,7 @@ export class RandomMessages {
     return { outcome, ...place, result: undefined, failure };
   }
 
-  note(): PeerNote {
+  note(): PeerMessage {
     const regionId = this.#int();
     if (this.#random.chance(1, 4)) {
       const pairs = (): Map<number, number> =>

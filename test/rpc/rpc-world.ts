@@ -1,11 +1,11 @@
 /** Machines of a simulated world that call each other, and a service that answers as a test says. */
 import type { Env, ListenAddress } from '../../src/base/env.js';
 import { sharedSecretOf } from '../../src/env/shared-secret.js';
-import type { Answer, Request } from '../../src/rpc/messages/calls.js';
+import type { Request, RpcResponse } from '../../src/rpc/messages/calls.js';
+import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { StoreService } from '../../src/rpc/services.js';
-import type { PeerNote } from '../../src/rpc/messages/peer.js';
 import type { CallerIdentity } from '../../src/rpc/net/caller.js';
-import { type Asker, ClientConnection } from '../../src/rpc/net/client-connection.js';
+import { type PendingRequest, ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { Machine } from '../../src/sim/world/machine.js';
@@ -60,30 +60,30 @@ export class RpcWorld extends SimulatedWorld {
 export class FakeService implements StoreService {
   clusterId = 'c-1';
   readonly callers: [number, string][] = [];
-  readonly notes: { from: number; notes: readonly PeerNote[] }[] = [];
+  readonly notes: { from: number; notes: readonly PeerMessage[] }[] = [];
   readonly requests: {
     request: Request;
     isGone: () => boolean;
-    answer: (answer: Answer) => void;
+    answer: (answer: RpcResponse) => void;
   }[] = [];
   /** Answers at once. */
-  reply: ((request: Request) => Answer) | undefined;
+  reply: ((request: Request) => RpcResponse) | undefined;
 
-  greeted(storeId: number, address: string): void {
+  onStoreConnected(storeId: number, address: string): void {
     this.callers.push([storeId, address]);
   }
 
-  receive(from: number, notes: readonly PeerNote[]): void {
+  receive(from: number, notes: readonly PeerMessage[]): void {
     this.notes.push({ from, notes });
   }
 
-  handle(request: Request, isGone: () => boolean): Promise<Answer> {
+  handle(request: Request, isGone: () => boolean): Promise<RpcResponse> {
     if (this.reply !== undefined) return Promise.resolve(this.reply(request));
     return new Promise((answer) => void this.requests.push({ request, isGone, answer }));
   }
 }
 
-export function answerOf(unmet: number, clockMs = 0): Answer {
+export function answerOf(unmet: number, clockMs = 0): RpcResponse {
   const result = { kind: 'write', unmet } as const;
   return { outcome: 'done', clockMs, leaderStore: 1, term: 1, result, failure: undefined };
 }
@@ -97,12 +97,16 @@ export function requestOf(key: string, valueBytes = 3): Request {
     operations: [{ type: 'put', ...row, ttlMs: 0, expiresAt: 0 }],
   } as const;
   const command = { client: 7, number: 1, sentMs: 0, isRepeated: false };
-  return { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, command, call };
+  return { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: command, call };
 }
 
-export function ask(connection: ClientConnection, request: Request): Promise<Answer> {
+export function ask(connection: ClientConnection, request: Request): Promise<RpcResponse> {
   return new Promise((resolve, reject) => {
-    const asker: Asker = { request: () => request, answered: resolve, unanswered: reject };
-    connection.ask(asker);
+    const asker: PendingRequest = {
+      request: () => request,
+      onResponse: resolve,
+      onConnectionLost: reject,
+    };
+    connection.send(asker);
   });
 }

@@ -9,7 +9,7 @@ import { connect } from '../../src/client/index.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { ClusterRows } from '../../src/tools/cluster-rows.js';
 import { type ClusterNode, startNode } from '../../src/node/store/node.js';
-import { WRITE_BYTES_MAX } from '../../src/rpc/messages/calls.js';
+import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { importLines } from '../../src/tools/transfer/import.js';
 import { rowStoreCases } from './transfer/row-store-cases.js';
 

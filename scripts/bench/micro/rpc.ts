@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { Entry, Message, MSG_APP } from '../../../src/raft/core/index.js';
-import type { Answer, Request } from '../../../src/rpc/messages/calls.js';
-import { type Asker, ClientConnection } from '../../../src/rpc/net/client-connection.js';
+import type { Request, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { type PendingRequest, ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { PeerTransport } from '../../../src/rpc/net/peer-transport.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../../src/rpc/net/turn-outbox.js';
@@ -24,7 +24,7 @@ interface Report {
 const env = createNodeEnv({ logLevel: 'error' });
 const CALLER = { clusterId: 'c', wantedStoreId: 0, tls: undefined, secret: undefined };
 
-const ANSWER: Answer = {
+const ANSWER: RpcResponse = {
   outcome: 'done',
   clockMs: 5,
   leaderStore: 1,
@@ -38,7 +38,7 @@ const REQUEST: Request = {
   regionId: 1,
   rangeVersion: 1,
   term: 1,
-  command: { client: 7, number: 1, sentMs: 0, isRepeated: false },
+  requestId: { client: 7, number: 1, sentMs: 0, isRepeated: false },
   call: {
     kind: 'write',
     conditions: [],
@@ -65,7 +65,7 @@ async function serve(): Promise<void> {
   const options = { storeId: 2 };
   const { port } = await serveRpc(env, { host: '127.0.0.1', port: 0 }, options, {
     clusterId: 'c',
-    greeted: () => undefined,
+    onStoreConnected: () => undefined,
     receive: (_from, list) => void (notes += list.length),
     handle: () => Promise.resolve(ANSWER),
   });
@@ -81,18 +81,18 @@ async function serve(): Promise<void> {
 async function putAll(connection: ClientConnection, count: number, width: number): Promise<void> {
   let [asked, answered] = [0, 0];
   await new Promise<void>((resolve, reject) => {
-    const asker: Asker = {
+    const asker: PendingRequest = {
       request: () => REQUEST,
-      answered: () => {
+      onResponse: () => {
         answered++;
         if (asked < count) ask();
         else if (answered === count) resolve();
       },
-      unanswered: reject,
+      onConnectionLost: reject,
     };
     const ask = (): void => {
       asked++;
-      connection.ask(asker);
+      connection.send(asker);
     };
     for (let i = 0; i < width; i++) ask();
   });

@@ -3,7 +3,7 @@ import type { Env } from '../../../src/base/env.js';
 import { REGION_BYTES_MIN } from '../../../src/base/limits.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { type AdminOptions, ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
-import { seenRegions } from '../../../src/client/admin/cluster-status.js';
+import { observedRegions } from '../../../src/client/admin/cluster-status.js';
 import { Cluster, type Node } from '../../lib/cluster.js';
 import type { NodeProxy } from '../../lib/proxy.js';
 import { RedisConnection } from './redis.js';
@@ -95,7 +95,7 @@ export class Testbed {
 
   /** The regions in key order. */
   async regions(): Promise<Region[]> {
-    const seen = seenRegions(await this.cluster.statuses(this.cluster.stores));
+    const seen = observedRegions(await this.cluster.statuses(this.cluster.stores));
     const regions = seen
       .map(({ best }) => best.status)
       .filter(({ role }) => role !== 'waiting' && role !== 'removed')

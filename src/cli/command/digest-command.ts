@@ -11,11 +11,11 @@ import { createNodeEnv } from '../../index.js';
 import type { KeySpan } from '../../client/admin/compare-replicas.js';
 import { digestDatabase } from '../../api/digest-database.js';
 import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
-import type { ClusterPlace } from '../../client/connect-to.js';
+import type { ClusterFlags } from '../../client/connect-to.js';
 import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
 
 /** The flags that DigestCommand reads. Exactly one of `workdir` and `cluster` is set. */
-interface DigestFlags extends ClusterPlace {
+interface DigestFlags extends ClusterFlags {
   readonly workdir?: string | undefined;
   readonly 'as-of': number | undefined;
   readonly quiet: boolean;

@@ -12,22 +12,15 @@ import {
   VERSION_OF_CLUSTER_RECORD,
   VERSION_OF_RELAYED_VIEWS,
 } from '../../rpc/format.js';
-import type {
-  Answer,
-  Call,
-  Failure,
-  JoinCall,
-  NodeStatus,
-  Request,
-  Result,
-  StoreAddress,
-} from '../../rpc/messages/calls.js';
+import type { JoinCall } from '../../rpc/messages/admin.js';
+import type { Call, Failure, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import { ClientRecord, type RecordHolder } from '../../rpc/messages/cluster-record.js';
+import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { ConnectionPool, type ExpectedNode } from '../routing/connection-pool.js';
 import { RetryPause } from '../routing/retry-pause.js';
-import { ClusterStatus, type SeenReplica } from './cluster-status.js';
+import { ClusterStatus, type ObservedReplica } from './cluster-status.js';
 
 const REQUEST_TIMEOUT_MS = 3000;
 const STATUS = { kind: 'status' } as const;
@@ -89,9 +82,9 @@ export class AdminSession {
    * Sends a request to one node and returns its response, which may be a refusal.
    * @throws IoError if the node is unreachable; NokvError NOKV_TIMEOUT; NOKV_REFUSED if it is the wrong node or too old for the call
    */
-  async send(address: string, call: Call, options: RequestOptions = {}): Promise<Answer> {
+  async send(address: string, call: Call, options: RequestOptions = {}): Promise<RpcResponse> {
     const { regionId = 0, rangeVersion = 0, term = 0, timeoutMs = REQUEST_TIMEOUT_MS } = options;
-    const request = { leftMs: timeoutMs, regionId, rangeVersion, term, command: undefined, call };
+    const request = { leftMs: timeoutMs, regionId, rangeVersion, term, requestId: undefined, call };
     const endpoint = this.#pool.endpoint(address, options.expected);
     const isReused = endpoint.connection !== undefined;
     const connection = await this.#pool.connect(endpoint);
@@ -100,7 +93,7 @@ export class AdminSession {
     try {
       return await this.#roundTrip(address, connection, request);
     } catch (error) {
-      if (!isReused || connection.caller.channel.heardMs > sentMs) throw error;
+      if (!isReused || connection.caller.channel.receivedMs > sentMs) throw error;
       // The node has restarted or frozen since the connection was last used. A new dial reaches it or reports why it cannot.
       connection.caller.close();
       if (!isPoll(call)) throw error;
@@ -108,19 +101,23 @@ export class AdminSession {
     }
   }
 
-  #roundTrip(address: string, connection: ClientConnection, request: Request): Promise<Answer> {
+  #roundTrip(
+    address: string,
+    connection: ClientConnection,
+    request: Request,
+  ): Promise<RpcResponse> {
     return new Promise((resolve, reject) => {
       const timer = this.env.clock.setTimer(request.leftMs, () => {
         connection.cancel(id);
         reject(new NokvError('NOKV_TIMEOUT', `Cannot reach ${address}: it does not answer`));
       });
-      const id = connection.ask({
+      const id = connection.send({
         request: () => request,
-        answered: (response) => {
+        onResponse: (response) => {
           timer.cancel();
           resolve(response);
         },
-        unanswered: (reason) => {
+        onConnectionLost: (reason) => {
           timer.cancel();
           reject(reason);
         },
@@ -195,7 +192,10 @@ export class AdminSession {
    * Returns the region's leader with a status that a quorum has confirmed, or undefined. A deposed leader may still believe that it
    * leads, and would report an outdated configuration.
    */
-  async confirmLeader(cluster: ClusterStatus, regionId: number): Promise<SeenReplica | undefined> {
+  async confirmLeader(
+    cluster: ClusterStatus,
+    regionId: number,
+  ): Promise<ObservedReplica | undefined> {
     const leader = cluster.leader(regionId);
     if (leader === undefined) return undefined;
     const options = {

@@ -9,10 +9,11 @@
 import type { Env } from '../../base/env.js';
 import type { ControlPlaneMember } from '../../base/survey.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import type { Call, NodeStatus, RegionStatus, Result } from '../../rpc/messages/calls.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { DefaultIsolation } from '../../rpc/messages/cluster-record.js';
 import type { ReportedStore, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../connect-to.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../connect-to.js';
 import {
   type AdminCredentials,
   AdminSession,
@@ -53,8 +54,8 @@ export class ClusterAdmin {
   }
 
   /** Reads addresses and credentials from the flags of a command. @throws as `nodesOf` and `credentialsOf` */
-  static fromFlags(flags: ClusterPlace): ClusterAdmin {
-    return new ClusterAdmin(nodesOf(flags), credentialsOf(flags));
+  static fromFlags(flags: ClusterFlags): ClusterAdmin {
+    return new ClusterAdmin(seedAddressesOf(flags), credentialsOf(flags));
   }
 
   /** Returns the status of every store, or of every PD member if `regionId` is that of PD's own region. */

@@ -1,7 +1,6 @@
 /** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade` and `isolation`. */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
-import type { NodeStatus, StoreAddress } from '../../rpc/messages/calls.js';
 import {
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
@@ -11,6 +10,7 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
+import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import { callPd, LIST_STORES, pdMembers } from './stores.js';
 

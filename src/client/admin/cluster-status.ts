@@ -1,6 +1,6 @@
 /** Combines the statuses of a cluster's nodes into a view of its regions and their leaders. Pure. */
 import { NokvError } from '../../base/errors.js';
-import type { NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { compareStarts } from '../../config/topology.js';
 import { Routes } from '../routing/routes.js';
 
@@ -8,7 +8,7 @@ import { Routes } from '../routing/routes.js';
 export type Statuses = ReadonlyMap<string, NodeStatus | undefined>;
 
 /** One replica, as its own store reports it. */
-export interface SeenReplica {
+export interface ObservedReplica {
   /** The key of its node in `Statuses`. */
   readonly node: string;
   readonly storeId: number;
@@ -16,12 +16,12 @@ export interface SeenReplica {
 }
 
 /** One region, with the reports of its replicas. */
-export interface SeenRegion {
+export interface ObservedRegion {
   readonly regionId: number;
   /** The replica with the most recent range and configuration: the leader, or else the one with the highest applied index. */
-  readonly best: SeenReplica;
+  readonly best: ObservedReplica;
   /** All replicas whose nodes answer, including uninitialized ones. */
-  readonly replicas: readonly SeenReplica[];
+  readonly replicas: readonly ObservedReplica[];
 }
 
 /** The statuses of all nodes at one time. Leaders and ranges are resolved by the routing table of the key-value client. */
@@ -44,20 +44,20 @@ export class ClusterStatus {
   }
 
   /** Returns a store's own report of its replica of a region. */
-  replica(regionId: number, storeId: number): SeenReplica | undefined {
+  replica(regionId: number, storeId: number): ObservedReplica | undefined {
     const store = this.store(storeId);
     const status = store?.status.regions.find((one) => one.regionId === regionId);
     return store && status && { node: store.address, storeId, status };
   }
 
   /** Returns the leader of the highest term that any replica knows, provided that it answers and still claims to lead. */
-  leader(regionId: number): SeenReplica | undefined {
-    const replica = this.replica(regionId, this.#routes.leadOf(regionId).store);
+  leader(regionId: number): ObservedReplica | undefined {
+    const replica = this.replica(regionId, this.#routes.leaderOf(regionId).store);
     return replica?.status.role === 'leader' ? replica : undefined;
   }
 
   /** Returns the leader of the region that contains a key. */
-  leaderOfKey(key: Uint8Array): SeenReplica | undefined {
+  leaderOfKey(key: Uint8Array): ObservedReplica | undefined {
     const route = this.#routes.find(key);
     const leader = route && this.leader(route.regionId);
     // The statuses were fetched at slightly different times, so the leader's may predate a change of the range.
@@ -77,8 +77,8 @@ export class ClusterStatus {
 }
 
 /** Groups the reported replicas by region, in key order. */
-export function seenRegions(statuses: Statuses): readonly SeenRegion[] {
-  const byRegion = new Map<number, SeenReplica[]>();
+export function observedRegions(statuses: Statuses): readonly ObservedRegion[] {
+  const byRegion = new Map<number, ObservedReplica[]>();
   for (const [node, nodeStatus] of statuses) {
     for (const status of nodeStatus?.regions ?? []) {
       const replica = { node, storeId: nodeStatus?.storeId ?? 0, status };
@@ -87,7 +87,7 @@ export function seenRegions(statuses: Statuses): readonly SeenRegion[] {
       else others.push(replica);
     }
   }
-  const regions = [...byRegion].map(([regionId, replicas]): SeenRegion => {
+  const regions = [...byRegion].map(([regionId, replicas]): ObservedRegion => {
     const best = replicas.reduce((a, b) => (isMoreRecent(b.status, a.status) ? b : a));
     return { regionId, best, replicas };
   });

@@ -7,7 +7,7 @@ import { NokvError } from '../../base/errors.js';
 import { digestText, NO_ROWS, type RowTotals, sumOf } from '../../engine/digest/row-digest.js';
 import { FAMILY_DEFAULT, FAMILY_LOCK, FAMILY_WRITE } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
-import { FAMILIES, type FamilyTotals, NOTHING } from '../../engine/digest/family-totals.js';
+import { FAMILIES, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 
 /** A range of user keys. `start` is inclusive, `end` is exclusive, and undefined means unbounded. */
 export interface KeySpan {
@@ -26,7 +26,7 @@ export interface DigestPage {
  * Fetches the digest of at most `rowsMax` rows from one replica. @throws (rejects) NokvError if the replica has become
  * unreachable
  */
-export type AskPage = (family: number, span: KeySpan, rowsMax: number) => Promise<DigestPage>;
+export type PageReader = (family: number, span: KeySpan, rowsMax: number) => Promise<DigestPage>;
 
 export interface ReplicaDigest {
   readonly families: FamilyTotals;
@@ -37,7 +37,7 @@ export interface ReplicaDigest {
 }
 
 interface Replica {
-  readonly read: AskPage;
+  readonly read: PageReader;
   readonly families: Record<FamilyName, RowTotals>;
   difference: KeySpan | undefined;
   problem: string;
@@ -53,11 +53,11 @@ const NARROWING_PAGE_ROWS = [1024, 32, 1] as const;
  * @throws NokvError NOKV_CHANGED if the snapshot has become older than the versions that the stores keep
  */
 export async function compareReplicas(
-  replicas: readonly AskPage[],
+  replicas: readonly PageReader[],
   onPage: (bytes: number) => Promise<void>,
 ): Promise<readonly ReplicaDigest[]> {
   const all = replicas.map((read): Replica => {
-    return { read, families: { ...NOTHING }, difference: undefined, problem: '' };
+    return { read, families: { ...EMPTY_TOTALS }, difference: undefined, problem: '' };
   });
   let bytes = 0;
   for (const family of FAMILIES) {

@@ -4,7 +4,8 @@
  * the caller goes away. The operation polls the leader until the configuration is the requested one.
  */
 import { NokvError } from '../../base/errors.js';
-import type { Member, MembersCall, RegionStatus } from '../../rpc/messages/calls.js';
+import type { ChangePeerCall } from '../../rpc/messages/admin.js';
+import type { Member, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import type { ClusterStatus } from './cluster-status.js';
 
@@ -110,7 +111,7 @@ function resultOf({ regionId: region, members }: RegionStatus, store: number): P
   return { region, store, voters: voters.sort((a, b) => a - b) };
 }
 
-function removalOf(storeId: number): MembersCall {
+function removalOf(storeId: number): ChangePeerCall {
   return { kind: 'members', isAdded: false, storeId, peerId: 0, address: '' };
 }
 
@@ -119,7 +120,7 @@ async function prepareAddition(
   session: AdminSession,
   cluster: ClusterStatus,
   { region: regionId, store: storeId, addr = '', replaces }: PeerChange,
-): Promise<MembersCall> {
+): Promise<ChangePeerCall> {
   const address = addr === '' ? cluster.store(storeId)?.address : addr;
   if (address === undefined) {
     throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: its node does not answer`, {

@@ -8,20 +8,16 @@
 import { unlessAborted } from '../../base/aborted.js';
 import type { Clock } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import { addFamilies, type FamilyTotals, NOTHING } from '../../engine/digest/family-totals.js';
+import { addFamilies, type FamilyTotals, EMPTY_TOTALS } from '../../engine/digest/family-totals.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { timestampOf } from '../../raftstore/region/timestamp.js';
-import type {
-  Answer,
-  Call,
-  NodeStatus,
-  ReadMoment,
-  RegionStatus,
-} from '../../rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../rpc/messages/kv.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RetryPause } from '../routing/retry-pause.js';
 import type { AdminSession, RequestOptions } from './admin-session.js';
 import { ClusterStatus } from './cluster-status.js';
-import { type AskPage, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
+import { type PageReader, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
 
 export interface DigestOptions {
   /** The wall time in milliseconds at which expiry is evaluated. Default: now. */
@@ -35,7 +31,7 @@ export interface DigestOptions {
 export interface DigestNodes {
   readonly reachable: readonly string[];
   /** Returns undefined if the node does not answer. */
-  send(node: string, call: Call, options?: RequestOptions): Promise<Answer | undefined>;
+  send(node: string, call: Call, options?: RequestOptions): Promise<RpcResponse | undefined>;
 }
 
 export interface NodeDigest extends ReplicaDigest {
@@ -58,7 +54,7 @@ export interface ClusterDigest {
 
 /** A read snapshot of one region, with the status of the leader that provided it. */
 interface RegionSnapshot {
-  readonly at: ReadMoment;
+  readonly at: ReadSnapshot;
   /** When it was taken, on the monotonic clock. */
   readonly takenMs: number;
   readonly region: RegionStatus;
@@ -137,7 +133,7 @@ export async function digestRegions(
     const stores = replicasOf(first);
     let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
     const readers = stores.map(
-      ({ node }): AskPage =>
+      ({ node }): PageReader =>
         (...page) =>
           reader.page(node, snapshot, timeMs, ...page),
     );
@@ -158,7 +154,7 @@ export async function digestRegions(
 }
 
 function totalsOf(replicas: readonly NodeDigest[]): FamilyTotals | undefined {
-  let sum: FamilyTotals = NOTHING;
+  let sum: FamilyTotals = EMPTY_TOTALS;
   for (const region of new Set(replicas.map((one) => one.region))) {
     const healthy = replicas.find(
       (one) => one.region === region && one.difference === undefined && one.problem === '',
@@ -236,14 +232,14 @@ class RegionReader {
     node: string,
     { region: { regionId, rangeVersion, applied }, at: snapshot }: RegionSnapshot,
     timeMs: number,
-    ...[family, { start, end }, rowsMax]: Parameters<AskPage>
-  ): ReturnType<AskPage> {
+    ...[family, { start, end }, rowsMax]: Parameters<PageReader>
+  ): ReturnType<PageReader> {
     // Migrated rows keep the versions of the embedded database, and some of those exceed the snapshot's version. Every write of the
     // cluster from now on has a timestamp above all of them, so the read may use the highest version below the current time.
     const version = Math.max(snapshot.version, timestampOf(snapshot.timeMs) - 1);
     const at = { version, timeMs, regionId: 0 };
     const call = { kind: 'digest', family, start, end, rowsMax, applied, at } as const;
-    let response: Answer | undefined;
+    let response: RpcResponse | undefined;
     for (const pause = this.#pause(); this.#nodes.reachable.includes(node); await pause.sleep()) {
       response = await this.#nodes.send(node, call, { regionId, rangeVersion });
       if (response?.result?.kind === 'digest') return response.result;

@@ -1,6 +1,6 @@
 /** Rare maintenance operations: `nokv stores realign-time` and `nokv regions drop-history`. */
 import { NokvError } from '../../base/errors.js';
-import type { NodeStatus } from '../../rpc/messages/calls.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 
 const DROP_TIMEOUT_MS = 5000;

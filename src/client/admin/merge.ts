@@ -4,13 +4,13 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import type { RegionStatus } from '../../rpc/messages/calls.js';
+import type { RegionStatus } from '../../rpc/messages/status.js';
 import { type AdminSession, retryOnStaleRoute } from './admin-session.js';
 import {
   type ClusterStatus,
-  type SeenRegion,
-  seenRegions,
-  type SeenReplica,
+  type ObservedRegion,
+  observedRegions,
+  type ObservedReplica,
 } from './cluster-status.js';
 
 export interface MergeResult {
@@ -22,8 +22,8 @@ export interface MergeResult {
 
 /** The leaders of both regions, as they were before the merge. */
 interface MergePair {
-  readonly source: SeenReplica;
-  readonly target: SeenReplica;
+  readonly source: ObservedReplica;
+  readonly target: ObservedReplica;
 }
 
 const TIMEOUT_MS = 15_000;
@@ -90,14 +90,14 @@ function covers(outer: RegionStatus, { start, end }: RegionStatus): boolean {
 
 /** @throws NokvError NOKV_NOT_FOUND, NOKV_REFUSED, NOKV_NOT_LEADER */
 function choosePair(cluster: ClusterStatus, region: number, into: number): MergePair {
-  const regions = seenRegions(cluster.nodes).filter(({ best }) => best.status.rangeVersion > 0);
+  const regions = observedRegions(cluster.nodes).filter(({ best }) => best.status.rangeVersion > 0);
   const index = regions.findIndex(({ regionId }) => regionId === region);
   if (index < 0)
     throw new NokvError('NOKV_NOT_FOUND', `Cannot merge: there is no region ${region}`);
   const source = requireLeader(cluster, region);
   const sourceStores = storeList(source);
   const neighbours = [regions[index - 1], regions[index + 1]].filter((one) => one !== undefined);
-  const neighbour: SeenRegion | undefined =
+  const neighbour: ObservedRegion | undefined =
     into === 0
       ? (neighbours.find(({ best }) => storeList(best) === sourceStores) ?? neighbours[0])
       : neighbours.find(({ regionId }) => regionId === into);
@@ -115,7 +115,7 @@ function choosePair(cluster: ClusterStatus, region: number, into: number): Merge
   });
 }
 
-function requireLeader(cluster: ClusterStatus, regionId: number): SeenReplica {
+function requireLeader(cluster: ClusterStatus, regionId: number): ObservedReplica {
   const leader = cluster.leader(regionId);
   if (leader !== undefined) return leader;
   throw new NokvError('NOKV_NOT_LEADER', `Cannot merge: region ${regionId} has no leader`, {
@@ -124,7 +124,7 @@ function requireLeader(cluster: ClusterStatus, regionId: number): SeenReplica {
 }
 
 /** The region's store ids as text, such as "1, 2, 3". */
-const storeList = ({ status }: SeenReplica): string =>
+const storeList = ({ status }: ObservedReplica): string =>
   status.members
     .map(({ storeId }) => storeId)
     .sort((a, b) => a - b)

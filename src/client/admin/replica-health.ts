@@ -1,6 +1,6 @@
 /** Classifies the health of each replica of a region, from the statuses of the nodes that answer. Pure. */
-import type { Member, RegionStatus } from '../../rpc/messages/calls.js';
-import type { SeenRegion, SeenReplica, Statuses } from './cluster-status.js';
+import type { Member, RegionStatus } from '../../rpc/messages/status.js';
+import type { ObservedRegion, ObservedReplica, Statuses } from './cluster-status.js';
 
 /** How many entries a replica may lag under write load before it counts as behind. */
 export const LAG_MAX = 100;
@@ -15,14 +15,14 @@ export const LAG_MAX = 100;
  *   copying   it is a learner that is still catching up
  *   behind    it lags by more than LAG_MAX entries
  */
-export type MemberCondition = 'well' | 'silent' | 'absent' | 'failed' | 'copying' | 'behind';
+export type ReplicaCondition = 'well' | 'silent' | 'absent' | 'failed' | 'copying' | 'behind';
 
-export interface MemberState {
+export interface ReplicaHealth {
   readonly storeId: number;
   /** Empty if no node knows the address. */
   readonly address: string;
   readonly isVoter: boolean;
-  readonly condition: MemberCondition;
+  readonly condition: ReplicaCondition;
   /** How many entries it has applied fewer than the most advanced replica. */
   readonly behind: number;
   readonly problem: string;
@@ -40,11 +40,11 @@ export function addressesOf(statuses: Statuses): ReadonlyMap<number, string> {
   ]);
 }
 
-export function memberStates(
-  { best, replicas }: SeenRegion,
+export function replicaHealthOf(
+  { best, replicas }: ObservedRegion,
   addresses: ReadonlyMap<number, string>,
   answering: ReadonlySet<number>,
-): readonly MemberState[] {
+): readonly ReplicaHealth[] {
   const applied = Math.max(...replicas.map(({ status }) => status.applied));
   const members = [...best.status.members].sort((a, b) => a.storeId - b.storeId);
   return members.map((member) => {
@@ -65,13 +65,13 @@ export function memberStates(
 }
 
 /** An uninitialized or removed peer on the same store is not the peer that the configuration names. */
-const isPeerOf = ({ storeId, status }: SeenReplica, member: Member): boolean =>
+const isPeerOf = ({ storeId, status }: ObservedReplica, member: Member): boolean =>
   storeId === member.storeId && status.role !== 'waiting' && status.role !== 'removed';
 
-const conditionIfMissing = (storeId: number, answering: ReadonlySet<number>): MemberCondition =>
+const conditionIfMissing = (storeId: number, answering: ReadonlySet<number>): ReplicaCondition =>
   answering.has(storeId) ? 'absent' : 'silent';
 
-function conditionOf({ role, problem, applied }: RegionStatus, furthest: number): MemberCondition {
+function conditionOf({ role, problem, applied }: RegionStatus, furthest: number): ReplicaCondition {
   if (role === 'learner') return 'copying';
   if (problem !== '') return 'failed';
   return furthest - applied > LAG_MAX ? 'behind' : 'well';
@@ -86,9 +86,9 @@ export type RegionProblem = (typeof REGION_PROBLEMS)[number];
 
 export function problemsOf(
   hasLeader: boolean,
-  members: readonly MemberState[],
+  members: readonly ReplicaHealth[],
 ): readonly RegionProblem[] {
-  const has = (...some: readonly MemberCondition[]): boolean =>
+  const has = (...some: readonly ReplicaCondition[]): boolean =>
     members.some(({ condition }) => some.includes(condition));
   const found = { 'no-leader': !hasLeader, 'down-peer': has('silent', 'absent', 'failed') };
   const all = { ...found, lagging: has('copying', 'behind') };

@@ -1,6 +1,6 @@
 /** Operations on the leadership of a region: waiting for a leader, and transferring the leadership to another store. */
 import { NokvError } from '../../base/errors.js';
-import type { RegionStatus } from '../../rpc/messages/calls.js';
+import type { RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 
 const ELECTION_POLL_MS = 200;

@@ -24,11 +24,11 @@ import {
   TimeoutError,
 } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Answer, Call, Failure, Result } from '../../rpc/messages/calls.js';
+import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../../rpc/format.js';
 import type { IsStuck, Nodes } from './nodes.js';
-import { type CallOwner, type CallPlan, PendingCall, WriteName } from './pending-call.js';
+import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
 
 export const RUNNING_MAX = 1024;
 const RUNNING_BYTES_MAX = 64 * MIB;
@@ -120,7 +120,7 @@ export class CallQueue implements CallOwner {
     bytes: number,
     regionId = 0,
     endMs = Infinity,
-    write = new WriteName(),
+    write = new WriteAttempts(),
     rangeVersion = 0,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
@@ -195,7 +195,7 @@ export class CallQueue implements CallOwner {
   }
 
   #send(pending: PendingCall): void {
-    const connection = this.#nodes?.connection(pending.regionId, pending.isForAnybody);
+    const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
     if (connection === undefined) {
       this.#idle.push(pending);
       return;
@@ -208,11 +208,11 @@ export class CallQueue implements CallOwner {
     }
     pending.isSent = false;
     pending.connection = connection;
-    pending.attemptId = connection.ask(pending);
+    pending.attemptId = connection.send(pending);
   }
 
   /** Sends the idle calls whose backoff has ended. It is also called when a connection opens. */
-  goOn(): void {
+  resumeIdle(): void {
     const idle = this.#idle;
     this.#idle = [];
     const nowMs = this.nowMs();
@@ -223,18 +223,19 @@ export class CallQueue implements CallOwner {
     }
   }
 
-  answered(pending: PendingCall, answer: Answer): void {
+  onResponse(pending: PendingCall, response: RpcResponse): void {
     const { connection } = pending;
     pending.connection = undefined;
     if (connection === undefined) return;
-    const isElsewhere = this.#nodes?.hear(answer, connection, pending.regionId) ?? false;
-    if (answer.result !== undefined) {
+    const isElsewhere =
+      this.#nodes?.recordLeaderHint(response, connection, pending.regionId) ?? false;
+    if (response.result !== undefined) {
       this.#settle(pending);
-      pending.resolve(answer.result);
+      pending.resolve(response.result);
       return;
     }
-    if (answer.outcome === 'unknown') pending.write.isInDoubt = true;
-    const failure = answer.failure as Failure;
+    if (response.outcome === 'unknown') pending.write.isInDoubt = true;
+    const failure = response.failure as Failure;
     const error = errorOf(failure, outcomeOf(pending));
     if (!failure.isRetryable) {
       this.#settle(pending);
@@ -247,11 +248,11 @@ export class CallQueue implements CallOwner {
       this.#send(pending);
       return;
     }
-    if (failure.code !== 'NOKV_BUSY') this.#nodes?.passOver(connection, pending.regionId);
+    if (failure.code !== 'NOKV_BUSY') this.#nodes?.skipNode(connection, pending.regionId);
     this.#retryLater(pending);
   }
 
-  unanswered(pending: PendingCall, reason: Error): void {
+  onConnectionLost(pending: PendingCall, reason: Error): void {
     pending.connection = undefined;
     if (pending.isSent) pending.write.isInDoubt = true;
     pending.lastFailure = reason;
@@ -285,9 +286,9 @@ export class CallQueue implements CallOwner {
       }
       for (const pending of this.#shortDeadlines)
         if (pending.deadlineMs <= nowMs) this.#expire(pending);
-      const isStuck = this.#nodes?.lookAround(nowMs);
+      const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
-      this.goOn();
+      this.resumeIdle();
     }
     this.#isPolling = false;
   }

@@ -20,30 +20,28 @@ import { compareArrays } from '../../base/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, ConflictError, hasCode, NokvError, TimeoutError } from '../../base/errors.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
 import type {
-  Call,
+  EstimateCall,
   FoundValue,
   GetCall,
-  ReadMoment,
-  Result,
+  ReadSnapshot,
   ScanCall,
-  SettleCall,
-  TimestampCall,
-  TransactionId,
   WriteCall,
-} from '../../rpc/messages/calls.js';
-import type { EstimateCall } from '../../rpc/messages/kv.js';
-import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+} from '../../rpc/messages/kv.js';
+import type { TimestampCall } from '../../rpc/messages/pd.js';
+import type { ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
 import type { CallQueue } from './call-queue.js';
-import { LockResolver, type MetLock } from '../txn/lock-resolver.js';
+import { LockResolver, type LockInfo } from '../txn/lock-resolver.js';
 import type { Nodes } from './nodes.js';
-import { WriteName } from './pending-call.js';
+import { WriteAttempts } from './pending-call.js';
 import { RetryPause } from './retry-pause.js';
 import type { Route } from './routes.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
 import { splitWrite, type WritePart } from '../txn/split-write.js';
 import { Timestamps } from './timestamps.js';
-import { commitAcross, type TwoPhaseHost } from '../txn/two-phase-commit.js';
+import { twoPhaseCommit, type TwoPhaseHost } from '../txn/two-phase-commit.js';
 
 type ResultOf<K extends Result['kind']> = Extract<Result, { readonly kind: K }>;
 
@@ -72,9 +70,9 @@ export class ClusterCalls {
     this.timestamps = new Timestamps(env.clock, (call, endMs) =>
       this.#requestTimestamps(call, endMs),
     );
-    const settle: TwoPhaseHost['settle'] = (key, step, endMs) =>
+    const sendTxnStep: TwoPhaseHost['sendTxnStep'] = (key, step, endMs) =>
       this.#sendTxnStep(key, step, endMs);
-    this.#locks = new LockResolver(settle);
+    this.#locks = new LockResolver(sendTxnStep);
     this.scopes = new SnapshotScopes();
     this.#running = new Set();
     this.#isClosed = false;
@@ -83,24 +81,24 @@ export class ClusterCalls {
     this.#twoPhase = {
       env,
       locks: this.#locks,
-      settle,
+      sendTxnStep,
       hasRangeLocks: () => nodes.record.version >= CLUSTER_VERSION_OF_PROTOCOL_4,
       commitPrimary: (id, commitTs, endMs) => this.#commitPrimary(id, commitTs, endMs),
       timestamp: (above, endMs) => this.timestamps.next(above, endMs),
-      prewrite: async (transaction, part, start, endMs) => {
+      prewrite: async (transaction, part, startTs, endMs) => {
         const { conditions, unchanged, clears, operations, route } = part;
         const write = {
           conditions,
           unchanged,
           clears,
           operations,
-          ...(start > 0 ? { start } : {}),
+          ...(startTs > 0 ? { startTs } : {}),
         };
         const call = { kind: 'lock', transaction, ...write } as const;
         return resultOf('lock', await queue.run('commit', call, 0, route.regionId, endMs));
       },
-      validate: async (part, unchanged, start, version, endMs) => {
-        const call = { kind: 'validate', unchanged, start, version } as const;
+      validate: async (part, unchanged, startTs, version, endMs) => {
+        const call = { kind: 'validate', unchanged, startTs, commitTs: version } as const;
         const result = await queue.run('commit', call, 0, part.route.regionId, endMs);
         return resultOf('write', result).unmet;
       },
@@ -141,7 +139,7 @@ export class ClusterCalls {
    * response to the first read then names the snapshot.
    * @throws (rejects) TimeoutError if PD does not respond within `timeoutMs`
    */
-  async moment(timeoutMs = this.#queue.timeoutMs): Promise<ReadMoment | undefined> {
+  async snapshot(timeoutMs = this.#queue.timeoutMs): Promise<ReadSnapshot | undefined> {
     // There are no routes if the client connected before any region had started.
     if (this.#nodes.routes.list.length === 0) await this.#reloadRoutes();
     if (!this.isSplit) return undefined;
@@ -182,7 +180,7 @@ export class ClusterCalls {
       return this.#queue.run(name, call, bytes, 0, endMs);
     }
     if (call.kind === 'get' || call.kind === 'scan') this.scopes.mustCover(call);
-    const sent = new WriteName();
+    const sent = new WriteAttempts();
     try {
       return await this.#retry(name, call, bytes, endMs, sent);
     } catch (error) {
@@ -196,7 +194,7 @@ export class ClusterCalls {
     call: GetCall | ScanCall | WriteCall | EstimateCall,
     bytes: number,
     endMs: number,
-    sent: WriteName,
+    sent: WriteAttempts,
   ): Promise<Result> {
     let pause: RetryPause | undefined;
     for (;;) {
@@ -208,7 +206,7 @@ export class ClusterCalls {
       } catch (error) {
         const isOwnSnapshot = 'at' in call && call.at === undefined;
         pause ??= new RetryPause(this.#env, name, endMs);
-        if (isOwnSnapshot && isGivenUp(error)) await pause.wait(error as Error);
+        if (isOwnSnapshot && isSnapshotUnavailable(error)) await pause.wait(error as Error);
         else if (isStaleEpoch(error)) await this.#refresh(name, endMs, error);
         else throw error;
       }
@@ -248,7 +246,7 @@ export class ClusterCalls {
     bytes: number,
     route: Route | undefined,
     endMs: number,
-    write = new WriteName(),
+    write = new WriteAttempts(),
   ): Promise<Result> {
     const takesSnapshot = route !== undefined && 'at' in call && call.at === undefined;
     const [regionId, epoch] = [route?.regionId ?? 0, takesSnapshot ? route.rangeVersion : 0];
@@ -367,7 +365,7 @@ export class ClusterCalls {
     call: WriteCall,
     bytes: number,
     endMs: number,
-    sent: WriteName,
+    sent: WriteAttempts,
   ): Promise<Result> {
     const { routes } = this.#nodes;
     const sendToOne = (route: Route | undefined): Promise<Result> =>
@@ -394,9 +392,9 @@ export class ClusterCalls {
       return this.#write(name, { ...call, operations }, bytes, endMs, sent);
     }
     // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. 0 requests a new timestamp.
-    const start = sent.isNamed ? 0 : (call.start ?? 0);
-    sent.isNamed = true;
-    const unmet = await commitAcross(this.#twoPhase, call, parts, endMs, start);
+    const start = sent.hasUsedReadTs ? 0 : (call.startTs ?? 0);
+    sent.hasUsedReadTs = true;
+    const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start);
     return { kind: 'write', unmet };
   }
 
@@ -405,10 +403,10 @@ export class ClusterCalls {
    * every time since it was read, so the order in which the regions respond does not matter.
    */
   async #checkParts(name: string, parts: readonly WritePart[], endMs: number): Promise<Result> {
-    const checks = parts.map(async ({ conditions, unchanged, route, places }) => {
+    const checks = parts.map(async ({ conditions, unchanged, route, indexes }) => {
       const call = { kind: 'write', conditions, unchanged, operations: [] } as const;
       const { unmet } = resultOf('write', await this.#send(name, call, 0, route, endMs));
-      return unmet < 0 ? -1 : (places[unmet] as number);
+      return unmet < 0 ? -1 : (indexes[unmet] as number);
     });
     return { kind: 'write', unmet: (await Promise.all(checks)).find((place) => place >= 0) ?? -1 };
   }
@@ -419,11 +417,11 @@ export class ClusterCalls {
    */
   async #commitPrimary(
     transaction: TransactionId,
-    version: number,
+    commitTs: number,
     endMs: number,
   ): Promise<ResultOf<'settle'>> {
-    const step = { transaction, step: 'commit', version, isOverdue: false } as const;
-    const sent = new WriteName();
+    const step = { transaction, step: 'commit', commitTs, isExpired: false } as const;
+    const sent = new WriteAttempts();
     this.#env.simulation?.beforeCommit(transaction.primary.key);
     try {
       return await this.#sendTxnStep(transaction.primary.key, step, endMs, sent);
@@ -437,9 +435,9 @@ export class ClusterCalls {
   /** Sends a commit, rollback, status check or heartbeat to the region that contains `key`, and follows splits and merges. */
   async #sendTxnStep(
     key: Uint8Array,
-    step: Omit<SettleCall, 'kind' | 'key'>,
+    step: Omit<ResolveCall, 'kind' | 'key'>,
     endMs: number,
-    sent = new WriteName(),
+    sent = new WriteAttempts(),
   ): Promise<ResultOf<'settle'>> {
     const call = { kind: 'settle', key, ...step } as const;
     for (;;) {
@@ -461,7 +459,7 @@ export class ClusterCalls {
   }
 
   /** Resolves a lock whose client may have died. Resolves to false if its transaction is still undecided. */
-  settleLock(lock: MetLock): Promise<boolean> {
+  resolveLock(lock: LockInfo): Promise<boolean> {
     return this.#locks.resolve(lock, this.nowMs() + this.#queue.timeoutMs);
   }
 
@@ -474,7 +472,7 @@ export class ClusterCalls {
 }
 
 /** True if a region has refused a read because it cannot serve the snapshot, for example because the snapshot is too old. */
-export function isGivenUp(error: unknown): boolean {
+export function isSnapshotUnavailable(error: unknown): boolean {
   return error instanceof ConflictError && error.details['reason'] === 'history';
 }
 
@@ -483,15 +481,15 @@ const isStaleEpoch = (error: unknown): boolean =>
   error instanceof NokvError && error.code === 'NOKV_EPOCH';
 
 /** Returns the snapshot at a timestamp from PD, which is valid in all regions. */
-const snapshotAt = (timestamp: number): ReadMoment => {
+const snapshotAt = (timestamp: number): ReadSnapshot => {
   return { version: timestamp, timeMs: wallMsOf(timestamp), regionId: 0 };
 };
 
 /** Binds a snapshot given as a wall time to the one region that the read touches, which then resolves the time to its own version. */
 function bindToRegion(
-  at: ReadMoment | undefined,
+  at: ReadSnapshot | undefined,
   route: Route | undefined,
-): ReadMoment | undefined {
+): ReadSnapshot | undefined {
   return at?.version === 0 ? { ...at, regionId: route?.regionId ?? 0 } : at;
 }
 

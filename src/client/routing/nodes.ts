@@ -5,14 +5,15 @@
  */
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import type { Answer, NodeStatus, Request } from '../../rpc/messages/calls.js';
-import type { Caller, CallerIdentity } from '../../rpc/net/caller.js';
-import type { Asker, ClientConnection } from '../../rpc/net/client-connection.js';
+import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import {
   ClientRecord,
   type ClusterRecord,
   type RecordHolder,
 } from '../../rpc/messages/cluster-record.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
+import type { Caller, CallerIdentity } from '../../rpc/net/caller.js';
+import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import { ConnectionPool, type Endpoint } from './connection-pool.js';
 import { Routes } from './routes.js';
 
@@ -82,7 +83,7 @@ export class Nodes {
   }
 
   /** Dials all initial addresses, and resolves when one node has sent its status. @throws the last failure if every dial fails */
-  async reach(): Promise<void> {
+  async connect(): Promise<void> {
     const attempts = this.#pool.endpoints.map(async (endpoint) => {
       await this.#pool.connect(endpoint);
       if (endpoint.connection !== undefined) await this.#requestStatus(endpoint.connection);
@@ -111,7 +112,7 @@ export class Nodes {
 
   /** Returns the endpoint of the region's leader, if it is connected or a dial to it has just begun. */
   #leaderEndpoint(regionId: number, nowMs: number): Endpoint | undefined {
-    const { store } = this.routes.leadOf(regionId);
+    const { store } = this.routes.leaderOf(regionId);
     if (store === 0) return undefined;
     const endpoints = this.#pool.endpoints.filter(({ storeId }) => storeId === store);
     const open = endpoints.find(({ connection }) => connection !== undefined);
@@ -137,10 +138,10 @@ export class Nodes {
   }
 
   /** Makes the next request go to another node, because the node on `connection` could not name a reachable leader of the region. */
-  passOver(connection: ClientConnection, regionId: number): void {
+  skipNode(connection: ClientConnection, regionId: number): void {
     const { endpoints } = this.#pool;
     const index = endpoints.findIndex((endpoint) => endpoint.connection === connection);
-    this.routes.forgetLead(regionId, endpoints[index]?.storeId ?? 0);
+    this.routes.forgetLeader(regionId, endpoints[index]?.storeId ?? 0);
     this.#nextEndpoint = (index + 1) % endpoints.length;
     // The region may have moved to stores that this client does not know yet.
     this.#broadcastThrottled([], this.#env.clock.monotonicMs());
@@ -151,7 +152,7 @@ export class Nodes {
    * nodes meanwhile whether there is a new leader. Returns undefined if all nodes respond. Otherwise it returns a test for the requests
    * that wait on an unresponsive node which no longer leads their region.
    */
-  lookAround(nowMs: number): IsStuck | undefined {
+  detectUnresponsive(nowMs: number): IsStuck | undefined {
     const unresponsive = this.#pool.endpoints.filter(
       ({ connection }) => connection !== undefined && isUnresponsive(connection, nowMs),
     );
@@ -161,7 +162,7 @@ export class Nodes {
       unresponsive.some(
         (endpoint) =>
           endpoint.connection === connection &&
-          endpoint.storeId !== this.routes.leadOf(regionId).store,
+          endpoint.storeId !== this.routes.leaderOf(regionId).store,
       );
   }
 
@@ -190,7 +191,7 @@ export class Nodes {
   /** Resolves when the response has been processed or the connection has closed. Never rejects. */
   #requestStatus(connection: ClientConnection): Promise<void> {
     return new Promise((resolve) => {
-      connection.ask(
+      connection.send(
         new StatusRequest((status) => {
           if (status !== undefined) this.#learn(status);
           resolve();
@@ -200,11 +201,15 @@ export class Nodes {
   }
 
   /** Records the leader hint of a response. Returns true if the hint names a node other than the one that responded. */
-  hear({ leaderStore, term }: Answer, connection: ClientConnection, regionId: number): boolean {
+  recordLeaderHint(
+    { leaderStore, term }: RpcResponse,
+    connection: ClientConnection,
+    regionId: number,
+  ): boolean {
     // The response to a request without a region does not say which region its hint is about.
     if (regionId === 0 && this.routes.list.length > 0) return false;
-    if (leaderStore === 0 || term < this.routes.leadOf(regionId).term) return false;
-    this.routes.hear(regionId, leaderStore, term);
+    if (leaderStore === 0 || term < this.routes.leaderOf(regionId).term) return false;
+    this.routes.recordLeader(regionId, leaderStore, term);
     return leaderStore !== connection.caller.node.storeId;
   }
 
@@ -240,7 +245,7 @@ function isUnresponsive(connection: ClientConnection, nowMs: number): boolean {
 }
 
 /** A best-effort status request. `onEnd` gets undefined if the node sends no status. */
-class StatusRequest implements Asker {
+class StatusRequest implements PendingRequest {
   readonly #onEnd: (status: NodeStatus | undefined) => void;
 
   constructor(onEnd: (status: NodeStatus | undefined) => void) {
@@ -250,14 +255,14 @@ class StatusRequest implements Asker {
   request(): Request {
     const call = { kind: 'status' } as const;
     const leftMs = STATUS_TIMEOUT_MS;
-    return { leftMs, regionId: 0, rangeVersion: 0, term: 0, command: undefined, call };
+    return { leftMs, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call };
   }
 
-  answered({ result }: Answer): void {
+  onResponse({ result }: RpcResponse): void {
     this.#onEnd(result?.kind === 'status' ? result.status : undefined);
   }
 
-  unanswered(): void {
+  onConnectionLost(): void {
     this.#onEnd(undefined);
   }
 }

@@ -1,19 +1,19 @@
 /** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
 import { NokvError, TimeoutError } from '../../base/errors.js';
-import type { Answer, Call, Request, Result } from '../../rpc/messages/calls.js';
+import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { Caller } from '../../rpc/net/caller.js';
-import type { Asker, ClientConnection } from '../../rpc/net/client-connection.js';
+import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
   readonly clientId: number;
   nowMs(): number;
-  answered(pending: PendingCall, answer: Answer): void;
-  unanswered(pending: PendingCall, reason: Error): void;
+  onResponse(pending: PendingCall, answer: RpcResponse): void;
+  onConnectionLost(pending: PendingCall, reason: Error): void;
 }
 
 /** The state that all attempts of one write share, whichever nodes and regions they are sent to. */
-export class WriteName {
+export class WriteAttempts {
   /** The sequence number that forms the request id together with the client id. It is 0 until the write is first started. */
   number = 0;
   /** The monotonic time of the earliest attempt that may still take effect. */
@@ -21,7 +21,7 @@ export class WriteName {
   /** True if an earlier attempt may have been applied, or may still be applied. */
   isInDoubt = false;
   /** True once a two-phase commit has used the timestamp of the write's reads as its startTs. */
-  isNamed = false;
+  hasUsedReadTs = false;
 
   /**
    * Returns the error to report to the caller. Once an attempt is in doubt, no later failure proves that nothing was written. The
@@ -44,12 +44,12 @@ export type CallPlan = Pick<
 > &
   Partial<Pick<PendingCall, 'clocks' | 'rangeVersion'>>;
 
-export class PendingCall implements Asker {
+export class PendingCall implements PendingRequest {
   readonly call: Call;
   /** The operation's name in error messages, such as "put". */
   readonly name: string;
   /** The request id and state of a write. For other calls its number is 0. */
-  readonly write: WriteName;
+  readonly write: WriteAttempts;
   readonly bytes: number;
   /** The target region. It is 0 if the call concerns no region, or if the store finds the region of the first key. */
   readonly regionId: number;
@@ -107,7 +107,7 @@ export class PendingCall implements Asker {
   }
 
   /** True if any replica may serve this attempt. That holds for the first attempt of a read of the past; retries go to the leader. */
-  get isForAnybody(): boolean {
+  get allowsAnyReplica(): boolean {
     const { call } = this;
     const isPast = (call.kind === 'get' || call.kind === 'scan') && call.at?.version === 0;
     return isPast && this.hops + this.failures === 0;
@@ -130,7 +130,7 @@ export class PendingCall implements Asker {
       regionId: this.regionId,
       rangeVersion: this.rangeVersion,
       term: 0,
-      command: write.number > 0 ? command : undefined,
+      requestId: write.number > 0 ? command : undefined,
       call: this.#callFor(caller),
     };
   }
@@ -142,11 +142,11 @@ export class PendingCall implements Asker {
     return { ...call, sinceMs: this.clocks?.get(caller) ?? caller.nodeClockAt(call.sinceMs) };
   }
 
-  answered(answer: Answer): void {
-    this.#owner.answered(this, answer);
+  onResponse(response: RpcResponse): void {
+    this.#owner.onResponse(this, response);
   }
 
-  unanswered(reason: Error): void {
-    this.#owner.unanswered(this, reason);
+  onConnectionLost(reason: Error): void {
+    this.#owner.onConnectionLost(this, reason);
   }
 }

@@ -66,7 +66,7 @@ export async function reachAs(
   timeoutMs: number,
 ): Promise<ReachedCluster> {
   const queue = new CallQueue(env, timeoutMs, env.simulation?.knob('runningCallsMax', RUNNING_MAX));
-  const nodes = new Nodes(env, [...new Set(list)], identity, () => queue.goOn());
+  const nodes = new Nodes(env, [...new Set(list)], identity, () => queue.resumeIdle());
   queue.attach(nodes);
   await reachWithin(env, nodes, timeoutMs);
   return { calls: new ClusterCalls(env, queue, nodes), nodes };
@@ -82,7 +82,7 @@ async function reachWithin(env: Env, nodes: Nodes, timeoutMs: number): Promise<v
       reject(new TimeoutError(message, { outcome: 'none', details, hint: 'Check the addresses' }));
     });
     nodes
-      .reach()
+      .connect()
       .then(resolve, reject)
       .finally(() => timer.cancel());
   });

@@ -2,7 +2,7 @@
  * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
  * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
  */
-import type { NodeStatus, RegionStatus } from '../../rpc/messages/calls.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
 
 export interface Route extends RegionRange {
@@ -12,17 +12,17 @@ export interface Route extends RegionRange {
 }
 
 /** The leader of a region: its store, which is 0 if unknown, and its term. */
-export interface Lead {
+export interface Leader {
   readonly store: number;
   readonly term: number;
 }
 
-const NO_LEADER: Lead = { store: 0, term: 0 };
+const NO_LEADER: Leader = { store: 0, term: 0 };
 
 export class Routes {
   readonly #regions: RegionMap<Route>;
   /** The leaders, by region id. */
-  readonly #leaders: Map<number, Lead>;
+  readonly #leaders: Map<number, Leader>;
 
   constructor() {
     this.#regions = new RegionMap((route) => route);
@@ -44,7 +44,7 @@ export class Routes {
       // A replica that is not initialized yet does not know its range.
       if (region.rangeVersion === 0) continue;
       this.#learnRange(region);
-      this.hear(region.regionId, region.leaderStore, region.term);
+      this.recordLeader(region.regionId, region.leaderStore, region.term);
     }
   }
 
@@ -62,18 +62,18 @@ export class Routes {
   }
 
   /** Records a region's leader, unless a leader of a later term is known. */
-  hear(regionId: number, store: number, term: number): void {
-    if (store === 0 || term < this.leadOf(regionId).term) return;
+  recordLeader(regionId: number, store: number, term: number): void {
+    if (store === 0 || term < this.leaderOf(regionId).term) return;
     this.#leaders.set(regionId, { store, term });
   }
 
-  leadOf(regionId: number): Lead {
+  leaderOf(regionId: number): Leader {
     return this.#leaders.get(regionId) ?? NO_LEADER;
   }
 
   /** Forgets that `store` leads the region, because it has denied that or does not respond. */
-  forgetLead(regionId: number, store: number): void {
-    const lead = this.leadOf(regionId);
+  forgetLeader(regionId: number, store: number): void {
+    const lead = this.leaderOf(regionId);
     if (lead.store === store) this.#leaders.set(regionId, { store: 0, term: lead.term });
   }
 

@@ -7,7 +7,7 @@
  */
 import type { Clock, Timer } from '../../base/env.js';
 import { TimeoutError } from '../../base/errors.js';
-import type { TimestampCall } from '../../rpc/messages/calls.js';
+import type { TimestampCall } from '../../rpc/messages/pd.js';
 
 interface Waiter {
   readonly above: number;

@@ -10,56 +10,56 @@
  * Calls that meet the same lock at the same time share one resolution.
  */
 import { NokvError, TimeoutError } from '../../base/errors.js';
-import type { SettleCall, TransactionId, TransactionState } from '../../rpc/messages/calls.js';
+import type { ResolveCall, TransactionId, TransactionState } from '../../rpc/messages/txn.js';
 import type { RetryPause } from '../routing/retry-pause.js';
 
 /** A lock that a call has met, as described by a NOKV_KEY_LOCKED error. `isExpired` is true if the lock has expired. */
-export interface MetLock {
+export interface LockInfo {
   readonly transaction: TransactionId;
   /** The locked key. */
   readonly key: Uint8Array;
-  readonly isOverdue: boolean;
+  readonly isExpired: boolean;
 }
 
 /** Returns the lock that an error describes, or undefined if it is not a NOKV_KEY_LOCKED error. */
-export function lockOf(error: unknown): MetLock | undefined {
+export function lockOf(error: unknown): LockInfo | undefined {
   if (!(error instanceof NokvError) || error.code !== 'NOKV_KEY_LOCKED') return undefined;
   const { start, primaryFamily, primaryKey, key, isOverdue } = error.details;
   const bytes = (hex: unknown): Uint8Array => Buffer.from(String(hex), 'hex');
   const primary = { family: Number(primaryFamily), key: bytes(primaryKey) };
   return {
-    transaction: { start: Number(start), primary },
+    transaction: { startTs: Number(start), primary },
     key: bytes(key),
-    isOverdue: isOverdue === true,
+    isExpired: isOverdue === true,
   };
 }
 
-/** The status of a transaction. `version` is its commitTs if it has committed, and 0 otherwise. */
+/** The status of a transaction. `commitTs` is 0 unless it has committed. */
 export interface Decision {
   readonly state: TransactionState;
-  readonly version: number;
+  readonly commitTs: number;
 }
 
 /** Sends a commit, rollback, status check or heartbeat to the region that contains `key`. */
-export type Settle = (
+export type SendTxnStep = (
   key: Uint8Array,
-  step: Omit<SettleCall, 'kind' | 'key'>,
+  step: Omit<ResolveCall, 'kind' | 'key'>,
   endMs: number,
 ) => Promise<Decision>;
 
 export class LockResolver {
-  readonly #settle: Settle;
+  readonly #settle: SendTxnStep;
   /** The resolutions in progress, by startTs and key. */
   readonly #resolving: Map<string, { readonly done: Promise<boolean>; readonly endMs: number }>;
 
-  constructor(settle: Settle) {
+  constructor(settle: SendTxnStep) {
     this.#settle = settle;
     this.#resolving = new Map();
   }
 
   /** Resolves to true if the lock has been resolved, and to false if its transaction is still undecided. */
-  resolve(lock: MetLock, endMs: number): Promise<boolean> {
-    const name = `${lock.transaction.start} ${Buffer.from(lock.key).toString('hex')}`;
+  resolve(lock: LockInfo, endMs: number): Promise<boolean> {
+    const name = `${lock.transaction.startTs} ${Buffer.from(lock.key).toString('hex')}`;
     const running = this.#resolving.get(name);
     if (running === undefined) {
       const done = this.#run(lock, endMs).finally(() => this.#resolving.delete(name));
@@ -86,13 +86,13 @@ export class LockResolver {
     else await pause.wait(error as Error);
   }
 
-  async #run({ transaction, key, isOverdue }: MetLock, endMs: number): Promise<boolean> {
+  async #run({ transaction, key, isExpired }: LockInfo, endMs: number): Promise<boolean> {
     const { primary } = transaction;
-    const ask = { transaction, step: 'ask', version: 0, isOverdue } as const;
-    const { state, version } = await this.#settle(primary.key, ask, endMs);
+    const ask = { transaction, step: 'ask', commitTs: 0, isExpired } as const;
+    const { state, commitTs } = await this.#settle(primary.key, ask, endMs);
     if (state === 'open') return false;
     const step = state === 'committed' ? 'commit' : 'roll-back';
-    await this.#settle(key, { transaction, step, version, isOverdue: false }, endMs);
+    await this.#settle(key, { transaction, step, commitTs, isExpired: false }, endMs);
     return true;
   }
 }

@@ -9,11 +9,11 @@ import { compareArrays } from '../../base/bytes.js';
 import { keyAfter, type KeyRange } from '../../engine/key-range.js';
 import {
   type KeyOrRange,
-  type RowKey,
   type Unchanged,
   UNCHANGED_BYTES_MAX,
   UNCHANGED_MAX,
-} from '../../rpc/messages/calls.js';
+} from '../../rpc/messages/kv.js';
+import type { RowKey } from '../../rpc/messages/txn.js';
 import { rowName } from './write-buffer.js';
 
 /** A merge leaves at most this many ranges. A store compares each range with its locks, so they must be few. */

@@ -7,7 +7,7 @@ import type {
   RowRange,
   Unchanged,
   WriteCall,
-} from '../../rpc/messages/calls.js';
+} from '../../rpc/messages/kv.js';
 import type { Route, Routes } from '../routing/routes.js';
 
 export type Write = Omit<WriteCall, 'kind'>;
@@ -19,7 +19,7 @@ export interface WritePart {
   readonly clears: RowRange[];
   readonly operations: RowOperation[];
   /** For each of this part's conditions and then each of its reads, the corresponding index in the whole write. */
-  readonly places: number[];
+  readonly indexes: number[];
 }
 
 /** Returns the parts of a write, or undefined if the route of one of its keys is not known. */
@@ -33,7 +33,7 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
     }
     const known = parts.get(route.regionId);
     if (known !== undefined) return known;
-    const lists = { conditions: [], unchanged: [], clears: [], operations: [], places: [] };
+    const lists = { conditions: [], unchanged: [], clears: [], operations: [], indexes: [] };
     const part: WritePart = { route, ...lists };
     parts.set(route.regionId, part);
     return part;
@@ -41,13 +41,13 @@ export function splitWrite(routes: Routes, write: Write): readonly WritePart[] |
   write.conditions.forEach((condition, i) => {
     const part = partOf(routes.find(condition.key));
     part?.conditions.push(condition);
-    part?.places.push(i);
+    part?.indexes.push(i);
   });
   (write.unchanged ?? []).forEach((read, i) => {
     for (const [route, rows] of piecesOf(routes, read.rows)) {
       const part = partOf(route);
       part?.unchanged.push({ ...read, rows });
-      part?.places.push(write.conditions.length + i);
+      part?.indexes.push(write.conditions.length + i);
     }
   });
   for (const range of write.clears ?? []) {

@@ -3,7 +3,7 @@
  * stored rows at the transaction's snapshot. When it ends, it reports the range that it has covered for the read set.
  */
 import { compareArrays, detach } from '../../base/bytes.js';
-import type { RowOperation } from '../../rpc/messages/calls.js';
+import type { RowOperation } from '../../rpc/messages/kv.js';
 import type { ClusterScan, Row, ScanPlan } from '../cluster-scan.js';
 import { keyAfter, type KeyRange } from '../../engine/key-range.js';
 

@@ -30,13 +30,8 @@ import {
 } from '../../engine/requests.js';
 import { shownKey } from '../../engine/shown-key.js';
 import type { Attempted } from '../../engine/txn/attempts.js';
-import type {
-  Call,
-  FoundValue,
-  ReadMoment,
-  Result,
-  RowOperation,
-} from '../../rpc/messages/calls.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
+import type { FoundValue, ReadSnapshot, RowOperation } from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
 import { isEmptyRange, type KeyRange, keyRangeOf } from '../../engine/key-range.js';
 import { type ClusterSavepoint, WriteBuffer } from './write-buffer.js';
@@ -76,7 +71,7 @@ export interface TransactionPutOptions extends ClusterReadOptions {
 
 export interface ReadValues {
   readonly values: readonly (FoundValue | undefined)[];
-  readonly at: ReadMoment;
+  readonly at: ReadSnapshot;
 }
 
 /** The operations that a transaction needs from its client. */
@@ -90,12 +85,12 @@ export interface TransactionHost {
     name: string,
     family: number,
     keys: readonly Uint8Array[],
-    at: ReadMoment,
+    at: ReadSnapshot,
   ): Promise<ReadValues>;
   /** Takes a snapshot of the present that is valid for all keys, and reads these keys at it. */
   readFirst(name: string, family: number, keys: readonly Uint8Array[]): Promise<ReadValues>;
   /** Protects the snapshot from garbage collection until `release` is called for this reader. */
-  hold(reader: object, at: ReadMoment): void;
+  hold(reader: object, at: ReadSnapshot): void;
   release(reader: object): void;
 }
 
@@ -130,8 +125,8 @@ export class ClusterTransaction implements Attempted<object> {
   readonly #onRollback: ((reason: { end: TransactionEnd; error: unknown }) => void)[];
   readonly #timer: Timer | undefined;
   /** The snapshot of all reads, which the first read takes. `#at` holds it once the promise has resolved. */
-  #snapshot: Promise<ReadMoment> | undefined;
-  #at: ReadMoment | undefined;
+  #snapshot: Promise<ReadSnapshot> | undefined;
+  #at: ReadSnapshot | undefined;
   #state: 'open' | 'committing' | TransactionEnd;
   #outcome: Promise<void> | undefined;
   #failure: unknown;
@@ -258,7 +253,7 @@ export class ClusterTransaction implements Attempted<object> {
     this.#finish('failed', error);
   }
 
-  #setSnapshot(snapshot: Promise<ReadMoment>): void {
+  #setSnapshot(snapshot: Promise<ReadSnapshot>): void {
     this.#snapshot = snapshot;
     snapshot.then(
       (at) => {
@@ -404,7 +399,7 @@ export class ClusterTransaction implements Attempted<object> {
     // A transaction that has read nothing depends on no row, so no concurrent write can conflict with it.
     const isChecked = this.#options.detectConflicts && at !== undefined;
     const unchanged = isChecked ? this.#reads.dependencies(operations, at.version) : [];
-    const start = at?.regionId === 0 ? { start: at.version } : {};
+    const start = at?.regionId === 0 ? { startTs: at.version } : {};
     const call = { kind: 'write', conditions: [], unchanged, operations, ...start } as const;
     const result = await this.#host.run('commit', call, bytes);
     const changed = result.kind === 'write' ? unchanged[result.unmet] : undefined;

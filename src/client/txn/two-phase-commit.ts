@@ -16,16 +16,18 @@
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes.js';
 import { ConflictError, NokvError, TimeoutError } from '../../base/errors.js';
-import { holdsKey } from '../../raftstore/region/contains.js';
-import type { Result, RowKey, TransactionId, Unchanged } from '../../rpc/messages/calls.js';
-import { type Decision, lockOf, type LockResolver, type Settle } from './lock-resolver.js';
+import { containsKey } from '../../raftstore/region/contains.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import type { Unchanged } from '../../rpc/messages/kv.js';
+import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
+import { type Decision, lockOf, type LockResolver, type SendTxnStep } from './lock-resolver.js';
 import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import type { Write, WritePart } from './split-write.js';
 
 export interface TwoPhaseHost {
   readonly env: RetryEnv;
   readonly locks: LockResolver;
-  readonly settle: Settle;
+  readonly sendTxnStep: SendTxnStep;
   /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
   hasRangeLocks(): boolean;
   /** Commits the primary key. @throws (rejects) an error with outcome `unknown` if any attempt may have reached the region */
@@ -68,7 +70,7 @@ type Attempt = { readonly unmet: number } | { readonly retryAfter: Error };
  * does not hold. `startTs` is an unused timestamp that no other client has, or 0 to request a new one.
  * @throws (rejects) ConflictError if a region refuses the snapshot of the reads; TimeoutError, whose outcome may be `unknown`
  */
-export async function commitAcross(
+export async function twoPhaseCommit(
   host: TwoPhaseHost,
   write: Write,
   parts: readonly WritePart[],
@@ -79,7 +81,7 @@ export async function commitAcross(
   const { primary, locking } = choosePrimary(parts);
   let commitTsMs = COMMIT_TS_MS;
   for (let start = startTs; ; start = 0) {
-    const id = { start: start || (await host.timestamp(0, endMs)), primary };
+    const id = { startTs: start || (await host.timestamp(0, endMs)), primary };
     const attempt = await new Commit(host, id, { write, parts, locking, commitTsMs }, endMs).run();
     if ('unmet' in attempt) return attempt.unmet;
     const { retryAfter } = attempt;
@@ -152,8 +154,8 @@ class Commit {
    * startTs. A write that depends on reads must read again, which only its caller can do.
    */
   #canRetryAfter(error: unknown): error is Error {
-    const { start, unchanged = [] } = this.#plan.write;
-    const isBlind = start === undefined && unchanged.length === 0;
+    const { startTs, unchanged = [] } = this.#plan.write;
+    const isBlind = startTs === undefined && unchanged.length === 0;
     return lockOf(error) !== undefined || (error instanceof ConflictError && isBlind);
   }
 
@@ -166,7 +168,7 @@ class Commit {
     for (const [i, end] of ends.entries()) {
       if (end.status === 'rejected') throw end.reason;
       const { unmet, version } = end.value;
-      if (unmet >= 0) return { unmet: (locking[i] as WritePart).places[unmet] as number };
+      if (unmet >= 0) return { unmet: (locking[i] as WritePart).indexes[unmet] as number };
       versions.push(version);
     }
     const highest = versions.reduce((a, b) => Math.max(a, b), 0);
@@ -213,12 +215,12 @@ class Commit {
     const pause = new RetryPause(host.env, 'commit', endMs);
     for (;;) {
       try {
-        return await host.prewrite(this.#id, part, this.#plan.write.start ?? 0, endMs);
+        return await host.prewrite(this.#id, part, this.#plan.write.startTs ?? 0, endMs);
       } catch (error) {
         const lock = lockOf(error);
         if (lock === undefined) throw error;
         if (await host.locks.resolve(lock, endMs)) pause.mustHaveTime(error as Error);
-        else if (lock.transaction.start < this.#id.start) throw error;
+        else if (lock.transaction.startTs < this.#id.startTs) throw error;
         else await pause.wait(error as Error);
       }
     }
@@ -233,7 +235,7 @@ class Commit {
       const reads = part.unchanged.filter((read) => !isWritten(read));
       const changed = reads.length === 0 ? undefined : await this.#changed(part, reads, commitTs);
       if (changed === undefined) return -1;
-      return part.places[part.conditions.length + part.unchanged.indexOf(changed)] as number;
+      return part.indexes[part.conditions.length + part.unchanged.indexOf(changed)] as number;
     });
     return (await Promise.all(checks)).find((place) => place >= 0) ?? -1;
   }
@@ -251,7 +253,7 @@ class Commit {
     const pause = new RetryPause(host.env, 'commit', endMs);
     for (;;) {
       try {
-        return reads[await host.validate(part, reads, this.#id.start, commitTs, endMs)];
+        return reads[await host.validate(part, reads, this.#id.startTs, commitTs, endMs)];
       } catch (error) {
         const lock = lockOf(error);
         if (lock === undefined) throw error;
@@ -293,21 +295,21 @@ class Commit {
     const step = {
       transaction: this.#id,
       step: 'roll-back',
-      version: 0,
-      isOverdue: false,
+      commitTs: 0,
+      isExpired: false,
     } as const;
-    const settling = this.#host.settle(this.#id.primary.key, step, this.#cleanupEndMs);
+    const settling = this.#host.sendTxnStep(this.#id.primary.key, step, this.#cleanupEndMs);
     const decision = await settling.catch(() => undefined);
     if (decision !== undefined) this.#resolveSecondaries(decision);
   }
 
   /** Applies the decision that the primary's region has recorded to the other regions, without waiting for them. */
-  #resolveSecondaries({ state, version }: Decision): void {
+  #resolveSecondaries({ state, commitTs }: Decision): void {
     assert(state !== 'open', 'two-phase: secondaries follow a recorded decision');
     const step = state === 'committed' ? 'commit' : 'roll-back';
-    const call = { transaction: this.#id, step, version, isOverdue: false } as const;
+    const call = { transaction: this.#id, step, commitTs, isExpired: false } as const;
     for (const part of this.#plan.locking.slice(1)) {
-      this.#host.settle(keyIn(part), call, this.#cleanupEndMs).catch(() => undefined);
+      this.#host.sendTxnStep(keyIn(part), call, this.#cleanupEndMs).catch(() => undefined);
     }
   }
 
@@ -318,8 +320,13 @@ class Commit {
   #scheduleHeartbeat(): void {
     this.#host.env.clock.setTimer(HEARTBEAT_MS, () => {
       if (this.#isOver) return;
-      const call = { transaction: this.#id, step: 'extend', version: 0, isOverdue: false } as const;
-      this.#host.settle(this.#id.primary.key, call, this.#endMs).catch(() => undefined);
+      const call = {
+        transaction: this.#id,
+        step: 'extend',
+        commitTs: 0,
+        isExpired: false,
+      } as const;
+      this.#host.sendTxnStep(this.#id.primary.key, call, this.#endMs).catch(() => undefined);
       this.#scheduleHeartbeat();
     });
   }
@@ -332,7 +339,7 @@ const nameOf = ({ family, key }: RowKey): string =>
   `${family} ${Buffer.from(key).toString('latin1')}`;
 
 function covers({ rows }: Unchanged, { key }: { readonly key: Uint8Array }): boolean {
-  return 'key' in rows ? compareArrays(rows.key, key) === 0 : holdsKey(rows, key);
+  return 'key' in rows ? compareArrays(rows.key, key) === 0 : containsKey(rows, key);
 }
 
 /** Returns any key in the region of a part, by which a request is routed to that region. */

@@ -1,11 +1,7 @@
 /** The write buffer of a transaction: the last write of each key, and an undo log for savepoints. */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError, TransactionTooLargeError } from '../../base/errors.js';
-import {
-  type RowOperation,
-  WRITE_BYTES_MAX,
-  WRITE_OPERATIONS_MAX,
-} from '../../rpc/messages/calls.js';
+import { type RowOperation, WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../rpc/messages/kv.js';
 import type { KeyRange } from '../../engine/key-range.js';
 
 interface Undo {

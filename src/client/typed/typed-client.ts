@@ -17,8 +17,8 @@ import type { As, Asked, CallEncodings, Range, TypedEncodings } from '../../enco
 import { mustBeMeant } from '../../engine/key-range.js';
 import { checkNames, type WriteOptions } from '../../engine/requests.js';
 import { checkBody } from '../../engine/txn/attempts.js';
-import type { NodeStatus } from '../../rpc/messages/calls.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { ClusterClient, ClusterTransactionOptions } from '../cluster-client.js';
 import type { ClusterWatchOptions } from '../watch/cluster-watch.js';
 import type {

@@ -8,13 +8,17 @@
  * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
  */
 import { NokvError } from '../../base/errors.js';
-import type { ChangePlace } from '../../rpc/messages/changes.js';
+import type { ChangePosition } from '../../rpc/messages/changes.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
 
 const TOKEN = /^c([0-9a-z]{1,11})(?:\.([0-9a-f])([A-Za-z0-9_-]*))?(?:~([0-9a-f]{13,14}))?$/;
 
 /** Encodes a position as a token. `identity` is the cluster's identity, or 0 if it is not known. */
-export function tokenOf({ version, key }: ChangePlace, family: number, identity: number): string {
+export function tokenOf(
+  { version, key }: ChangePosition,
+  family: number,
+  identity: number,
+): string {
   const cluster = identity === 0 ? '' : `~${identityText(identity)}`;
   const whole = `c${version.toString(36)}`;
   if (key === undefined) return whole + cluster;
@@ -23,7 +27,7 @@ export function tokenOf({ version, key }: ChangePlace, family: number, identity:
 }
 
 /** Decodes a token. @throws NokvError NOKV_INVALID for a malformed token or one from another cluster; TypeError */
-export function placeOf(token: string, family: number, identity: number): ChangePlace {
+export function positionOf(token: string, family: number, identity: number): ChangePosition {
   if (typeof token !== 'string') throw new TypeError('Cannot watch: after must be a token');
   const [, digits, place, key, cluster] = TOKEN.exec(token) ?? [];
   const version = Number.parseInt(digits ?? '', 36);

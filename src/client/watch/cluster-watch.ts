@@ -7,13 +7,13 @@ import { detach } from '../../base/bytes.js';
 import type { Change, Watch, WatchOptions } from '../../base/change.js';
 import { checkNames, familyOf, type Key } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
-import type { ChangedRow, ChangePlace } from '../../rpc/messages/changes.js';
-import { placeOf, tokenOf } from './change-token.js';
+import type { ChangedRow, ChangePosition } from '../../rpc/messages/changes.js';
+import { positionOf, tokenOf } from './change-token.js';
 import { ownValue } from '../cluster-scan.js';
 import { keyRangeOf } from '../../engine/key-range.js';
 import type { PendingCall } from '../routing/pending-call.js';
 import { type ChangeBatch, RangeFeed } from './range-feed.js';
-import type { Questioner, WatchCalls } from './watch-calls.js';
+import type { Watcher, WatchCalls } from './watch-calls.js';
 
 export type ClusterWatchOptions = WatchOptions<Key, FamilyName>;
 
@@ -28,8 +28,8 @@ interface Waiter {
 const DONE = { done: true, value: undefined } as const;
 
 /** A watch on a range of keys. Iterate over it with `for await`; leaving the loop or aborting its signal ends it. */
-export class ClusterWatch implements Watch, Questioner {
-  readonly questions: Map<PendingCall, (reason: Error) => void>;
+export class ClusterWatch implements Watch, Watcher {
+  readonly requests: Map<PendingCall, (reason: Error) => void>;
   readonly #calls: WatchCalls;
   readonly #family: number;
   readonly #feed: RangeFeed;
@@ -39,7 +39,7 @@ export class ClusterWatch implements Watch, Questioner {
   #rows: readonly ChangedRow[];
   #at: number;
   /** The position after the last of `#rows`. */
-  #to: ChangePlace | undefined;
+  #to: ChangePosition | undefined;
   #token: string | undefined;
   /** The token that the caller passed as `after`. It is checked again when the first response arrives. */
   #unchecked: string | undefined;
@@ -54,9 +54,9 @@ export class ClusterWatch implements Watch, Questioner {
     checkNames(options, NAMES);
     const { after, signal, ...range } = options;
     const family = familyOf(options);
-    const place =
-      after === undefined ? undefined : placeOf(after, family, calls.nodes.record.identity);
-    this.questions = new Map();
+    const position =
+      after === undefined ? undefined : positionOf(after, family, calls.nodes.record.identity);
+    this.requests = new Map();
     this.#calls = calls;
     this.#family = family;
     this.#feed = new RangeFeed(calls, this, { family, ...keyRangeOf(range) });
@@ -64,7 +64,7 @@ export class ClusterWatch implements Watch, Questioner {
     this.#signal = signal;
     this.#rows = [];
     this.#at = 0;
-    this.#to = place;
+    this.#to = position;
     this.#token = after;
     this.#unchecked = after;
     this.#waiters = [];
@@ -72,8 +72,8 @@ export class ClusterWatch implements Watch, Questioner {
     this.#isOver = false;
     this.#failure = undefined;
     calls.enter(this);
-    if (place !== undefined) this.#feed.beginAt(place);
-    this.#begun = place === undefined ? this.#begin() : Promise.resolve();
+    if (position !== undefined) this.#feed.beginAt(position);
+    this.#begun = position === undefined ? this.#begin() : Promise.resolve();
     if (signal?.aborted === true) this.#abort();
     else signal?.addEventListener('abort', this.#abort, { once: true });
   }
@@ -81,7 +81,7 @@ export class ClusterWatch implements Watch, Questioner {
   async #begin(): Promise<void> {
     try {
       await this.#feed.beginNow(this.#calls.nowMs);
-      this.#to = this.#feed.place;
+      this.#to = this.#feed.position;
     } catch (error) {
       this.#end({ reason: error });
     }
@@ -98,8 +98,8 @@ export class ClusterWatch implements Watch, Questioner {
     return this.#token;
   }
 
-  #tokenOf(place: ChangePlace): string {
-    return tokenOf(place, this.#family, this.#calls.nodes.record.identity);
+  #tokenOf(position: ChangePosition): string {
+    return tokenOf(position, this.#family, this.#calls.nodes.record.identity);
   }
 
   /**
@@ -145,7 +145,7 @@ export class ClusterWatch implements Watch, Questioner {
   /** Checks the caller's token again, because the client may have learned the cluster's identity only after the watch began. */
   #checkToken(): void {
     if (this.#unchecked === undefined) return;
-    placeOf(this.#unchecked, this.#family, this.#calls.nodes.record.identity);
+    positionOf(this.#unchecked, this.#family, this.#calls.nodes.record.identity);
     this.#unchecked = undefined;
   }
 

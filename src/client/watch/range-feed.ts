@@ -14,9 +14,9 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
-import type { ChangedRow, ChangePlace, ChangesResult } from '../../rpc/messages/changes.js';
+import type { ChangedRow, ChangePosition, ChangesResult } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
-import type { Questioner, WatchCalls } from './watch-calls.js';
+import type { Watcher, WatchCalls } from './watch-calls.js';
 
 export interface FeedRange {
   readonly family: number;
@@ -28,14 +28,14 @@ export interface FeedRange {
 export interface ChangeBatch {
   readonly rows: readonly ChangedRow[];
   /** The position of the feed after this batch. */
-  readonly to: ChangePlace;
+  readonly to: ChangePosition;
 }
 
 /** A part of the watched range, with the position up to which its changes have been delivered. */
 interface Part {
   readonly start: Uint8Array | undefined;
   readonly end: Uint8Array | undefined;
-  readonly after: ChangePlace;
+  readonly after: ChangePosition;
 }
 
 interface RegionPart extends Part {
@@ -60,7 +60,7 @@ interface LongPoll {
 interface Page {
   readonly part: RegionPart;
   readonly rows: readonly ChangedRow[];
-  readonly to: ChangePlace;
+  readonly to: ChangePosition;
 }
 
 /** An idle feed advances its position at this interval, so that the position does not fall behind the safe point. */
@@ -73,7 +73,7 @@ const LONG_AGO_MS = -(2 ** 40);
 
 export class RangeFeed {
   readonly #calls: WatchCalls;
-  readonly #watcher: Questioner;
+  readonly #watcher: Watcher;
   readonly #range: FeedRange;
   /** The parts of the range in key order. The list is empty until the starting position is known. */
   #parts: readonly Part[];
@@ -82,7 +82,7 @@ export class RangeFeed {
   /** The monotonic time at which the position last advanced. */
   #movedMs: number;
 
-  constructor(calls: WatchCalls, watcher: Questioner, range: FeedRange) {
+  constructor(calls: WatchCalls, watcher: Watcher, range: FeedRange) {
     this.#calls = calls;
     this.#watcher = watcher;
     this.#range = range;
@@ -93,7 +93,7 @@ export class RangeFeed {
   }
 
   /** Starts the feed after a position, which applies to all regions of the range. */
-  beginAt(after: ChangePlace): void {
+  beginAt(after: ChangePosition): void {
     const { start, end } = this.#range;
     this.#parts = [{ start, end, after }];
   }
@@ -123,7 +123,7 @@ export class RangeFeed {
     const { family } = this.#range;
     const common = { family, after: undefined, sinceMs, upTo: 0, waitMs: 0, bytesMax: 0 };
     const ask = ({ regionId, start, end }: RegionPart): Promise<ChangesResult> =>
-      this.#calls.ask(this.#watcher, regionId, { ...common, start, end }, clocks);
+      this.#calls.fetch(this.#watcher, regionId, { ...common, start, end }, clocks);
     return Promise.all(regions.map(ask));
   }
 
@@ -149,7 +149,7 @@ export class RangeFeed {
   }
 
   /** The position of the feed, or undefined while its parts are at different positions. */
-  get place(): ChangePlace | undefined {
+  get position(): ChangePosition | undefined {
     const [first] = this.#parts;
     return this.#parts.length === 1 ? first?.after : undefined;
   }
@@ -213,10 +213,10 @@ export class RangeFeed {
     const { regionId, start, end, after } = part;
     const { family } = this.#range;
     const call = { family, start, end, after, sinceMs: 0, upTo, waitMs, bytesMax };
-    return this.#calls.ask(this.#watcher, regionId, call);
+    return this.#calls.fetch(this.#watcher, regionId, call);
   }
 
-  #advance(to: ChangePlace): void {
+  #advance(to: ChangePosition): void {
     const { start, end } = this.#range;
     const isPast = this.#parts.every(({ after }) => comparePositions(after, to) <= 0);
     this.#parts = isPast
@@ -328,7 +328,7 @@ function firstParts(regions: readonly Part[], beginnings: readonly Beginning[]):
 }
 
 /** Negative if `a` comes first. A position without a key comes after all changes of its version. */
-function comparePositions(a: ChangePlace, b: ChangePlace): number {
+function comparePositions(a: ChangePosition, b: ChangePosition): number {
   if (a.version !== b.version) return a.version - b.version;
   if (a.key === undefined || b.key === undefined) {
     return Number(a.key === undefined) - Number(b.key === undefined);

@@ -11,12 +11,12 @@ import { CallQueue } from '../routing/call-queue.js';
 import { type ClusterCalls, resultOf } from '../routing/cluster-calls.js';
 import { lockOf } from '../txn/lock-resolver.js';
 import type { Nodes } from '../routing/nodes.js';
-import { type PendingCall, WriteName } from '../routing/pending-call.js';
+import { type PendingCall, WriteAttempts } from '../routing/pending-call.js';
 
 /** A watch, as far as WatchCalls needs to know it. */
-export interface Questioner {
+export interface Watcher {
   /** The watch's requests in flight, each with the function that rejects it. */
-  readonly questions: Map<PendingCall, (reason: Error) => void>;
+  readonly requests: Map<PendingCall, (reason: Error) => void>;
   /** Ends the watch, with an error if `reason` is defined. */
   stop(reason: Error | undefined): void;
 }
@@ -42,7 +42,7 @@ export class WatchCalls {
   readonly #calls: ClusterCalls;
   readonly nodes: Nodes;
   readonly #queue: CallQueue;
-  readonly #watchers: Set<Questioner>;
+  readonly #watchers: Set<Watcher>;
   #running: number;
   #present: Promise<number>;
   #presentMs: number;
@@ -64,18 +64,18 @@ export class WatchCalls {
   }
 
   /** Registers a watch until `leave` is called. @throws ClosedError */
-  enter(watcher: Questioner): void {
+  enter(watcher: Watcher): void {
     if (this.#calls.isClosed) throw new ClosedError('watch', 'client');
     this.#watchers.add(watcher);
   }
 
-  leave(watcher: Questioner): void {
+  leave(watcher: Watcher): void {
     this.#watchers.delete(watcher);
-    for (const [pending, reject] of watcher.questions) {
+    for (const [pending, reject] of watcher.requests) {
       this.#queue.drop(pending);
       reject(new ClosedError('watch', 'client'));
     }
-    watcher.questions.clear();
+    watcher.requests.clear();
   }
 
   /** Returns the size limit of one response, for a watch that has this many requests in flight. */
@@ -102,13 +102,13 @@ export class WatchCalls {
   }
 
   /** Requests changes from the leader of a region. */
-  async ask(
-    watcher: Questioner,
+  async fetch(
+    watcher: Watcher,
     regionId: number,
     call: Omit<ChangesCall, 'kind'>,
     clocks?: ReadonlyMap<Caller, number>,
   ): Promise<ChangesResult> {
-    const { questions } = watcher;
+    const { requests } = watcher;
     let asked: PendingCall | undefined;
     this.#running++;
     try {
@@ -116,19 +116,19 @@ export class WatchCalls {
         const what = {
           call: { kind: 'changes', ...call },
           name: 'watch',
-          write: new WriteName(),
+          write: new WriteAttempts(),
           bytes: 0,
           regionId,
           deadlineMs: Infinity,
           clocks,
         } as const;
         asked = this.#queue.start(what, resolve, reject);
-        if (asked !== undefined) questions.set(asked, reject);
+        if (asked !== undefined) requests.set(asked, reject);
       });
       return resultOf('changes', result as ChangesResult);
     } finally {
       this.#running--;
-      if (asked !== undefined) questions.delete(asked);
+      if (asked !== undefined) requests.delete(asked);
     }
   }
 
@@ -141,7 +141,7 @@ export class WatchCalls {
     if (isOver) throw error;
     const lock = lockOf(error);
     if (lock !== undefined) {
-      const isSettled = await this.#calls.settleLock(lock).catch(() => false);
+      const isSettled = await this.#calls.resolveLock(lock).catch(() => false);
       if (!isSettled) await this.#env.clock.sleep(RETRY_MS);
     } else if (hasCode(error, 'NOKV_EPOCH') || error.retryable || hasCode(error, 'NOKV_TIMEOUT')) {
       await Promise.race([this.nodes.refresh(), this.#env.clock.sleep(RETRY_MS)]);

@@ -58,7 +58,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
   override async run(): Promise<Result | undefined> {
     const { flags, signal } = this;
     const startMs = performance.now();
-    const [{ Playground }, { attend }] = await Promise.all([
+    const [{ Playground }, { watchNodes }] = await Promise.all([
       import('../../tools/playground/playground.js'),
       import('../../tools/playground/watch-nodes.js'),
     ]);
@@ -87,7 +87,7 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
     const onDead = (name: string): void => {
       this.note(`${name} has exited; restart it with "${this.config.bin} cluster start"`);
     };
-    await this.keepAlive(attend(cluster, this.signal, onDead));
+    await this.keepAlive(watchNodes(cluster, this.signal, onDead));
     this.note('stopping');
     await cluster.stop(started, STOP_MS);
     if (this.jsonEnabled()) await this.jsonLine({ end: true });

@@ -31,13 +31,13 @@ export default class ConfigCatalog extends InspectingCommand<typeof ConfigCatalo
   };
 
   override async run(): Promise<{ store_id: number; workdir: string; members: readonly number[] }> {
-    const [{ placeInTopology }, { makeMember }] = await Promise.all([
+    const [{ readStoreConfig }, { bootstrapStore }] = await Promise.all([
       import('../../node/store/store-config.js'),
       import('../../node/store/bootstrap-store.js'),
     ]);
     const { config, scope, store: storeId } = this.flags;
-    const place = placeInTopology(config, storeId, scope, this.flags.workdir);
-    await makeMember(storeId, place);
+    const place = readStoreConfig(config, storeId, scope, this.flags.workdir);
+    await bootstrapStore(storeId, place);
     await this.text(`${place.workdir} belongs to store ${storeId}`);
     const members = [...new Set(place.regions.flatMap((region) => region.members))];
     return { store_id: storeId, workdir: place.workdir, members };

@@ -14,10 +14,10 @@ export default class MigrateRemovePeer extends InspectingCommand<typeof MigrateR
   static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
-    const { removeMember } = await import('../../migrate/replicas.js');
+    const { removeReplica } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
-    const removed = await removeMember({ ...flags, waitMs }, { store, peer });
+    const removed = await removeReplica({ ...flags, waitMs }, { store, peer });
     await this.text(
       `store ${removed.store} is out; members are stores ${removed.voters.join(', ')}`,
     );

@@ -14,9 +14,9 @@ export default class MigrateRollback extends BaseCommand<typeof MigrateRollback>
   static override flags = { workdir: workdirFlag };
 
   override async run(): Promise<{ workdir: string; mode: string; changed: boolean }> {
-    const { endMigration } = await import('../../migrate/begin.js');
+    const { rollBackMigration } = await import('../../migrate/begin.js');
     const { workdir } = this.flags;
-    const changed = await endMigration(workdir, (offsetMs) => {
+    const changed = await rollBackMigration(workdir, (offsetMs) => {
       this.note(
         `warning: the cluster time was realigned, so rows with a TTL expire ${formatDuration(offsetMs)} too late; ` +
           'see docs/operations/time.md',

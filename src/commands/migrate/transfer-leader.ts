@@ -11,10 +11,10 @@ export default class MigrateTransferLeader extends InspectingCommand<typeof Migr
   static override flags = { ...replicaChangeFlags, ...replicaFlags };
 
   override async run(): Promise<object> {
-    const { leadElsewhere } = await import('../../migrate/replicas.js');
+    const { transferLeadership } = await import('../../migrate/replicas.js');
     const { flags } = this;
     const { cluster, region, store, peer, wait: waitMs } = flags;
-    const { from, to } = await leadElsewhere({ ...flags, waitMs }, { store, peer });
+    const { from, to } = await transferLeadership({ ...flags, waitMs }, { store, peer });
     await this.text(
       `store ${to} leads region ${region}${from === to ? ' already' : `, not store ${from}`}`,
     );

@@ -226,7 +226,7 @@ function untilStopped(node: RedisNode, signal: AbortSignal): Promise<void> {
     if (signal.aborted) resolve();
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
-  return Promise.race([aborted, node.shutdownAsked]);
+  return Promise.race([aborted, node.shutdownRequested]);
 }
 
 type Flags = Redis['flags'];

@@ -26,8 +26,8 @@ export default class RegionsExplain extends InspectingCommand<typeof RegionsExpl
   static override flags = clusterFlags;
 
   override async run(): Promise<Explanation> {
-    const { askWhy } = await import('../../tools/diagnose/explain-live-region.js');
-    const explained = await askWhy(this.flags, this.args.region);
+    const { explainLiveRegion } = await import('../../tools/diagnose/explain-live-region.js');
+    const explained = await explainLiveRegion(this.flags, this.args.region);
     const { region, summary, findings } = explained;
     await this.#lines(`region ${region}`, summary);
     for (const { kind, text, run } of findings) {

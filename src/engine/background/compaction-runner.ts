@@ -184,7 +184,7 @@ export class CompactionRunner {
 
   /** True if an idle database should flush this memtable, because it shadows much of the data in tables. */
   isFlushWorth(memtable: Memtable): boolean {
-    const figures = memtable.figures();
+    const figures = memtable.metrics();
     // The memtable has no managed versions, so it holds only system rows, which shadow no user data.
     if (figures.maxVersion <= figures.maxSeq) return false;
     // Use the version from the first check, so that later writes cannot postpone the flush forever.

@@ -71,7 +71,7 @@ export class FlushRunner {
       await tree.apply({
         timeMs: this.#env.clock.nowMs(),
         reason: 'flush',
-        lastSeq: Math.max(tree.manifest.version.lastSeq, memtable.figures().maxSeq),
+        lastSeq: Math.max(tree.manifest.version.lastSeq, memtable.metrics().maxSeq),
         minWalNumber: logNumber + 1,
         ...(table === undefined ? {} : { addTables: [{ level: 0, meta: table }] }),
       });

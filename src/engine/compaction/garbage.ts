@@ -1,6 +1,6 @@
 /** Which tables hold garbage that is worth a compaction of its own. Pure; docs/internals/compaction.md has the policy. */
 import { dueOf, HALF, QUARTER, SOME } from '../background/garbage-forecast.js';
-import type { MemtableFigures } from '../memtable/memtable.js';
+import type { MemtableMetrics } from '../memtable/memtable.js';
 import type { TableMeta } from '../table-meta.js';
 import type { Retention } from './drop-rules.js';
 import { tablesBytes, tablesOf, type Tree } from './score.js';
@@ -75,7 +75,7 @@ export class GarbageJudge {
   }
 
   /** Like isL0Worth, but for flushing the active memtable. `began` is the highest version when the memtable was first checked. */
-  isMemoryWorth(tree: Tree, { entries }: MemtableFigures, began: number): boolean {
+  isMemoryWorth(tree: Tree, { entries }: MemtableMetrics, began: number): boolean {
     const { movesOn, keepVersionsFrom } = this.#retention;
     const isPassed = movesOn === true && began <= keepVersionsFrom;
     return isPassed && entries >= IDLE_L0_RATIO * entriesOf(tree.levels.flat());

@@ -5,7 +5,7 @@ import { NO_ROWS, type RowTotals, sumOf } from './row-digest.js';
 export const FAMILIES = ['default', 'lock', 'write'] as const satisfies readonly FamilyName[];
 export type FamilyTotals = Readonly<Record<FamilyName, RowTotals>>;
 
-export const NOTHING: FamilyTotals = { default: NO_ROWS, lock: NO_ROWS, write: NO_ROWS };
+export const EMPTY_TOTALS: FamilyTotals = { default: NO_ROWS, lock: NO_ROWS, write: NO_ROWS };
 
 /** Adds the totals of two disjoint sets of rows. */
 export function addFamilies(a: FamilyTotals, b: FamilyTotals): FamilyTotals {

@@ -28,7 +28,7 @@ const SNAPSHOT_FILE_NAMES: Readonly<Record<string, RegExp>> = {
 };
 
 /** True if a file with this name, in this directory of a workdir, belongs to a Raft snapshot. */
-export function isCopyName(directory: string, name: string): boolean {
+export function isSnapshotFileName(directory: string, name: string): boolean {
   return SNAPSHOT_FILE_NAMES[directory]?.test(name) === true;
 }
 

@@ -116,7 +116,7 @@ class WorkdirCheck {
     listStrays(this.#inspection);
     return {
       workdir: this.#inspection.workdir,
-      is_sound: !findings.isDamaged,
+      is_sound: !findings.isCorrupt,
       checked: {
         files: this.#files,
         bytes: this.#fileBytes,
@@ -162,7 +162,7 @@ class WorkdirCheck {
   #checkContinuity(): void {
     const { env, fs, workdir, wals, findings } = this.#inspection;
     let loaded: LoadedManifest | undefined;
-    if (!findings.isDamaged) {
+    if (!findings.isCorrupt) {
       findings.attempt(() => {
         loaded = loadManifest(fs, workdir, env.host.bootId);
       });

@@ -51,7 +51,7 @@ export class FindingList {
   }
 
   /** True if a file is corrupt, missing, or in a format that this build cannot read. */
-  get isDamaged(): boolean {
+  get isCorrupt(): boolean {
     return this.all.some(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   }
 

@@ -211,7 +211,7 @@ export function checkManifest(inspection: Inspection): ManifestCheck {
   const { version, manifest, findings } = inspection;
   listStrays(inspection);
   return {
-    is_sound: !findings.isDamaged,
+    is_sound: !findings.isCorrupt,
     edits: manifest.edits.length,
     bytes: manifest.bytes,
     files_named: version.levels.flat().length + version.wals.size + version.valueLog.size,

@@ -195,7 +195,7 @@ class Opening {
     if (this.#missing.length > 0 && this.#hasChanged()) return false;
     for (const { path, meta } of this.#missing) this.#listMissing(path, meta);
     for (const fileNumber of wals) this.#openWal(fileNumber);
-    if (this.#findings.isDamaged && wals.length > 0 && this.#hasChanged()) return false;
+    if (this.#findings.isCorrupt && wals.length > 0 && this.#hasChanged()) return false;
     if (!this.#learnSegments(valueLog)) return false;
     for (const meta of metas) this.#openTable(meta);
     if (valueLog) for (const entry of this.#version.valueLog) this.#openSegment(...entry);

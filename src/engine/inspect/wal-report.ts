@@ -55,7 +55,7 @@ export function checkWalFile(env: Env, path: string): WalCheck {
 
 function checkOf(wals: readonly WalInspection[], findings: FindingList): WalCheck {
   return {
-    is_sound: !findings.isDamaged,
+    is_sound: !findings.isCorrupt,
     segments: wals.map((wal) => ({
       file_number: wal.fileNumber,
       bytes: wal.length,

@@ -8,7 +8,7 @@ import {
   CURRENT_NAME,
   CURRENT_TEMP_NAME,
   type FileKind,
-  isCopyName,
+  isSnapshotFileName,
   LOCK_NAME,
   MODE_NAME,
   parseBucketName,
@@ -167,7 +167,12 @@ function classify(
   } else if (parts.length === 1 && first === RAFT_DIRECTORY && isFile) {
     const fileNumber = segmentNumber(name);
     if (fileNumber !== undefined) return { kind: 'raftLog', fileNumber };
-  } else if (parts.length === 1 && first !== undefined && isFile && isCopyName(first, name)) {
+  } else if (
+    parts.length === 1 &&
+    first !== undefined &&
+    isFile &&
+    isSnapshotFileName(first, name)
+  ) {
     return { kind: 'copy', fileNumber: 0 };
   } else if (parts.length === 1 && first === CHANGES_DIRECTORY && isFile) {
     return { kind: 'changes', fileNumber: 0 };

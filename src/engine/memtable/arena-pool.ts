@@ -22,7 +22,7 @@ export interface Arena {
   readonly filter: SharedArrayBuffer;
 }
 
-export interface ArenaPoolFigures {
+export interface ArenaPoolMetrics {
   /** Free arenas kept. */
   readonly free: number;
   /** Arenas acquired and not released, those of unusual size included. */
@@ -77,7 +77,7 @@ export class ArenaPool {
     this.#free.length = 0;
   }
 
-  inspect(): ArenaPoolFigures {
+  inspect(): ArenaPoolMetrics {
     let bytes = 0;
     for (const arena of this.#free) bytes += arena.data.byteLength + arena.index.byteLength;
     for (const arena of this.#used) bytes += arena.data.byteLength + arena.index.byteLength;

@@ -43,7 +43,7 @@ import { MemtableCursor } from './memtable-cursor.js';
 import { SkipList, skipListBytesFor, SkipListPath } from './skiplist.js';
 
 /** Counts of a memtable; names and meaning as in TableMeta. */
-export interface MemtableFigures {
+export interface MemtableMetrics {
   /** Entries of all kinds but range tombstones. */
   readonly entries: number;
   /** Entries of kind DELETE. */
@@ -60,7 +60,7 @@ export interface MemtableFigures {
 }
 
 /** A memtable as plain data: it may be posted to a worker, which shares the memory. */
-export interface MemtableDescriptor extends Arena, MemtableFigures {
+export interface MemtableDescriptor extends Arena, MemtableMetrics {
   readonly kind: MemtableKind;
   /** Offsets of the range tombstones. */
   readonly rangeTombstones: readonly number[];
@@ -188,11 +188,11 @@ export class Memtable {
       index: this.arena.index,
       filter: this.arena.filter,
       rangeTombstones: [...this.rangeTombstones],
-      ...this.figures(),
+      ...this.metrics(),
     };
   }
 
-  figures(): MemtableFigures {
+  metrics(): MemtableMetrics {
     return {
       entries: this.#entries,
       tombstones: this.#tombstones,

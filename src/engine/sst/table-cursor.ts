@@ -198,7 +198,7 @@ export class TableCursor extends BlockCursor implements EntryCursor {
 
   protected damaged(what: string): never {
     this.valid = false;
-    throw this.#file.damage(what, this.#index.offsets[this.#block] ?? 0);
+    throw this.#file.corruption(what, this.#index.offsets[this.#block] ?? 0);
   }
 
   #restartReadahead(): void {

@@ -51,7 +51,7 @@ export class TableFile {
     let done = 0;
     while (done < length) {
       const count = this.#file.read(target, start + done, length - done, offset + done);
-      if (count <= 0) throw this.damage('table file is cut', offset);
+      if (count <= 0) throw this.corruption('table file is cut', offset);
       done += count;
     }
   }
@@ -85,7 +85,7 @@ export class TableFile {
   ): number {
     if (codecId === CODEC_NONE) return size - BLOCK_TRAILER_BYTES;
     const length = size < BLOCK_TRAILER_BYTES + 4 ? PAYLOAD_BYTES_MAX : readU32(bytes, start);
-    if (length >= PAYLOAD_BYTES_MAX) throw this.damage('compressed block is malformed', offset);
+    if (length >= PAYLOAD_BYTES_MAX) throw this.corruption('compressed block is malformed', offset);
     return length;
   }
 
@@ -111,7 +111,7 @@ export class TableFile {
     }
     const length = size - BLOCK_TRAILER_BYTES - 4;
     if (!codec.decompress(bytes, start + 4, length, target, targetStart, targetLength)) {
-      throw this.damage('compressed block is malformed', offset);
+      throw this.corruption('compressed block is malformed', offset);
     }
   }
 
@@ -125,12 +125,12 @@ export class TableFile {
     const stored = buffers.scratch(0, part.size);
     this.read(stored, 0, part.size, part.offset);
     if (this.check(stored, 0, part.size, part.offset) !== CODEC_NONE) {
-      throw this.damage('table part is compressed', part.offset);
+      throw this.corruption('table part is compressed', part.offset);
     }
     return stored.subarray(0, part.size - BLOCK_TRAILER_BYTES);
   }
 
-  damage(what: string, offset: number): CorruptionError {
+  corruption(what: string, offset: number): CorruptionError {
     return new CorruptionError(what, { file: this.path, offset });
   }
 }

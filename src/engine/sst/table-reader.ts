@@ -242,9 +242,9 @@ export class TableReader {
       const { offset } = footer.properties;
       const { meta, external } = decodeProperties(payload, footer.bytes, path, offset);
       if ((external !== undefined) !== footer.isExternal)
-        throw tableFile.damage('table properties are of another kind than the footer', offset);
+        throw tableFile.corruption('table properties are of another kind than the footer', offset);
       if (meta.identity !== footer.identity || meta.fileNumber !== footer.fileNumber) {
-        throw tableFile.damage('table properties name another table', footer.properties.offset);
+        throw tableFile.corruption('table properties name another table', footer.properties.offset);
       }
       return new TableReader(file, footer, meta, cache, options);
     } catch (error) {
@@ -344,7 +344,7 @@ export class TableReader {
       }
       if (answer === SEARCH_FOUND) return true;
       if (answer === SEARCH_DAMAGED)
-        throw this.#file.damage('data block is malformed', blocks.offsets[block] as number);
+        throw this.#file.corruption('data block is malformed', blocks.offsets[block] as number);
       if (answer !== SEARCH_END || blocks.continues[block] === 0) return false;
     }
     return false;
@@ -516,7 +516,8 @@ export class TableReader {
     const { filter } = this.#footer;
     try {
       target.set(this.#file.borrowPart(filter, this.#cache.buffers));
-      if (!isFilter(target)) throw this.#file.damage('table filter is malformed', filter.offset);
+      if (!isFilter(target))
+        throw this.#file.corruption('table filter is malformed', filter.offset);
     } catch (error) {
       if (!(error instanceof CorruptionError) || this.#onDamagedFilter === undefined) throw error;
       this.#onDamagedFilter(error);
@@ -544,7 +545,7 @@ export class TableReader {
       this.#file.read(bytes, start, size, offset);
       const codec = this.#file.check(bytes, start, size, offset);
       if (codec !== CODEC_NONE || !isDataBlock(bytes, start, length)) {
-        throw this.#file.damage('data block is malformed', offset);
+        throw this.#file.corruption('data block is malformed', offset);
       }
     } catch (error) {
       if (slot >= 0) cache.release(slot);
@@ -567,7 +568,7 @@ export class TableReader {
       if (codec === CODEC_NONE) bytes.set(stored.subarray(0, length), start);
       else this.#file.restore(codec, stored, 0, size, offset, bytes, start, length);
       if (!isDataBlock(bytes, start, length))
-        throw this.#file.damage('data block is malformed', offset);
+        throw this.#file.corruption('data block is malformed', offset);
     } catch (error) {
       if (slot >= 0) cache.release(slot);
       throw error;

@@ -50,7 +50,7 @@ class CheckCursor extends BlockCursor {
   }
 
   protected damaged(what: string): never {
-    throw this.#file.damage(what, this.#offset);
+    throw this.#file.corruption(what, this.#offset);
   }
 }
 
@@ -119,12 +119,12 @@ class TableCheck {
     if (!areAllReadable) return;
     const { entries, tombstones } = this.#meta;
     if (this.#entries !== entries || this.#deletes !== tombstones) {
-      this.damage.push(this.#file.damage('number of entries differs from the description', 0));
+      this.damage.push(this.#file.corruption('number of entries differs from the description', 0));
     }
     if (this.#facts === undefined || this.#external === undefined) return;
     if (!sameFacts(this.#facts.facts(), this.#external)) {
       const { offset } = this.#footer.properties;
-      this.damage.push(this.#file.damage('numbers differ from the table properties', offset));
+      this.damage.push(this.#file.corruption('numbers differ from the table properties', offset));
     }
   }
 
@@ -156,7 +156,8 @@ class TableCheck {
       (given.seqBase !== undefined || meta.fileNumber === given.fileNumber) &&
       compareArrays(meta.lower, given.lower) === 0 &&
       compareArrays(meta.upper, given.upper) === 0;
-    if (!isSame) throw this.#file.damage('table properties differ from the manifest', part.offset);
+    if (!isSame)
+      throw this.#file.corruption('table properties differ from the manifest', part.offset);
   }
 
   #checkTombstones(): void {
@@ -169,14 +170,14 @@ class TableCheck {
       (t) => compareArrays(t.lower, lower) >= 0 && compareArrays(t.upper, upper) <= 0,
     );
     if (!isInside || tombstones.length !== rangeTombstones) {
-      throw this.#file.damage('range tombstones differ from the description', part.offset);
+      throw this.#file.corruption('range tombstones differ from the description', part.offset);
     }
   }
 
   #loadFilter(): void {
     const part = this.#footer.filter;
     const payload = this.#file.readPart(part, this.#buffers);
-    if (!isFilter(payload)) throw this.#file.damage('table filter is malformed', part.offset);
+    if (!isFilter(payload)) throw this.#file.corruption('table filter is malformed', part.offset);
     this.#filter = payload;
   }
 
@@ -200,10 +201,11 @@ class TableCheck {
       isFirst = false;
       this.#checkEntry(offset);
     }
-    if (isFirst || !cursor.isWhole()) throw this.#file.damage('data block is malformed', offset);
+    if (isFirst || !cursor.isWhole())
+      throw this.#file.corruption('data block is malformed', offset);
     const separator = blocks.separator(block);
     if (compareArrays(this.#lastKey, separator) > 0)
-      throw this.#file.damage('separator is below its block', offset);
+      throw this.#file.corruption('separator is below its block', offset);
   }
 
   /** The separator before a block is below the block's first key, or equal to it when the key goes on. */
@@ -212,7 +214,7 @@ class TableCheck {
     const separator = blocks.separator(block - 1);
     const order = compareBytes(separator, 0, separator.length, keyBytes, 0, keyLength);
     const isRight = blocks.continues[block - 1] === 1 ? order === 0 : order < 0;
-    if (!isRight) throw this.#file.damage('separator is above the next block', offset);
+    if (!isRight) throw this.#file.corruption('separator is above the next block', offset);
   }
 
   #checkEntry(offset: number): void {
@@ -222,14 +224,14 @@ class TableCheck {
     const isOlder =
       version < this.#lastVersion || (version === this.#lastVersion && seq < this.#lastSeq);
     if (order > 0 || (order === 0 && !isOlder))
-      throw this.#file.damage('entries are out of order', offset);
+      throw this.#file.corruption('entries are out of order', offset);
     if (order !== 0) this.#checkKey(keyBytes, keyLength, offset);
     if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(version) || seq > this.#meta.maxSeq) {
-      throw this.#file.damage('sequence number is out of range', offset);
+      throw this.#file.corruption('sequence number is out of range', offset);
     }
     this.#facts?.note(version, seq);
     if (kind === KIND_VALUE_POINTER && this.#facts !== undefined)
-      throw this.#file.damage('external table has a value pointer', offset);
+      throw this.#file.corruption('external table has a value pointer', offset);
     this.#lastVersion = version;
     this.#lastSeq = seq;
     this.#entries++;
@@ -239,20 +241,24 @@ class TableCheck {
   #checkKey(keyBytes: Uint8Array, keyLength: number, offset: number): void {
     const key = keyBytes.slice(0, keyLength);
     this.#lastKey = key;
-    if (!isEncodedKey(key, 0, keyLength)) throw this.#file.damage('key is no encoded key', offset);
+    if (!isEncodedKey(key, 0, keyLength))
+      throw this.#file.corruption('key is no encoded key', offset);
     if (compareArrays(key, this.#meta.lower) < 0 || compareArrays(key, this.#meta.upper) >= 0) {
-      throw this.#file.damage('key is outside the range of its table', offset);
+      throw this.#file.corruption('key is outside the range of its table', offset);
     }
     const filter = this.#filter;
     if (filter === undefined) return;
     const lines = Math.floor(filter.length / FILTER_LINE_BYTES);
     const probes = filter[filter.length - 1] as number;
     if (!filterMayContain(filter, lines, probes, hashEncodedKey(key, 0, keyLength))) {
-      throw this.#file.damage('table filter misses a key', this.#footer.filter.offset);
+      throw this.#file.corruption('table filter misses a key', this.#footer.filter.offset);
     }
     const part = this.#prefixRules.partLength(key, 0, keyLength);
     if (part > 0 && !filterMayContain(filter, lines, probes, hashEncodedKey(key, 0, part))) {
-      throw this.#file.damage('table filter misses a part of a key', this.#footer.filter.offset);
+      throw this.#file.corruption(
+        'table filter misses a part of a key',
+        this.#footer.filter.offset,
+      );
     }
   }
 }

@@ -20,7 +20,7 @@ export async function joinPd(
   addresses: ReadonlyMap<number, string>,
   options: AdminOptions,
 ): Promise<void> {
-  if ([...store.peers].some(({ row }) => row.state === 'live')) return;
+  if ([...store.peers].some(({ region }) => region.state === 'live')) return;
   const others = [...addresses].filter(([id]) => id !== member).map(([, address]) => address);
   const admin = new ClusterAdmin(others, options);
   const leader = await admin.leader(PD_REGION, { waitMs: ELECTION_TIMEOUT_MS });

@@ -4,7 +4,7 @@ import { resolvePd, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
 import type { ServePdOptions } from './serve-pd.js';
 
-export type PdPlace = Pick<
+export type PdConfig = Pick<
   ServePdOptions,
   'workdir' | 'clusterId' | 'listen' | 'addresses' | 'http'
 >;
@@ -13,12 +13,12 @@ export type PdPlace = Pick<
  * `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown member, or if there is no
  * directory
  */
-export function pdInTopology(
+export function readPdConfig(
   config: string,
   id: number,
   scope: Scope,
   workdir: string | undefined,
-): PdPlace {
+): PdConfig {
   const topology = readTopology(config);
   const members = resolvePd(topology, scope);
   const own = members.find((member) => member.id === id);

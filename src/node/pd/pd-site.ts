@@ -20,7 +20,7 @@ export interface PdSiteHost {
   readonly files: PageFiles;
   readonly secret: string | undefined;
   /** True if the endpoint listens on a loopback address. */
-  readonly isNear: boolean;
+  readonly isLocalOnly: boolean;
   /** Fetches a view as JSON from PD's leader. @throws (rejects) NokvError */
   readonly view: (name: string) => Promise<string>;
 }
@@ -72,7 +72,7 @@ export class PdSite implements Site {
   }
 
   #refusal({ authorization, host }: SiteHeaders): SiteAnswer | undefined {
-    const { secret, isNear } = this.#host;
+    const { secret, isLocalOnly } = this.#host;
     if (secret !== undefined) {
       if (hasPassword(authorization, secret)) return undefined;
       const refused = answerOf(
@@ -81,7 +81,7 @@ export class PdSite implements Site {
       );
       return { ...refused, headers: { ...refused.headers, ...BASIC_CHALLENGE } };
     }
-    if (!isNear || isLoopback(nameOfHost(host))) return undefined;
+    if (!isLocalOnly || isLoopback(nameOfHost(host))) return undefined;
     return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
   }
 }

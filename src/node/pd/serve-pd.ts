@@ -113,9 +113,9 @@ function siteOf(
 ): Pick<StatsSource, 'site'> {
   if (link === undefined || http === undefined) return {};
   const at = addressOf(http);
-  const isNear = 'path' in at || isLoopback(at.host);
+  const isLocalOnly = 'path' in at || isLoopback(at.host);
   const view = (name: string): Promise<string> => link.view(name);
-  return { site: new PdSite({ files: pageFiles(), secret, isNear, view }) };
+  return { site: new PdSite({ files: pageFiles(), secret, isLocalOnly, view }) };
 }
 
 /** @throws NokvError NOKV_INVALID */

@@ -34,7 +34,7 @@ import { DATA_COMMANDS } from '../../redis/commands/data-commands.js';
 import { type AppendFsync, GatewayConfig } from '../../redis/config.js';
 import { Gateway } from '../../redis/gateway.js';
 import { parseEventFlags } from '../../redis/push/event-flags.js';
-import type { ClusterPlace } from '../../client/connect-to.js';
+import type { ClusterFlags } from '../../client/connect-to.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { mustHaveRoom } from '../../api/open-workdir.js';
@@ -48,7 +48,7 @@ export interface HostPort {
 export interface RedisNodeOptions {
   /** The directory of an embedded database. Set either this or `cluster`. */
   readonly workdir: string | undefined;
-  readonly cluster?: ClusterPlace | undefined;
+  readonly cluster?: ClusterFlags | undefined;
   /** A TOML file with the options of the embedded database. */
   readonly optionsFile?: string | undefined;
   /** The plain TCP listener, if there is one. Port 0 picks a free port. */
@@ -179,7 +179,7 @@ export class RedisNode {
   #stopping: Promise<void> | undefined;
   #onShutdown: () => void;
   /** Resolves when a client has sent SHUTDOWN. */
-  readonly shutdownAsked: Promise<void>;
+  readonly shutdownRequested: Promise<void>;
 
   /** Use `startRedisNode`. */
   constructor(options: RedisNodeOptions, env: ReturnType<typeof createNodeEnv>, store: RedisStore) {
@@ -193,7 +193,7 @@ export class RedisNode {
     this.#metrics = undefined;
     this.#stopping = undefined;
     this.#onShutdown = () => undefined;
-    this.shutdownAsked = new Promise((resolve) => {
+    this.shutdownRequested = new Promise((resolve) => {
       this.#onShutdown = resolve;
     });
   }

@@ -7,7 +7,7 @@ import type { createNodeEnv } from '../../env/node-env.js';
 import type { Backend } from '../../redis/backend.js';
 import { totalKeysOf } from '../../redis/keyspace/key-counts.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { openEmbeddedBackend } from '../../redis/backend/embedded/embedded-backend.js';
 import { loadOptions } from '../../api/open-workdir.js';
 
@@ -68,8 +68,13 @@ export async function openDatabaseStore(
 }
 
 /** @throws what `connect` throws */
-export async function openClusterStore(env: NodeEnv, place: ClusterPlace): Promise<RedisStore> {
-  const cluster = await reachCluster(env, nodesOf(place), credentialsOf(place), place.recordHolder);
+export async function openClusterStore(env: NodeEnv, place: ClusterFlags): Promise<RedisStore> {
+  const cluster = await reachCluster(
+    env,
+    seedAddressesOf(place),
+    credentialsOf(place),
+    place.recordHolder,
+  );
   const backend = new ClusterBackend(env, cluster);
   return {
     backend,

@@ -3,10 +3,10 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { openStore } from '../../raftstore/lifecycle/open-store.js';
 import { silentTransport } from '../../rpc/net/silent-transport.js';
 import { DEFAULT_TIMES } from './node.js';
-import type { StorePlace } from './store-config.js';
+import type { StoreConfig } from './store-config.js';
 
 /** Idempotent. @throws what openStore throws */
-export async function makeMember(storeId: number, place: StorePlace): Promise<void> {
+export async function bootstrapStore(storeId: number, place: StoreConfig): Promise<void> {
   const { workdir, clusterId, stores, regions } = place;
   const addresses = new Map(stores.map((store) => [store.storeId, store.address]));
   const options = {

@@ -55,10 +55,10 @@ export class LockJanitor {
     try {
       this.#cluster ??= await this.#host.connect();
       const { calls } = this.#cluster;
-      for (const { start, primaryFamily, primaryKey, key } of due) {
+      for (const { start: startTs, primaryFamily, primaryKey, key } of due) {
         if (this.#isClosed) break;
-        const transaction = { start, primary: { family: primaryFamily, key: primaryKey } };
-        await calls.settleLock({ transaction, key, isOverdue: true });
+        const transaction = { startTs, primary: { family: primaryFamily, key: primaryKey } };
+        await calls.resolveLock({ transaction, key, isExpired: true });
       }
     } catch (error) {
       this.#host.env.log.write('warn', 'resolving orphaned locks failed and will be retried', {

@@ -42,5 +42,5 @@ export function healthOf({ store }: ClusterNode): string {
     if (problem !== '') return problem;
     if (peer.leader === 0) return `region ${peer.regionId} has no leader`;
   }
-  return store.idleness;
+  return store.pendingStatus;
 }

@@ -11,16 +11,16 @@ import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import { answerRecordCall, observeNode } from '../../raftstore/cluster/record-calls.js';
 import type { Regions } from '../../raftstore/regions.js';
 import type { Store } from '../../raftstore/store.js';
-import type { Answer, Request } from '../../rpc/messages/calls.js';
-import type { StoreService, Transport } from '../../rpc/services.js';
+import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import {
   BLANK_RECORD,
   type ClusterRecord,
   type RecordHolder,
   type Remote,
 } from '../../rpc/messages/cluster-record.js';
+import type { IdentityMessage, PeerMessage } from '../../rpc/messages/peer.js';
+import type { StoreService, Transport } from '../../rpc/services.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
-import type { IdentityNote, PeerNote } from '../../rpc/messages/peer.js';
 import { olderGatewayRefusal } from './older-gateways.js';
 
 export class NodeService implements StoreService, RecordHolder {
@@ -83,34 +83,34 @@ export class NodeService implements StoreService, RecordHolder {
   }
 
   /** A store that has data but no identity may belong to another cluster, so it cannot replace a known address yet. */
-  greeted(storeId: number, address: string, caller?: Remote): void {
+  onStoreConnected(storeId: number, address: string, caller?: Remote): void {
     const isUnproven =
       caller !== undefined &&
       caller.protocol >= VERSION_OF_CLUSTER_RECORD &&
       caller.record.identity === 0 &&
       caller.record.revision !== BLANK_RECORD.revision;
-    if (isUnproven && this.#store.book.addressOf(storeId) !== '') {
+    if (isUnproven && this.#store.addressBook.addressOf(storeId) !== '') {
       this.#unprovenAddresses.set(storeId, address);
     } else {
       this.#unprovenAddresses.delete(storeId);
-      this.#store.greeted(storeId, address);
+      this.#store.onStoreConnected(storeId, address);
     }
   }
 
-  receive(fromStore: number, notes: readonly PeerNote[]): void {
+  receive(fromStore: number, notes: readonly PeerMessage[]): void {
     for (const one of notes)
       if (one.kind === 'identity') this.#receiveIdentity(fromStore, one.note);
     this.#store.receive(fromStore, notes);
   }
 
-  #receiveIdentity(fromStore: number, note: IdentityNote): void {
+  #receiveIdentity(fromStore: number, note: IdentityMessage): void {
     if (!this.#search.receive(fromStore, note) || note.isDecided) return;
     // The sender knows the peer ids of a region here, which proves that it belongs to this cluster.
     const address = this.#unprovenAddresses.get(fromStore);
-    if (address !== undefined) this.greeted(fromStore, address);
+    if (address !== undefined) this.onStoreConnected(fromStore, address);
   }
 
-  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<Answer> {
+  handle(request: Request, isGone: () => boolean, caller?: Remote): Promise<RpcResponse> {
     const { call } = request;
     const { clock } = this.#env;
     if (call.kind === 'record') return answerRecordCall(this.#cluster, clock, call);

@@ -9,9 +9,9 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
     id: peer.regionId,
     is_leader: peer.isLeader,
     term: peer.term,
-    applied_index: peer.row.applied,
+    applied_index: peer.region.applied,
     last_index: peer.log.lastIndex(),
-    committed_lag: peer.log.hardState.commit - peer.row.applied,
+    committed_lag: peer.log.hardState.commit - peer.region.applied,
     log_bytes: peer.log.dataBytes,
   }));
   return {
@@ -39,10 +39,10 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
 
 /** True if the peer leads, and some store of its region is not connected. */
 function isMissingReplica(
-  { isLeader, row }: Peer,
-  { options, book }: ClusterNode['store'],
+  { isLeader, region }: Peer,
+  { options, addressBook }: ClusterNode['store'],
 ): boolean {
   const isDisconnected = (storeId: number): boolean =>
-    storeId !== options.storeId && !book.isConnected(storeId);
-  return isLeader && membersOf(row).some(({ storeId }) => isDisconnected(storeId));
+    storeId !== options.storeId && !addressBook.isConnected(storeId);
+  return isLeader && membersOf(region).some(({ storeId }) => isDisconnected(storeId));
 }

@@ -4,7 +4,7 @@ import { runAll } from '../../base/run-all.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { RaftLogOptions } from '../../raft/log/raft-log.js';
-import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import type { LogLimits } from '../../raftstore/lifecycle/log-budget.js';
 import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { RaftTimes } from '../../raftstore/peer.js';
@@ -14,12 +14,12 @@ import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import { callOnce } from '../../rpc/net/call-once.js';
-import type { StoreAddress } from '../../rpc/messages/calls.js';
 import {
   type ClusterRecord,
   pinnedTo,
   type RecordHolder,
 } from '../../rpc/messages/cluster-record.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, type RpcServer, serveRpc } from '../../rpc/net/server.js';
 
@@ -38,7 +38,7 @@ export interface NodeOptions {
   readonly isFirstStart: boolean;
   /** Starts with an empty workdir, and waits to be added to a region of a running cluster. */
   readonly isJoining?: boolean | undefined;
-  readonly regions?: readonly FirstRegion[] | undefined;
+  readonly regions?: readonly InitialRegion[] | undefined;
   /** TLS of the RPC server. */
   readonly tls?: TlsMaterial | undefined;
   /** TLS of the connections to other nodes. */
@@ -62,7 +62,7 @@ export const DEFAULT_TIMES: RaftTimes = {
   tickMs: 100,
   electionTicks: 6,
   heartbeatTicks: 2,
-  restTicks: 100,
+  hibernateTicks: 100,
 };
 
 /** The timeout of the calls that the node makes as a client of its own cluster. */
@@ -147,11 +147,11 @@ function startBackgroundTasks(
     store,
     db,
     pd,
-    isReachable: (id) => id === storeId || store.book.isConnected(id),
+    isReachable: (id) => id === storeId || store.addressBook.isConnected(id),
     call: (id, request) => {
       if (id === storeId) return store.handle(request, () => false);
       const identity = { ...client, clusterId: store.clusterId, wantedStoreId: id };
-      return callOnce(env, store.book.addressOf(id), identity, request);
+      return callOnce(env, store.addressBook.addressOf(id), identity, request);
     },
     regionBytes: options.regionBytes ?? REGION_BYTES,
     regionRows: options.regionRows ?? REGION_ROWS,

@@ -10,8 +10,9 @@ import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { hasHeadMark } from '../../redis/keyspace/head.js';
 import { databaseOf, NO_DATABASE } from '../../redis/keyspace/row-keys.js';
 import { refused, type Reply } from '../../raftstore/responses.js';
-import type { Call, RowOperation } from '../../rpc/messages/calls.js';
+import type { Call } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { RowOperation } from '../../rpc/messages/kv.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
 
 const TOO_OLD = refused(

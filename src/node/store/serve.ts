@@ -2,11 +2,11 @@
 import { NokvError } from '../../base/errors.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
-import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
-import type { StoreAddress } from '../../rpc/messages/calls.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
+import { pinnedTo, type RecordHolder } from '../../rpc/messages/cluster-record.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { addressOf } from '../../rpc/address.js';
 import type { HeldCredentials } from '../../metrics/http-access.js';
-import { pinnedTo, type RecordHolder } from '../../rpc/messages/cluster-record.js';
 import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { DEFAULT_TIMES, startNode } from './node.js';
 import type { RedisNode } from '../redis/redis-node.js';
@@ -24,7 +24,7 @@ export interface ServeOptions extends TlsFiles {
   readonly host?: string | undefined;
   readonly stores: readonly StoreAddress[];
   /** The regions of a new cluster. Default: one region on all stores. */
-  readonly regions?: readonly FirstRegion[] | undefined;
+  readonly regions?: readonly InitialRegion[] | undefined;
   /** The addresses of PD's members. Absent in a cluster without PD. */
   readonly pd?: readonly string[] | undefined;
   readonly isFirstStart: boolean;

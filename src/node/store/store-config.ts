@@ -1,23 +1,23 @@
 /** Reads the settings of one store from a topology file. */
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
-import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { regionsOf, resolvePd, resolveStore, type Scope } from '../../config/topology.js';
 import { readTopology } from '../../config/topology-file.js';
 import type { ServeOptions } from './serve.js';
 
-export type StorePlace = Pick<
+export type StoreConfig = Pick<
   ServeOptions,
   'workdir' | 'clusterId' | 'listen' | 'host' | 'stores' | 'pd' | 'metrics' | 'regionBytes'
-> & { readonly regions: readonly FirstRegion[]; readonly redis: string | undefined };
+> & { readonly regions: readonly InitialRegion[]; readonly redis: string | undefined };
 
 /** `workdir` overrides the directory in the file. @throws NokvError NOKV_INVALID for an unknown store, or if there is no directory */
-export function placeInTopology(
+export function readStoreConfig(
   config: string,
   storeId: number,
   scope: Scope,
   workdir?: string,
-): StorePlace & { workdir: string } {
+): StoreConfig & { workdir: string } {
   const topology = readTopology(config);
   const stores = topology.stores.map((store) => resolveStore(topology, store, scope));
   const own = stores.find((store) => store.storeId === storeId);

@@ -7,7 +7,7 @@
  * MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
  */
 import { compareArrays } from '../../base/bytes.js';
-import type { Traffic } from '../../rpc/messages/calls.js';
+import type { Traffic } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
 
 export const SPAN_MS = 60_000;
@@ -49,7 +49,7 @@ export class TrafficHistory {
   }
 
   /** Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock. */
-  look(routes: readonly KnownRoute[], nowMs: number, wallMs: number): void {
+  sample(routes: readonly KnownRoute[], nowMs: number, wallMs: number): void {
     if (nowMs - this.#sampledMs < SAMPLE_MS || routes.length === 0) return;
     this.#sampledMs = nowMs;
     const fromMs = wallMs - (wallMs % SPAN_MS);

@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import { addressOf } from '../../rpc/address.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
-import { type Asker, ClientConnection } from '../../rpc/net/client-connection.js';
+import { type PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
 import {
   BLANK_RECORD,
   type ClusterRecord,
@@ -55,9 +55,9 @@ export class PdConnection {
   }
 
   /** True if the connection is open and the member has not been silent since a request timed out. */
-  get isTalking(): boolean {
+  get isResponsive(): boolean {
     const connection = this.#connection;
-    return connection !== undefined && connection.caller.channel.heardMs > this.#silentMs;
+    return connection !== undefined && connection.caller.channel.receivedMs > this.#silentMs;
   }
 
   /** The store id of the member, or 0 while there is no connection. */
@@ -76,13 +76,13 @@ export class PdConnection {
   }
 
   /** Sends a request. Requires `isResponsive`. */
-  ask(asker: Asker): void {
-    this.#connection?.ask(asker);
+  ask(asker: PendingRequest): void {
+    this.#connection?.send(asker);
   }
 
   /** Returns true if the member has sent nothing since `sinceMs`. In that case it gets no more requests until it sends something. */
-  doubt(sinceMs: number): boolean {
-    const heardMs = this.#connection?.caller.channel.heardMs ?? sinceMs;
+  markIfSilent(sinceMs: number): boolean {
+    const heardMs = this.#connection?.caller.channel.receivedMs ?? sinceMs;
     if (heardMs <= sinceMs) this.#silentMs = this.#env.clock.monotonicMs();
     return heardMs <= sinceMs;
   }

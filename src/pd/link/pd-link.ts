@@ -7,25 +7,18 @@
  */
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
-import type {
-  Answer,
-  Call,
-  Failure,
-  NodeStatus,
-  Pd,
-  Result,
-  SafePoints,
-} from '../../rpc/messages/calls.js';
+import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ClusterRecord, RecordHolder } from '../../rpc/messages/cluster-record.js';
-import type { StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import type { Pd, SafePoints, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 import { PdConnection } from './pd-connection.js';
 import {
-  type Question,
-  type QuestionOwner,
-  SingleQuestion,
-  TimestampQuestion,
+  type PdRequest,
+  type PdRequestOwner,
+  SingleRequest,
+  TimestampRequest,
 } from './pd-request.js';
 import { TIMESTAMPS_MAX } from '../tso/timestamps.js';
 
@@ -54,7 +47,7 @@ const REPORT_MS = 1_000;
 const RETRY_MS = 10;
 const HOPS_MAX = 3;
 
-export class PdLink implements Pd, QuestionOwner {
+export class PdLink implements Pd, PdRequestOwner {
   readonly #env: Env;
   readonly #timestampMs: number;
   readonly #connections: readonly PdConnection[];
@@ -65,9 +58,9 @@ export class PdLink implements Pd, QuestionOwner {
   /** The index of the member to try next while the leader is unknown. */
   #next: number;
   /** The timestamp request that later callers can join until it is sent. */
-  #openBatch: TimestampQuestion | undefined;
+  #openBatch: TimestampRequest | undefined;
   /** Requests that wait for a connection or for the retry timer. */
-  #idle: Question[];
+  #idle: PdRequest[];
   #isRetryDue: boolean;
   #isClosed: boolean;
 
@@ -99,11 +92,11 @@ export class PdLink implements Pd, QuestionOwner {
       const waiter = { count, above, resolve, reject };
       const batch = this.#openBatch;
       const hasRoom = batch !== undefined && batch.count + count <= TIMESTAMPS_MAX;
-      if (hasRoom && !batch.hasLeft && !batch.isSettled) {
+      if (hasRoom && !batch.isSent && !batch.isSettled) {
         batch.add(waiter);
         return;
       }
-      const request = new TimestampQuestion(this);
+      const request = new TimestampRequest(this);
       request.add(waiter);
       this.#openBatch = request;
       this.#begin(request, this.#timestampMs);
@@ -139,11 +132,11 @@ export class PdLink implements Pd, QuestionOwner {
 
   #call(call: () => Call): Promise<Result> {
     return new Promise((resolve, reject) => {
-      this.#begin(new SingleQuestion(this, call, resolve, reject), REPORT_MS);
+      this.#begin(new SingleRequest(this, call, resolve, reject), REPORT_MS);
     });
   }
 
-  #begin(request: Question, timeoutMs: number): void {
+  #begin(request: PdRequest, timeoutMs: number): void {
     if (this.#isClosed) {
       request.reject(new ClosedError('ask the control plane', 'node'));
       return;
@@ -164,7 +157,7 @@ export class PdLink implements Pd, QuestionOwner {
    * Runs `onEnd` one turn after the timer. After a pause of the process, timers fire before pending input is read, and that input
    * may hold the response.
    */
-  #waitFor(request: Question, ms: number, onEnd: () => void): void {
+  #waitFor(request: PdRequest, ms: number, onEnd: () => void): void {
     const { clock } = this.#env;
     request.timer = clock.setTimer(ms, () => {
       void clock.nextTurn().then(onEnd);
@@ -172,20 +165,20 @@ export class PdLink implements Pd, QuestionOwner {
   }
 
   /** True if a member may still respond to the request. If its current member is silent, the request is sent to another one. */
-  #mayBeAnswered(request: Question): boolean {
+  #mayBeAnswered(request: PdRequest): boolean {
     const { connection, askedMs } = request;
-    const isOther = (one: PdConnection): boolean => one !== connection && one.isTalking;
+    const isOther = (one: PdConnection): boolean => one !== connection && one.isResponsive;
     if (connection === undefined || !this.#connections.some(isOther)) {
       return this.#choose() !== undefined;
     }
-    if (connection.doubt(askedMs)) {
+    if (connection.markIfSilent(askedMs)) {
       this.#updateLeader(connection, 0);
       this.#send(request);
     }
     return true;
   }
 
-  #send(request: Question): void {
+  #send(request: PdRequest): void {
     const connection = this.#choose();
     request.connection = connection;
     request.askedMs = this.#env.clock.monotonicMs();
@@ -194,11 +187,11 @@ export class PdLink implements Pd, QuestionOwner {
   }
 
   #choose(): PdConnection | undefined {
-    if (this.#leader?.isTalking === true) return this.#leader;
+    if (this.#leader?.isResponsive === true) return this.#leader;
     const count = this.#connections.length;
     for (let i = 0; i < count; i++) {
       const connection = this.#connections[(this.#next + i) % count];
-      if (connection?.isTalking === true) return connection;
+      if (connection?.isResponsive === true) return connection;
     }
     return undefined;
   }
@@ -210,7 +203,7 @@ export class PdLink implements Pd, QuestionOwner {
     for (const request of idle) if (!request.isSettled) this.#send(request);
   }
 
-  #retryLater(request: Question): void {
+  #retryLater(request: PdRequest): void {
     request.hops = 0;
     this.#idle.push(request);
     if (this.#isRetryDue) return;
@@ -221,7 +214,7 @@ export class PdLink implements Pd, QuestionOwner {
     });
   }
 
-  answered(request: Question, { result, failure }: Answer): void {
+  answered(request: PdRequest, { result, failure }: RpcResponse): void {
     const { connection } = request;
     if (result !== undefined) {
       this.#leader = connection;
@@ -243,14 +236,14 @@ export class PdLink implements Pd, QuestionOwner {
     } else if (failure.isRetryable) {
       this.#updateLeader(connection, Number(failure.details['leaderStore'] ?? 0));
       this.#retry(request);
-    } else if (request instanceof TimestampQuestion && request.waiters.length > 1) {
+    } else if (request instanceof TimestampRequest && request.waiters.length > 1) {
       this.#sendSeparately(request);
     } else if (this.#finish(request)) {
       request.reject(error);
     }
   }
 
-  unanswered(request: Question, reason: Error): void {
+  unanswered(request: PdRequest, reason: Error): void {
     if (request.isSettled) return;
     request.lastFailure = reason;
     this.#updateLeader(request.connection, 0);
@@ -262,7 +255,7 @@ export class PdLink implements Pd, QuestionOwner {
     const leader = this.#connections.find(
       ({ storeId }) => leaderStore > 0 && storeId === leaderStore,
     );
-    if (leader?.isTalking === true) {
+    if (leader?.isResponsive === true) {
       this.#leader = leader;
     } else if (this.#leader === asked || this.#leader === undefined) {
       this.#leader = undefined;
@@ -270,7 +263,7 @@ export class PdLink implements Pd, QuestionOwner {
     }
   }
 
-  #retry(request: Question): void {
+  #retry(request: PdRequest): void {
     if (this.#isClosed) {
       if (this.#finish(request)) request.reject(new ClosedError('ask the control plane', 'node'));
       return;
@@ -281,19 +274,19 @@ export class PdLink implements Pd, QuestionOwner {
   }
 
   /** PD refused a combined request because of one invalid part. Sends the parts separately, so that only that caller fails. */
-  #sendSeparately(request: TimestampQuestion): void {
+  #sendSeparately(request: TimestampRequest): void {
     if (!this.#finish(request)) return;
     for (const waiter of request.waiters) {
-      const own = new TimestampQuestion(this);
+      const own = new TimestampRequest(this);
       own.add(waiter);
       this.#begin(own, this.#timestampMs);
     }
   }
 
-  #expire(request: Question): void {
+  #expire(request: PdRequest): void {
     if (!this.#finish(request)) return;
     const { connection, askedMs, lastFailure } = request;
-    if (connection?.doubt(askedMs) === true) this.#updateLeader(connection, 0);
+    if (connection?.markIfSilent(askedMs) === true) this.#updateLeader(connection, 0);
     const unreached = this.#connections.every(({ failure }) => failure !== '');
     const why =
       lastFailure?.message ??
@@ -306,7 +299,7 @@ export class PdLink implements Pd, QuestionOwner {
   }
 
   /** Marks a request as finished. Returns false if it had already finished. */
-  #finish(request: Question): boolean {
+  #finish(request: PdRequest): boolean {
     if (request.isSettled) return false;
     request.isSettled = true;
     request.timer?.cancel();

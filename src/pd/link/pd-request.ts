@@ -3,18 +3,18 @@
  * response at most wastes some timestamps or ids.
  */
 import type { Timer } from '../../base/env.js';
-import type { Answer, Call, Request, Result } from '../../rpc/messages/calls.js';
-import type { Asker } from '../../rpc/net/client-connection.js';
+import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import type { PendingRequest } from '../../rpc/net/client-connection.js';
 import type { PdConnection } from './pd-connection.js';
 
 /** Receives the outcome of each attempt, and decides whether and where to retry. */
-export interface QuestionOwner {
-  answered(request: Question, answer: Answer): void;
-  unanswered(request: Question, reason: Error): void;
+export interface PdRequestOwner {
+  answered(request: PdRequest, answer: RpcResponse): void;
+  unanswered(request: PdRequest, reason: Error): void;
 }
 
-export abstract class Question implements Asker {
-  readonly #owner: QuestionOwner;
+export abstract class PdRequest implements PendingRequest {
+  readonly #owner: PdRequestOwner;
   /** The connection of the current attempt. `askedMs` is when that attempt was sent, in monotonic milliseconds. */
   connection: PdConnection | undefined;
   askedMs: number;
@@ -24,7 +24,7 @@ export abstract class Question implements Asker {
   isSettled: boolean;
   lastFailure: Error | undefined;
 
-  constructor(owner: QuestionOwner) {
+  constructor(owner: PdRequestOwner) {
     this.#owner = owner;
     this.connection = undefined;
     this.askedMs = 0;
@@ -41,27 +41,27 @@ export abstract class Question implements Asker {
 
   request(): Request {
     const call = this.call();
-    return { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, command: undefined, call };
+    return { leftMs: 1000, regionId: 0, rangeVersion: 0, term: 0, requestId: undefined, call };
   }
 
-  answered(answer: Answer): void {
-    this.#owner.answered(this, answer);
+  onResponse(response: RpcResponse): void {
+    this.#owner.answered(this, response);
   }
 
-  unanswered(reason: Error): void {
+  onConnectionLost(reason: Error): void {
     this.#owner.unanswered(this, reason);
   }
 }
 
 /** A request with a single caller. */
-export class SingleQuestion extends Question {
+export class SingleRequest extends PdRequest {
   /** Builds the call for each attempt. */
   readonly #call: () => Call;
   readonly resolve: (result: Result) => void;
   readonly reject: (reason: Error) => void;
 
   constructor(
-    owner: QuestionOwner,
+    owner: PdRequestOwner,
     call: () => Call,
     resolve: (result: Result) => void,
     reject: (reason: Error) => void,
@@ -85,7 +85,7 @@ interface Waiter {
 }
 
 /** A timestamp request that combines all callers who arrive before it is sent. */
-export class TimestampQuestion extends Question {
+export class TimestampRequest extends PdRequest {
   readonly waiters: Waiter[];
   count: number;
   #above: number;
@@ -93,14 +93,14 @@ export class TimestampQuestion extends Question {
    * True once the request has been sent. Later callers need a new request, because PD may have served this one before they
    * arrived.
    */
-  hasLeft: boolean;
+  isSent: boolean;
 
-  constructor(owner: QuestionOwner) {
+  constructor(owner: PdRequestOwner) {
     super(owner);
     this.waiters = [];
     this.count = 0;
     this.#above = 0;
-    this.hasLeft = false;
+    this.isSent = false;
   }
 
   add(waiter: Waiter): void {
@@ -110,7 +110,7 @@ export class TimestampQuestion extends Question {
   }
 
   protected override call(): Call {
-    this.hasLeft = true;
+    this.isSent = true;
     return { kind: 'timestamp', count: this.count, above: this.#above, oldest: 0 };
   }
 

@@ -4,12 +4,12 @@
  * one and loses one.
  */
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
-import { LEADS_MAX } from './plan.js';
+import { TRANSFERS_MAX } from './plan.js';
 
 /** The tolerated difference, as a fraction of the average leader count. A difference of one is always tolerated. */
 const TOLERANCE = 0.05;
 
-export function evenLeaders(plan: Plan): void {
+export function balanceLeaders(plan: Plan): void {
   for (;;) {
     const open = [...plan.stores.values()].filter(
       (store) => plan.isOpen(store) && store.replicas > 0,
@@ -21,7 +21,7 @@ export function evenLeaders(plan: Plan): void {
 }
 
 function transferOne(plan: Plan, stores: readonly PlannedStore[], gapMin: number): boolean {
-  const free = stores.filter(({ leads }) => leads < LEADS_MAX);
+  const free = stores.filter(({ transfers }) => transfers < TRANSFERS_MAX);
   free.sort((a, b) => b.leaders - a.leaders || a.storeId - b.storeId);
   for (const from of free) {
     const chain = transferChain(plan, free, from, gapMin);

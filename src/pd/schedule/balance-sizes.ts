@@ -4,11 +4,11 @@
  */
 import { hasRoom, hostOf, hostsOf } from './place.js';
 import { weightOf } from './snapshot.js';
-import { COPIES_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
+import { SNAPSHOTS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
 
 const TOLERANCE = 0.05;
 
-export function evenSizes(plan: Plan): void {
+export function balanceSizes(plan: Plan): void {
   for (;;) {
     const open = [...plan.stores.values()].filter((store) => plan.isOpen(store));
     if (open.length < 2) return;
@@ -24,7 +24,7 @@ function moveOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number)
     for (const to of [...stores].reverse()) {
       const gap = from.bytes - to.bytes;
       if (gap <= tolerance) break;
-      if (to.copies >= COPIES_MAX) continue;
+      if (to.snapshots >= SNAPSHOTS_MAX) continue;
       const region = bestRegion(plan, from, to, gap / 2);
       if (region === undefined) continue;
       const reason = `store ${from.storeId} has ${percent(from, to)} more than store ${to.storeId}`;
@@ -57,7 +57,8 @@ function bestRegion(
     // An under-replicated region is repaired first.
     if (voters.length < plan.options.replicas) continue;
     if (!voters.includes(from.storeId) || voters.includes(to.storeId)) continue;
-    if ((plan.stores.get(leader)?.copies ?? 0) >= COPIES_MAX || !hasRoom(to, region)) continue;
+    if ((plan.stores.get(leader)?.snapshots ?? 0) >= SNAPSHOTS_MAX || !hasRoom(to, region))
+      continue;
     if (hostsOf(plan, region, from.storeId).has(hostOf(to))) continue;
     const value = leader === from.storeId ? weight / 2 : weight;
     if (value <= bestValue) continue;

@@ -2,7 +2,7 @@
  * Balances client traffic across the stores. A busy store transfers the leadership of a hot region to a less busy store, and
  * takes over a quiet region in return, so that the leader counts stay balanced.
  */
-import { LEADS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
+import { TRANSFERS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
 
 /** Two stores must differ by this fraction of the average load, and by at least ROWS_MIN rows per second. */
 const TOLERANCE = 0.2;
@@ -10,10 +10,10 @@ const ROWS_MIN = 500;
 /** An exchange moves at most this fraction of the difference between two stores. With more, they would only swap roles. */
 const PART_MAX = 0.6;
 
-export function evenTraffic(plan: Plan): void {
+export function balanceTraffic(plan: Plan): void {
   for (;;) {
     const open = [...plan.stores.values()].filter(
-      (store) => plan.isOpen(store) && store.replicas > 0 && store.leads + 2 <= LEADS_MAX,
+      (store) => plan.isOpen(store) && store.replicas > 0 && store.transfers + 2 <= TRANSFERS_MAX,
     );
     open.sort((a, b) => b.load - a.load || a.storeId - b.storeId);
     const mean = open.reduce((sum, { load }) => sum + load, 0) / Math.max(1, open.length);

@@ -37,4 +37,4 @@ export function placeText({ kind, regionId, from, to }: Operator): string {
 }
 
 /** True if the operator sends a Raft snapshot to another store. */
-export const isCopy = ({ kind }: Operator): boolean => kind === 'move' || kind === 'add';
+export const needsSnapshot = ({ kind }: Operator): boolean => kind === 'move' || kind === 'add';

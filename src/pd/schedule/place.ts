@@ -4,13 +4,13 @@
  */
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
-import type { PicturedStore } from './snapshot.js';
-import { COPIES_MAX } from './plan.js';
+import type { StoreInfo } from './snapshot.js';
+import { SNAPSHOTS_MAX } from './plan.js';
 
 /** A target store must have this much free disk space, plus twice the size of the region. */
 const RESERVE_BYTES = 256 * MIB;
 
-export const hostOf = ({ host, storeId }: PicturedStore): string => host || `store ${storeId}`;
+export const hostOf = ({ host, storeId }: StoreInfo): string => host || `store ${storeId}`;
 
 /** Returns the hosts of the region's voters, leaving out the voter on store `without`. */
 export function hostsOf(plan: Plan, { voters }: PlannedRegion, without = 0): ReadonlySet<string> {
@@ -21,7 +21,7 @@ export function hostsOf(plan: Plan, { voters }: PlannedRegion, without = 0): Rea
   return new Set(hosts);
 }
 
-export function hasRoom({ freeBytes }: PicturedStore, { bytes }: PlannedRegion): boolean {
+export function hasRoom({ freeBytes }: StoreInfo, { bytes }: PlannedRegion): boolean {
   return freeBytes === undefined || freeBytes >= RESERVE_BYTES + 2 * bytes;
 }
 
@@ -38,7 +38,7 @@ export function placeFor(
   // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
   const order = (store: PlannedStore): readonly number[] => [
     Number(taken.has(hostOf(store))),
-    Number(store.copies >= COPIES_MAX),
+    Number(store.snapshots >= SNAPSHOTS_MAX),
     store.bytes,
     store.storeId,
   ];
@@ -62,7 +62,7 @@ export function keepsHosts(
   plan: Plan,
   region: PlannedRegion,
   from: number,
-  to: PicturedStore,
+  to: StoreInfo,
 ): boolean {
   return new Set([...hostsOf(plan, region, from), hostOf(to)]).size >= hostsOf(plan, region).size;
 }

@@ -2,23 +2,23 @@
  * The result of one scheduling round: the operators chosen so far, and the cluster as it will be once they finish. Each decision
  * sees the effect of the earlier ones and of the operators that are already running. PD builds a new plan in every round.
  */
-import { isCopy, type Operator, type Refusal } from './operator.js';
+import { needsSnapshot, type Operator, type Refusal } from './operator.js';
 import {
-  type Picture,
-  type PicturedRegion,
-  type PicturedStore,
+  type ClusterSnapshot,
+  type RegionInfo,
+  type StoreInfo,
   type ScheduleOptions,
   weightOf,
 } from './snapshot.js';
 
 /** The most snapshots that one store sends or receives at a time. */
-export const COPIES_MAX = 2;
+export const SNAPSHOTS_MAX = 2;
 /** The most leader transfers that one store takes part in at a time. */
-export const LEADS_MAX = 4;
+export const TRANSFERS_MAX = 4;
 /** The limit for each list of a plan. Further operators are left to a later round. */
 const LISTED_MAX = 100;
 
-export interface PlannedStore extends PicturedStore {
+export interface PlannedStore extends StoreInfo {
   /** The size, replica count and leader count that the store will have after the planned operators. */
   bytes: number;
   replicas: number;
@@ -26,11 +26,11 @@ export interface PlannedStore extends PicturedStore {
   /** The load of the regions that the store will lead, in rows per second. */
   load: number;
   /** The snapshots and leader transfers that are running or planned on this store. */
-  copies: number;
-  leads: number;
+  snapshots: number;
+  transfers: number;
 }
 
-export interface PlannedRegion extends PicturedRegion {
+export interface PlannedRegion extends RegionInfo {
   leader: number;
   voters: readonly number[];
   /** True if the region has a running or planned operator, or is in its cooldown after one. */
@@ -50,7 +50,7 @@ export class Plan {
 
   /** `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
   constructor(
-    snapshot: Picture,
+    snapshot: ClusterSnapshot,
     options: ScheduleOptions,
     running: readonly Operator[],
     coolingDown: ReadonlySet<number>,
@@ -59,7 +59,7 @@ export class Plan {
     this.stores = new Map(
       snapshot.stores.map((store) => [
         store.storeId,
-        { ...store, bytes: 0, replicas: 0, leaders: 0, load: 0, copies: 0, leads: 0 },
+        { ...store, bytes: 0, replicas: 0, leaders: 0, load: 0, snapshots: 0, transfers: 0 },
       ]),
     );
     this.regions = snapshot.regions.map((region) => ({
@@ -85,7 +85,7 @@ export class Plan {
     return [...this.#refused.values()];
   }
 
-  isDead({ silentMs }: PicturedStore): boolean {
+  isDead({ silentMs }: StoreInfo): boolean {
     return silentMs > this.options.deadMs;
   }
 
@@ -134,7 +134,7 @@ export class Plan {
   }
 
   /** Records that an operator is needed but impossible. */
-  refuse({ regionId }: PicturedRegion, what: Pick<Operator, 'kind' | 'from' | 'reason'>): void {
+  refuse({ regionId }: RegionInfo, what: Pick<Operator, 'kind' | 'from' | 'reason'>): void {
     const { reason } = what;
     const known = this.#refused.get(reason);
     if (known === undefined && this.#refused.size >= LISTED_MAX) return;
@@ -146,21 +146,23 @@ export class Plan {
     const isFree = (storeId: number): boolean => {
       const store = this.stores.get(storeId);
       if (store === undefined) return true;
-      return isCopy(operator) ? store.copies < COPIES_MAX : store.leads < LEADS_MAX;
+      return needsSnapshot(operator)
+        ? store.snapshots < SNAPSHOTS_MAX
+        : store.transfers < TRANSFERS_MAX;
     };
     if (operator.kind === 'remove') return true;
     // The region's leader sends the snapshot, so the limit applies to its store.
-    return isFree(operator.to) && isFree(isCopy(operator) ? leader : operator.from);
+    return isFree(operator.to) && isFree(needsSnapshot(operator) ? leader : operator.from);
   }
 
   #apply(region: PlannedRegion, operator: Operator): void {
     const { kind, from, to } = operator;
-    const busy = isCopy(operator) ? [region.leader, to] : [from, to];
+    const busy = needsSnapshot(operator) ? [region.leader, to] : [from, to];
     for (const id of busy) {
       const store = this.stores.get(id);
       if (store === undefined || kind === 'remove') continue;
-      if (isCopy(operator)) store.copies++;
-      else store.leads++;
+      if (needsSnapshot(operator)) store.snapshots++;
+      else store.transfers++;
     }
     this.#count(region, -1);
     const successor = region.voters.find((id) => id !== from) ?? 0;

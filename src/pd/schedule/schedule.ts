@@ -3,19 +3,19 @@
  * is pure.
  */
 import { drainStores } from './drained-stores.js';
-import { evenLeaders } from './balance-leaders.js';
-import { evenSizes } from './balance-sizes.js';
-import { evenTraffic } from './balance-traffic.js';
+import { balanceLeaders } from './balance-leaders.js';
+import { balanceSizes } from './balance-sizes.js';
+import { balanceTraffic } from './balance-traffic.js';
 import { repairRegions } from './lost-replicas.js';
 import type { Operator } from './operator.js';
-import type { Picture, ScheduleOptions } from './snapshot.js';
+import type { ClusterSnapshot, ScheduleOptions } from './snapshot.js';
 import { Plan } from './plan.js';
 import { separateHosts } from './separate-hosts.js';
-import { joinNeighbours } from './small-neighbours.js';
+import { mergeSmallRegions } from './small-neighbours.js';
 
 /** `running` holds the operators in progress. `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
 export function schedule(
-  snapshot: Picture,
+  snapshot: ClusterSnapshot,
   options: ScheduleOptions,
   running: readonly Operator[] = [],
   coolingDown: ReadonlySet<number> = new Set(),
@@ -25,10 +25,10 @@ export function schedule(
   drainStores(plan);
   separateHosts(plan);
   if (options.isBalancing) {
-    joinNeighbours(plan);
-    evenSizes(plan);
-    evenLeaders(plan);
-    evenTraffic(plan);
+    mergeSmallRegions(plan);
+    balanceSizes(plan);
+    balanceLeaders(plan);
+    balanceTraffic(plan);
   }
   return plan;
 }

@@ -12,7 +12,7 @@ import type { Plan, PlannedRegion } from './plan.js';
 const SMALL_BYTES = 16 * MIB;
 const QUIET_ROWS = 100;
 
-export function joinNeighbours(plan: Plan): void {
+export function mergeSmallRegions(plan: Plan): void {
   const { mergeMs, regionsMin } = plan.options;
   const open = [...plan.stores.values()].filter((store) => plan.isOpen(store));
   const replicas = open.reduce((sum, store) => sum + store.replicas, 0);

@@ -4,7 +4,7 @@
  */
 import { MIB } from '../../base/limits.js';
 
-export interface PicturedStore {
+export interface StoreInfo {
   readonly storeId: number;
   /** The name of the machine. A store with an empty name counts as the only store on its host. */
   readonly host: string;
@@ -18,7 +18,7 @@ export interface PicturedStore {
   readonly freeBytes: number | undefined;
 }
 
-export interface PicturedRegion {
+export interface RegionInfo {
   readonly regionId: number;
   readonly bytes: number;
   /** The rows per second that the leader reads and writes for clients. */
@@ -41,10 +41,10 @@ export interface PicturedRegion {
   readonly unsplitMs: number;
 }
 
-export interface Picture {
-  readonly stores: readonly PicturedStore[];
+export interface ClusterSnapshot {
+  readonly stores: readonly StoreInfo[];
   /** The regions in key order. */
-  readonly regions: readonly PicturedRegion[];
+  readonly regions: readonly RegionInfo[];
 }
 
 /** The scheduling settings, from the flags of `nokv pd`. */
@@ -79,4 +79,4 @@ export const SILENT_MS = 10_000;
 const REGION_COST = MIB;
 
 /** The weight of a replica in bytes, for comparing stores. */
-export const weightOf = ({ bytes }: PicturedRegion): number => bytes + REGION_COST;
+export const weightOf = ({ bytes }: RegionInfo): number => bytes + REGION_COST;

@@ -8,7 +8,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { TimeSource } from '../../raftstore/time/region-clock.js';
-import type { NodeStatus } from '../../rpc/messages/calls.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import { DurableBound } from './durable-bound.js';
 import { Ids } from './ids.js';
 import type { OwnRegion } from '../own-region.js';
@@ -17,14 +17,14 @@ import { highestTimestamp, idsIn, missingKeys } from './recovery.js';
 import type { Registry } from '../registry.js';
 import { coverAll } from '../routes.js';
 import { TimestampQueue } from './timestamp-queue.js';
-import { Timestamps, type WantedTimestamps } from './timestamps.js';
+import { Timestamps, type TimestampDemand } from './timestamps.js';
 
 /** A new leader trusts its own clock this close to the stored bound, so that a failover does not wait for reports. */
 const FAILOVER_MS = 5_000;
 const HINT =
   'Start the stores. If some are lost for good, start nokv pd with --serve-without-reports';
 
-export interface NumbersHost {
+export interface AllocatorHost {
   readonly env: Pick<Env, 'clock' | 'log'>;
   readonly region: OwnRegion;
   readonly term: number;
@@ -35,8 +35,8 @@ export interface NumbersHost {
   readonly servesWithoutReports: boolean;
 }
 
-export class Numbers {
-  readonly #host: NumbersHost;
+export class TsoAllocator {
+  readonly #host: AllocatorHost;
   readonly #timestamps: Timestamps;
   readonly #queue: TimestampQueue;
   readonly #ids: Ids;
@@ -46,7 +46,7 @@ export class Numbers {
   /** Ids of the stores that hold replicas. Their clocks count even while they are down. */
   #storeIds: readonly number[];
 
-  constructor(host: NumbersHost) {
+  constructor(host: AllocatorHost) {
     const { region, term, rows } = host;
     const [until, idsUntil] = [TIMESTAMPS_ROW, IDS_ROW].map((name) =>
       readNumber(rows.get(name)),
@@ -71,7 +71,7 @@ export class Numbers {
     const { clock } = env;
     const { clocks } = region;
     const confirmed = clocks.confirmedBy(() => [
-      ...new Set([...region.storeIds, ...this.#storeIds, ...clocks.heard]),
+      ...new Set([...region.storeIds, ...this.#storeIds, ...clocks.knownStores]),
     ]);
     const [ownMs, startMs] = [clock.nowMs() + clocks.offsetMs, clock.monotonicMs()];
     const isFailover = until > 0 && Math.abs(ownMs - wallMsOf(until)) <= FAILOVER_MS;
@@ -97,7 +97,7 @@ export class Numbers {
   }
 
   /** Returns the first one. @throws (rejects) NokvError NOKV_BUSY while PD waits for reports; as TimestampQueue.take */
-  async timestamps(wanted: WantedTimestamps): Promise<number> {
+  async timestamps(wanted: TimestampDemand): Promise<number> {
     this.#mustBeReady('timestamps');
     // A stored timestamp bound tells the next leader that the recovery is over.
     if (this.#recovery === 'storing') await this.#idBound.raise(0);
@@ -125,14 +125,14 @@ export class Numbers {
   }
 
   /** Processes the report of a store. The caller has already applied the report to the registry. */
-  hear(status: NodeStatus): void {
+  applyReport(status: NodeStatus): void {
     const { env, region, registry } = this.#host;
-    region.clocks.hear(status.storeId, status.clock?.wallMs);
+    region.clocks.record(status.storeId, status.clock?.wallMs);
     region.clocks.raiseOffset(status.clock?.offsetMs ?? 0);
-    for (const id of idsIn(status)) this.#ids.pass(id);
+    for (const id of idsIn(status)) this.#ids.markUsed(id);
     if (this.#recovery !== 'reports') {
       for (const { role, maxVersion } of status.regions) {
-        if (role === 'leader') this.#timestamps.pass(maxVersion);
+        if (role === 'leader') this.#timestamps.advancePast(maxVersion);
       }
       return;
     }
@@ -152,7 +152,7 @@ export class Numbers {
     const { stores, routes } = this.#host.registry;
     const members = routes.flatMap(({ route }) => route.members.map(({ storeId }) => storeId));
     this.#storeIds = [...new Set(members)];
-    for (const { storeId } of stores) this.#ids.pass(storeId);
-    for (const { route } of routes) this.#ids.pass(route.regionId);
+    for (const { storeId } of stores) this.#ids.markUsed(storeId);
+    for (const { route } of routes) this.#ids.markUsed(route.regionId);
   }
 }

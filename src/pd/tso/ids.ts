@@ -28,7 +28,7 @@ export class Ids {
   }
 
   /** Records that an id is in use, so that only higher ids are allocated. */
-  pass(id: number): void {
+  markUsed(id: number): void {
     if (id >= this.#next && id < ID_MAX) this.#next = id + 1;
   }
 

@@ -5,7 +5,7 @@
 import { readableKey } from '../../base/escaped-text.js';
 import { compareArrays } from '../../base/bytes.js';
 import { timestampOf, TIME_MS_MAX } from '../../raftstore/region/timestamp.js';
-import type { NodeStatus } from '../../rpc/messages/calls.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
 
 const NO_KEY = new Uint8Array(0);

@@ -6,9 +6,9 @@
 import { DurableBound } from './durable-bound.js';
 import type { OwnRegion } from '../own-region.js';
 import { TIMESTAMPS_ROW } from '../pd-rows.js';
-import type { Timestamps, WantedTimestamps } from './timestamps.js';
+import type { Timestamps, TimestampDemand } from './timestamps.js';
 
-interface Waiter extends WantedTimestamps {
+interface Waiter extends TimestampDemand {
   readonly resolve: (first: number) => void;
   readonly reject: (reason: unknown) => void;
 }
@@ -31,7 +31,7 @@ export class TimestampQueue {
   }
 
   /** Allocates timestamps and returns the first. @throws (rejects) as Timestamps.take and OwnRegion.confirm */
-  take({ count, above }: WantedTimestamps): Promise<number> {
+  take({ count, above }: TimestampDemand): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ count, above, resolve, reject });
       if (!this.#isServing) void this.#serve();

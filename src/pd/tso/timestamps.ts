@@ -12,7 +12,7 @@ import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestam
 import { RegionClock, type TimeSource } from '../../raftstore/time/region-clock.js';
 
 /** A request for consecutive timestamps. */
-export interface WantedTimestamps {
+export interface TimestampDemand {
   readonly count: number;
   /** The timestamps must be greater than this version. */
   readonly above: number;
@@ -72,10 +72,10 @@ export class Timestamps {
    * new bound, the timestamps come from just below the bound; otherwise a slow disk would starve the caller.
    * @throws NokvError NOKV_INVALID, BusyError
    */
-  take(wanted: WantedTimestamps, hasWaited = false): number {
+  take(wanted: TimestampDemand, hasWaited = false): number {
     const { count, above } = wanted;
     this.#check(wanted);
-    this.pass(above);
+    this.advancePast(above);
     const now = timestampOf(this.nowMs());
     const latest = hasWaited ? Math.min(now, this.#until - count) : now;
     const first = Math.max(this.#last + 1, this.#passed + 1, latest);
@@ -92,7 +92,7 @@ export class Timestamps {
     return first;
   }
 
-  #check({ count, above }: WantedTimestamps): void {
+  #check({ count, above }: TimestampDemand): void {
     if (!Number.isSafeInteger(count) || count < 1 || count > TIMESTAMPS_MAX) {
       throw new NokvError('NOKV_INVALID', 'Cannot allocate timestamps: the count is out of range', {
         details: { count },
@@ -115,20 +115,20 @@ export class Timestamps {
    * Records that a region has written this version, so that later timestamps are above it. A version more than a day ahead is
    * ignored.
    */
-  pass(version: number): void {
+  advancePast(version: number): void {
     if (!this.#isTooLate(version)) this.#raiseTo(version);
   }
 
   /** An earlier PD may have given out this timestamp. Later ones are above it, however far ahead of the clocks that is. */
   resumeAbove(version: number): void {
-    if (version > 0) this.#trusted.hear(wallMsOf(version));
+    if (version > 0) this.#trusted.advanceTo(wallMsOf(version));
     this.#raiseTo(version);
   }
 
   #raiseTo(version: number): void {
     if (version <= this.#passed) return;
     this.#passed = version;
-    this.#time.hear(wallMsOf(version));
+    this.#time.advanceTo(wallMsOf(version));
   }
 
   /** True if less than half of the reserve below `until` is left. */

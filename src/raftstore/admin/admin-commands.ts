@@ -6,15 +6,15 @@
  * operation has finished. The sender polls the status for that, and repeats the command if a change of leader has lost it.
  */
 import type {
+  ChangePeerCall,
   DropHistoryCall,
   ForgetCall,
   JoinCall,
-  LeadCall,
-  MembersCall,
   MergeCall,
   SplitCall,
-  NodeStatus,
-} from '../../rpc/messages/calls.js';
+  TransferLeaderCall,
+} from '../../rpc/messages/admin.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
 import { found, NOT_LEADER, refused, refusedFor, type Reply } from '../responses.js';
 import type { GuardHost } from './change-guard.js';
@@ -26,21 +26,21 @@ import type { Joiner } from '../lifecycle/join.js';
 import type { Peer } from '../peer.js';
 import { nodeStatus, type StatusHost } from '../status/store-status.js';
 
-type AdminCommand = LeadCall | MembersCall | DropHistoryCall | SplitCall | MergeCall;
+type AdminCommand = TransferLeaderCall | ChangePeerCall | DropHistoryCall | SplitCall | MergeCall;
 
-export interface OrdersHost extends StatusHost, Omit<GuardHost, 'pd' | 'wake'> {
+export interface AdminCommandsHost extends StatusHost, Omit<GuardHost, 'pd' | 'wake'> {
   readonly transport: Transport;
   readonly joiner: Joiner;
 }
 
-export class Orders {
-  readonly #host: OrdersHost;
+export class AdminCommands {
+  readonly #host: AdminCommandsHost;
   readonly #confChanges: ConfChanges;
 
-  constructor(host: OrdersHost) {
+  constructor(host: AdminCommandsHost) {
     this.#host = host;
     const wake = (peer: Peer): void => {
-      host.regions.onWork(peer);
+      host.regions.schedule(peer);
     };
     const status = (): Reply => this.status();
     this.#confChanges = new ConfChanges({ ...host, pd: host.regions.timestamps, wake, status });
@@ -55,11 +55,11 @@ export class Orders {
   }
 
   /** Handles a command for the leader of a region. `rangeVersion` is the epoch version that the sender expects, or 0 for any. */
-  take(peer: Peer, call: AdminCommand, rangeVersion: number): Reply | Promise<Reply> {
+  handle(peer: Peer, call: AdminCommand, rangeVersion: number): Reply | Promise<Reply> {
     // A merge without a target only tests whether this store supports merges, before it gets any entry about one.
     if (call.kind === 'merge' && call.into === 0) return this.status();
-    if (!peer.isLeader || peer.row.appliedTerm !== peer.term) return NOT_LEADER;
-    if (rangeVersion !== 0 && rangeVersion !== peer.row.rangeVersion) {
+    if (!peer.isLeader || peer.region.appliedTerm !== peer.term) return NOT_LEADER;
+    if (rangeVersion !== 0 && rangeVersion !== peer.region.rangeVersion) {
       return refused(
         'NOKV_EPOCH',
         'Cannot run the admin command: the range of the region has changed',
@@ -80,13 +80,13 @@ export class Orders {
   }
 
   /** The store calls this for each leader at every tick, to continue a configuration change. */
-  goOn(peer: Peer): void {
+  tick(peer: Peer): void {
     this.#host.activity.tick(peer);
     this.#confChanges.tick(peer);
   }
 
   /** Creates (`join`) or destroys (`forget`) an uninitialized replica, which waits for a split or a configuration change. */
-  async enter(call: JoinCall | ForgetCall, regionId: number): Promise<Reply> {
+  async joinOrForget(call: JoinCall | ForgetCall, regionId: number): Promise<Reply> {
     const { regions, joiner, transport } = this.#host;
     try {
       if (call.kind === 'forget') await joiner.forget(regionId, call.peerId);

@@ -52,28 +52,28 @@ export class ChangeGuard {
    * one, a split or a merge is dropped without a hazard, as Raft drops it; its sender has to repeat it. Never rejects.
    */
   async propose(peer: Peer, planned: PlannedChange): Promise<Hazard | 'not-leader' | undefined> {
-    if (peer.isHeld) return undefined;
-    const { term, row } = peer;
+    if (peer.isChangingRange) return undefined;
+    const { term, region } = peer;
     if (planned.joins !== 0 || planned.leaves !== 0) {
       const { clock, times } = this.#host;
       // The extra ticks let a follower of a region that was hibernating turn out to be silent.
       const waitMs = (SILENT_ELECTIONS * times.electionTicks + 2) * times.tickMs;
       const endMs = clock.monotonicMs() + waitMs;
       const probe = peer.log.lastIndex() + 1;
-      peer.proposeNews(0, 0);
+      peer.proposeSafePoint(0, 0);
       this.#host.wake(peer);
       const report = planned.leaves === 0 ? NO_REPORT : await this.#fetchPdReport();
       for (;;) {
         await clock.sleep(POLL_MS);
         if (!peer.isLeader || peer.term !== term) return 'not-leader';
-        if (hasMovedOn(peer, row)) return undefined;
+        if (hasMovedOn(peer, region)) return undefined;
         const hazard = hazardOf(planned, this.#factsOf(peer, planned, probe, report));
         if (hazard === undefined) break;
         if (clock.monotonicMs() >= endMs) return hazard;
         peer.wake();
       }
     }
-    peer.attempt(() => {
+    peer.callRaft(() => {
       peer.node.proposeConfChange(planned.change);
     });
     this.#host.wake(peer);
@@ -86,7 +86,7 @@ export class ChangeGuard {
   }
 
   #factsOf(peer: Peer, planned: PlannedChange, probe: number, report: StoresReport): ReplicaFacts {
-    const { stores, members, regionId } = peer.row;
+    const { stores, members, regionId } = peer.region;
     const { progress } = peer.node.status();
     // A replica that is not a member yet is assumed to be healthy. The guard checks the change again before that replica votes.
     const isNew = planned.joins !== 0 && ![...stores.values()].includes(planned.joins);
@@ -107,10 +107,10 @@ export class ChangeGuard {
 }
 
 /** True if the change, which was planned for `row`, does not fit the region any more. */
-const hasMovedOn = (peer: Peer, row: Peer['row']): boolean =>
-  peer.isHeld ||
-  peer.row.memberVersion !== row.memberVersion ||
-  peer.row.rangeVersion !== row.rangeVersion;
+const hasMovedOn = (peer: Peer, region: Peer['region']): boolean =>
+  peer.isChangingRange ||
+  peer.region.memberVersion !== region.memberVersion ||
+  peer.region.rangeVersion !== region.rangeVersion;
 
 /** The response to a command that the guard has refused. */
 export function refusalOf(hazard: Hazard | 'not-leader', { leaves }: PlannedChange): Reply {

@@ -14,8 +14,8 @@
  *
  * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
  */
-import { isEverywhere } from '../../rpc/address.js';
-import type { MembersCall } from '../../rpc/messages/calls.js';
+import { isWildcard } from '../../rpc/address.js';
+import type { ChangePeerCall } from '../../rpc/messages/admin.js';
 import {
   type AnyConfChange,
   CONF_ADD_LEARNER,
@@ -27,7 +27,7 @@ import {
   type Status,
 } from '../../raft/core/index.js';
 import { encodeContext } from '../region/conf-change.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Peer } from '../peer.js';
 import { refused, type Reply } from '../responses.js';
@@ -63,7 +63,7 @@ export class ConfChanges {
   }
 
   /** Handles a `members` command by proposing the first step of the change. */
-  request(leader: Peer, call: MembersCall): Reply | Promise<Reply> {
+  request(leader: Peer, call: ChangePeerCall): Reply | Promise<Reply> {
     const { book, status } = this.#host;
     const { storeId, address } = call;
     if (address !== '' && !book.learn(storeId, address)) {
@@ -72,7 +72,7 @@ export class ConfChanges {
         `Cannot add store ${storeId}: "${address}" is not a valid address`,
       );
     }
-    const planned = memberChangeOf(leader.row, call, book);
+    const planned = memberChangeOf(leader.region, call, book);
     if (typeof planned === 'string') {
       return refused('NOKV_INVALID', `Cannot change the members: ${planned}`);
     }
@@ -87,14 +87,14 @@ export class ConfChanges {
   /** Proposes the next step of a change in progress, if one is due. */
   tick(leader: Peer): void {
     const { activity, book } = this.#host;
-    const { learners, votersOutgoing } = leader.row.members;
-    if (learners.length + votersOutgoing.length + leader.row.leaving.size === 0) return;
+    const { learners, votersOutgoing } = leader.region.members;
+    if (learners.length + votersOutgoing.length + leader.region.leaving.size === 0) return;
     const status = leader.node.status();
     if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;
-    if (leader.row.appliedTerm !== leader.term) return;
-    const next = nextChangeOf(leader.row, status, book, (id) => activity.isSilent(leader, id));
+    if (leader.region.appliedTerm !== leader.term) return;
+    const next = nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
     if (typeof next === 'object') void this.#step(leader, next);
-    else if (next !== undefined) leader.attempt(() => leader.node.transferLeader(next));
+    else if (next !== undefined) leader.callRaft(() => leader.node.transferLeader(next));
   }
 
   /** A step that the guard refuses comes up again at a later tick. */
@@ -102,7 +102,7 @@ export class ConfChanges {
     this.#stepping.add(leader);
     if ((await this.#guard.propose(leader, planned)) === 'hosts') {
       // Waiting does not help here, so the leader cancels the replacement. Typically a store that PD took for dead has come back.
-      const cancellation = learnerRemoval(leader.row, planned.joins, this.#host.book);
+      const cancellation = learnerRemoval(leader.region, planned.joins, this.#host.book);
       if (cancellation !== undefined) await this.#guard.propose(leader, cancellation);
     }
     this.#stepping.delete(leader);
@@ -116,49 +116,49 @@ const SAME_VOTERS: VoterChange = { joins: 0, leaves: 0 };
  * under way.
  */
 export function memberChangeOf(
-  row: RegionRow,
-  call: MembersCall,
+  region: RegionMeta,
+  call: ChangePeerCall,
   known: KnownStores,
 ): PlannedChange | string | undefined {
   const { isAdded, storeId } = call;
-  const found = memberOn(row, storeId);
+  const found = memberOn(region, storeId);
   if (isAdded)
     return found === undefined
-      ? addition(row, call, known)
+      ? addition(region, call, known)
       : `store ${storeId} is already a member`;
   if (found === undefined) return `store ${storeId} is not a member`;
   if (call.peerId !== 0 && call.peerId !== found) return `store ${storeId} has a new replica`;
-  if (found === row.peerId) return leaderRemovalRefusal(row, storeId);
-  if (row.members.learners.includes(found)) {
-    return row.leaving.has(found) ? undefined : learnerRemoval(row, storeId, known);
+  if (found === region.peerId) return leaderRemovalRefusal(region, storeId);
+  if (region.members.learners.includes(found)) {
+    return region.leaving.has(found) ? undefined : learnerRemoval(region, storeId, known);
   }
   // Replicas that have not applied this change still count the leaving replica's vote. It is therefore only demoted now, and is
   // removed after a majority without it has committed the demotion.
-  const leaving = new Map([...row.leaving, [found, found]]);
-  const change = changeOf([demote(found)], { ...row, leaving }, known);
+  const leaving = new Map([...region.leaving, [found, found]]);
+  const change = changeOf([demote(found)], { ...region, leaving }, known);
   return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
 }
 
 /** Plans the removal of the learner on a store; undefined if the store has no learner. */
 function learnerRemoval(
-  row: RegionRow,
+  region: RegionMeta,
   storeId: number,
   known: KnownStores,
 ): PlannedChange | undefined {
-  const learner = row.members.learners.find((id) => row.stores.get(id) === storeId);
+  const learner = region.members.learners.find((id) => region.stores.get(id) === storeId);
   if (learner === undefined) return undefined;
-  return { ...SAME_VOTERS, change: changeOf([remove(learner)], row, known) };
+  return { ...SAME_VOTERS, change: changeOf([remove(learner)], region, known) };
 }
 
 const promote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_NODE, nodeId });
 const demote = (nodeId: number): ConfChangeSingle => ({ type: CONF_ADD_LEARNER, nodeId });
 const remove = (nodeId: number): ConfChangeSingle => ({ type: CONF_REMOVE_NODE, nodeId });
 
-const memberOn = ({ stores }: RegionRow, storeId: number): number | undefined =>
+const memberOn = ({ stores }: RegionMeta, storeId: number): number | undefined =>
   [...stores].find(([, store]) => store === storeId)?.[0];
 
 function leaderRemovalRefusal(
-  { regionId, members, stores, peerId }: RegionRow,
+  { regionId, members, stores, peerId }: RegionMeta,
   storeId: number,
 ): string {
   const next = members.voters.find((id) => id !== peerId);
@@ -169,34 +169,34 @@ function leaderRemovalRefusal(
 
 /** Plans the addition of a learner, which receives the log but does not vote yet. */
 function addition(
-  row: RegionRow,
-  { storeId, peerId, replaces = 0 }: MembersCall,
+  region: RegionMeta,
+  { storeId, peerId, replaces = 0 }: ChangePeerCall,
   known: KnownStores,
 ): PlannedChange | string {
-  if (row.stores.has(peerId)) return `another member has the peer id ${peerId}`;
+  if (region.stores.has(peerId)) return `another member has the peer id ${peerId}`;
   if (known.addressOf(storeId) === '') return `the address of store ${storeId} is unknown`;
-  for (const store of [storeId, row.stores.get(row.peerId) ?? 0]) {
+  for (const store of [storeId, region.stores.get(region.peerId) ?? 0]) {
     const address = known.addressOf(store);
-    if (!isEverywhere(address)) continue;
+    if (!isWildcard(address)) continue;
     return `other stores cannot connect to ${address}; start store ${store} with an --addr that they can reach`;
   }
-  const stores = new Map([...row.stores, [peerId, storeId]]);
-  const leaving = new Map(row.leaving);
+  const stores = new Map([...region.stores, [peerId, storeId]]);
+  const leaving = new Map(region.leaving);
   if (replaces !== 0) {
-    const before = memberOn(row, replaces);
+    const before = memberOn(region, replaces);
     if (before === undefined) return `store ${replaces} is not a member`;
-    if (!row.members.voters.includes(before)) return `store ${replaces} does not vote`;
+    if (!region.members.voters.includes(before)) return `store ${replaces} does not vote`;
     leaving.set(before, peerId);
   }
   const learner = { type: CONF_ADD_LEARNER, nodeId: peerId } as const;
-  const change = changeOf([learner], { ...row, stores, leaving }, known);
+  const change = changeOf([learner], { ...region, stores, leaving }, known);
   return replaces === 0 ? { ...SAME_VOTERS, change } : { joins: storeId, leaves: replaces, change };
 }
 
 /** Builds the Raft change; several changes at once use joint consensus. The metadata passed in has the new `stores` and `leaving`. */
 function changeOf(
   changes: readonly ConfChangeSingle[],
-  { stores, addresses, leaving }: RegionRow,
+  { stores, addresses, leaving }: RegionMeta,
   known: KnownStores,
 ): AnyConfChange {
   const places = [...stores].map(([peerId, storeId]) => {
@@ -216,16 +216,16 @@ function changeOf(
  * the result is the peer id to which it must first transfer its leadership.
  */
 export function nextChangeOf(
-  row: RegionRow,
+  region: RegionMeta,
   status: Status,
   known: KnownStores,
   isSilent: (peerId: number) => boolean,
 ): PlannedChange | number | undefined {
-  const { members, leaving, peerId, stores } = row;
+  const { members, leaving, peerId, stores } = region;
   const { voters, learners, votersOutgoing } = members;
-  if (votersOutgoing.length > 0) return leaveJoint(row, status);
+  if (votersOutgoing.length > 0) return leaveJoint(region, status);
   const demoted = learners.find((id) => leaving.has(id));
-  if (demoted !== undefined) return learnerRemoval(row, stores.get(demoted) ?? 0, known);
+  if (demoted !== undefined) return learnerRemoval(region, stores.get(demoted) ?? 0, known);
   const current = status.progress.all
     // A replica has no match index before its snapshot is installed.
     .filter(({ match }) => match > 0 && match + PROMOTED_WITHIN >= status.hardState.commit)
@@ -234,7 +234,11 @@ export function nextChangeOf(
   // Peer ids; `before` is 0 if no voter leaves.
   const step = (next: number, before: number): PlannedChange => {
     const promotion = learners.includes(next) ? [promote(next)] : [];
-    const change = changeOf(before === 0 ? promotion : [...promotion, demote(before)], row, known);
+    const change = changeOf(
+      before === 0 ? promotion : [...promotion, demote(before)],
+      region,
+      known,
+    );
     return { joins: stores.get(next) ?? 0, leaves: stores.get(before) ?? 0, change };
   };
   const pair = [...leaving].find(([, next]) => current.includes(next));
@@ -252,7 +256,7 @@ export function nextChangeOf(
  * The Raft core leaves a joint configuration by itself, but drops that proposal during a leader transfer. If nothing is in
  * flight, the leader therefore proposes it here.
  */
-function leaveJoint({ applied }: RegionRow, { id, progress }: Status): PlannedChange | undefined {
+function leaveJoint({ applied }: RegionMeta, { id, progress }: Status): PlannedChange | undefined {
   if (progress.get(id)?.match !== applied) return undefined;
   return { ...SAME_VOTERS, change: confChangeV2([]) };
 }

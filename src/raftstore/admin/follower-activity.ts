@@ -29,7 +29,7 @@ export class FollowerActivity {
 
   /** The store calls this for each leader at every tick. */
   tick(leader: Peer): void {
-    if (leader.restUntilMs === 0) this.#activityOf(leader).ticks++;
+    if (leader.hibernateUntilMs === 0) this.#activityOf(leader).ticks++;
   }
 
   /** The store calls this for each Raft message that `peer` receives. */
@@ -37,13 +37,13 @@ export class FollowerActivity {
     if (!peer.isLeader || (type !== MSG_APP_RESP && type !== MSG_HEARTBEAT_RESP)) return;
     const { answeredAt, ticks } = this.#activityOf(peer);
     answeredAt.set(from, ticks);
-    if (answeredAt.size <= peer.row.stores.size) return;
-    for (const id of answeredAt.keys()) if (!peer.row.stores.has(id)) answeredAt.delete(id);
+    if (answeredAt.size <= peer.region.stores.size) return;
+    for (const id of answeredAt.keys()) if (!peer.region.stores.has(id)) answeredAt.delete(id);
   }
 
   /** True if the follower has ignored the leader for a while. At the start of a term no follower is silent yet. */
   isSilent(leader: Peer, peerId: number): boolean {
-    if (peerId === leader.row.peerId) return false;
+    if (peerId === leader.region.peerId) return false;
     const { answeredAt, ticks } = this.#activityOf(leader);
     return ticks - (answeredAt.get(peerId) ?? 0) >= this.#silentTicks;
   }

@@ -23,9 +23,9 @@
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
-import type { MergeNote, MergeNoteState } from '../../rpc/messages/peer.js';
-import { fateIn, mergeRefusal, type MergeStep } from '../region/merge.js';
-import type { Tie } from '../region/metadata.js';
+import type { MergeMessage, MergeMessageState } from '../../rpc/messages/peer.js';
+import { mergeOutcomeIn, mergeRefusal, type MergeStep } from '../region/merge.js';
+import type { RegionDependency } from '../region/metadata.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
 import type { Joiner } from '../lifecycle/join.js';
@@ -42,7 +42,7 @@ const PENDING_SPLIT_MS_MAX = 60_000;
 
 /** The interval at which an uninitialized replica asks the other stores whether its region has been merged away. */
 const INQUIRY_TICKS = 100;
-const NO_TARGET: Tie = { regionId: 0, version: 0, index: 0 };
+const NO_TARGET: RegionDependency = { regionId: 0, version: 0, index: 0 };
 
 export interface MergesHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -59,17 +59,17 @@ export function prepareMerge(
   source: Peer,
   targetId: number,
 ): Reply | undefined {
-  const { row } = source;
-  if (row.tie?.regionId === targetId) return undefined;
+  const { region } = source;
+  if (region.dependsOn?.regionId === targetId) return undefined;
   const target = host.regions.peers.get(targetId);
-  if (row.tie !== undefined || target?.row.tie !== undefined) {
+  if (region.dependsOn !== undefined || target?.region.dependsOn !== undefined) {
     const message = 'Cannot merge: one of the regions is already being merged';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
-  if (target?.row.state !== 'live') {
+  if (target?.region.state !== 'live') {
     return refused('NOKV_REFUSED', `Cannot merge: region ${targetId} is not on the same stores`);
   }
-  const refusal = mergeRefusal(row, target.row);
+  const refusal = mergeRefusal(region, target.region);
   if (refusal !== '') return refused('NOKV_REFUSED', `Cannot merge: ${refusal}`);
   const disconnected = disconnectedStore(host, source);
   if (disconnected !== undefined) {
@@ -77,8 +77,8 @@ export function prepareMerge(
       hint: 'Every store of the two regions must be running. Start that store, or remove its replicas',
     });
   }
-  const { rangeVersion: version } = target.row;
-  const { memberVersion } = row;
+  const { rangeVersion: version } = target.region;
+  const { memberVersion } = region;
   if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, memberVersion }))
     return undefined;
   const message = 'Cannot merge: a split or merge of the region is in progress';
@@ -95,10 +95,10 @@ export function proposeMergeStep({ adminProposer }: Peer, merge: MergeStep): boo
 /** Returns a store of the region to which this store has no connection. */
 function disconnectedStore(
   { regions, book }: Pick<MergesHost, 'regions' | 'book'>,
-  { row }: Peer,
+  { region }: Peer,
 ): number | undefined {
   const { storeId } = regions.store;
-  return [...row.stores.values()].find((id) => id !== storeId && !book.isConnected(id));
+  return [...region.stores.values()].find((id) => id !== storeId && !book.isConnected(id));
 }
 
 /** When this store first saw a prepared merge or a pending split. `index` tells one attempt from the next. */
@@ -134,17 +134,17 @@ export class Merges {
     const before = this.#pending;
     this.#pending = new Map();
     for (const peer of [...regions.peers.values()]) {
-      const { regionId, row } = peer;
-      if (row.state !== 'live' || row.tie === undefined) continue;
-      this.#track(regionId, row.tie, before);
+      const { regionId, region } = peer;
+      if (region.state !== 'live' || region.dependsOn === undefined) continue;
+      this.#track(regionId, region.dependsOn, before);
       this.report(peer);
     }
     const isInquiryDue = ++this.#ticks % INQUIRY_TICKS === 0;
-    for (const { regionId, peerId, tie } of this.#host.joiner.waiting()) {
-      const parent = tie === undefined ? undefined : this.#splitParentOf(tie);
-      if (tie !== undefined && parent !== undefined) {
-        this.#track(regionId, tie, before);
-        this.#checkPendingSplit(regionId, peerId, tie, parent);
+    for (const { regionId, peerId, dependsOn: dependency } of this.#host.joiner.waiting()) {
+      const parent = dependency === undefined ? undefined : this.#splitParentOf(dependency);
+      if (dependency !== undefined && parent !== undefined) {
+        this.#track(regionId, dependency, before);
+        this.#checkPendingSplit(regionId, peerId, dependency, parent);
       } else if (isInquiryDue) this.#send(this.#host.book.others, regionId, NO_TARGET, 'waiting');
     }
     for (const regionId of this.#ready.keys()) {
@@ -152,7 +152,11 @@ export class Merges {
     }
   }
 
-  #track(regionId: number, { index }: Tie, before: ReadonlyMap<number, Pending>): void {
+  #track(
+    regionId: number,
+    { index }: RegionDependency,
+    before: ReadonlyMap<number, Pending>,
+  ): void {
     const known = before.get(regionId);
     const sinceMs = known?.index === index ? known.sinceMs : this.#host.clock.monotonicMs();
     this.#pending.set(regionId, { index, sinceMs });
@@ -165,16 +169,16 @@ export class Merges {
 
   /** Reports the state of a source replica to the other stores. It is called when the prepare entry is applied, and then at every tick. */
   report(source: Peer): void {
-    const { tie, stores } = source.row;
-    if (tie === undefined) return;
-    const target = this.#live(tie.regionId);
-    const { rangeVersion = 0 } = target?.row ?? {};
-    if (rangeVersion > tie.version) {
+    const { dependsOn: dependency, stores } = source.region;
+    if (dependency === undefined) return;
+    const target = this.#live(dependency.regionId);
+    const { rangeVersion = 0 } = target?.region ?? {};
+    if (rangeVersion > dependency.version) {
       // A commit would have destroyed the source in the same batch that advanced the target's version. So the merge can never commit.
       proposeMergeStep(source, { kind: 'rollback' });
       return;
     }
-    const isReady = rangeVersion === tie.version;
+    const isReady = rangeVersion === dependency.version;
     const isLate = this.#hasWaited(source.regionId, PREPARED_MS_MAX);
     source.setMergeStalled(isLate);
     const isHopeless =
@@ -184,22 +188,22 @@ export class Merges {
     const state = wantsRollback ? 'over' : isReady ? 'ready' : 'waiting';
     // A store without the target does not know where the target is now, so it asks all stores.
     const to = target === undefined ? this.#host.book.others : [...stores.values()];
-    this.#send(to, source.regionId, tie, state);
+    this.#send(to, source.regionId, dependency, state);
   }
 
   #live(regionId: number): Peer | undefined {
     const peer = this.#host.regions.peers.get(regionId);
-    return peer?.row.state === 'live' ? peer : undefined;
+    return peer?.region.state === 'live' ? peer : undefined;
   }
 
   #send(
     to: readonly number[],
     regionId: number,
-    { regionId: into, version, index }: Tie,
-    state: MergeNoteState,
+    { regionId: into, version, index }: RegionDependency,
+    state: MergeMessageState,
   ): void {
     const { regions, transport } = this.#host;
-    const note: MergeNote = { regionId, into, version, index, state };
+    const note: MergeMessage = { regionId, into, version, index, state };
     for (const storeId of to) {
       if (storeId === regions.store.storeId) this.receive(storeId, note);
       else transport.send(storeId, { kind: 'merge', note });
@@ -207,7 +211,7 @@ export class Merges {
   }
 
   /** Handles a merge message from a store, which may be this one. */
-  receive(fromStore: number, note: MergeNote): void {
+  receive(fromStore: number, note: MergeMessage): void {
     if (note.state === 'taken' || note.state === 'free') {
       this.#onResult(note);
       return;
@@ -220,52 +224,55 @@ export class Merges {
     }
     const target = this.#live(note.into);
     // A target that is itself the source of a prepared merge must keep its version until that merge has been decided.
-    if (target?.row.rangeVersion !== note.version || target.row.tie !== undefined) return;
+    if (target?.region.rangeVersion !== note.version || target.region.dependsOn !== undefined)
+      return;
     if (note.state === 'over') proposeMergeStep(target, { kind: 'rollback' });
     else if (note.state === 'ready') this.#onReady(fromStore, note, target);
   }
 
   /** Returns whether a merge was committed (`taken`) or rolled back (`free`), if the metadata of any region on this store shows it. */
-  #resultOf(note: MergeNote): 'taken' | 'free' | undefined {
-    for (const { row } of this.#host.regions.peers.values()) {
-      const result = row.state === 'live' ? fateIn(row, note) : undefined;
+  #resultOf(note: MergeMessage): 'taken' | 'free' | undefined {
+    for (const { region } of this.#host.regions.peers.values()) {
+      const result = region.state === 'live' ? mergeOutcomeIn(region, note) : undefined;
       if (result !== undefined) return result;
     }
     return undefined;
   }
 
   /** Commits the merge when all stores are ready. A store that was ready once stays ready as long as the target keeps its version. */
-  #onReady(fromStore: number, { regionId, index }: MergeNote, target: Peer): void {
+  #onReady(fromStore: number, { regionId, index }: MergeMessage, target: Peer): void {
     const source = this.#live(regionId);
-    if (source?.row.tie?.index !== index) return;
+    if (source?.region.dependsOn?.index !== index) return;
     let ready = this.#ready.get(regionId);
     if (ready?.index !== index) {
       ready = { index, stores: new Set() };
       this.#ready.set(regionId, ready);
     }
     ready.stores.add(fromStore);
-    const { row } = target;
-    if (mergeRefusal(source.row, row) !== '') {
+    const { region } = target;
+    if (mergeRefusal(source.region, region) !== '') {
       proposeMergeStep(target, { kind: 'rollback' });
       return;
     }
-    for (const storeId of row.stores.values()) if (!ready.stores.has(storeId)) return;
+    for (const storeId of region.stores.values()) if (!ready.stores.has(storeId)) return;
     proposeMergeStep(target, {
       kind: 'commit',
-      memberVersion: row.memberVersion,
-      source: source.row,
+      memberVersion: region.memberVersion,
+      source: source.region,
     });
   }
 
   /** Acts on the result of a merge that another store has reported. */
-  #onResult({ regionId, into, version, index, state }: MergeNote): void {
+  #onResult({ regionId, into, version, index, state }: MergeMessage): void {
     const source = this.#live(regionId);
     if (source === undefined) {
       if (state === 'taken') this.#host.destroyer.destroyPending(regionId);
     } else if (state === 'free') {
-      const { tie } = source.row;
+      const { dependsOn: dependency } = source.region;
       const isSameAttempt =
-        tie?.regionId === into && tie.version === version && tie.index === index;
+        dependency?.regionId === into &&
+        dependency.version === version &&
+        dependency.index === index;
       if (isSameAttempt) proposeMergeStep(source, { kind: 'rollback' });
     } else if (this.#live(into) === undefined) {
       // If this store has the target, the source must stay: the commit entry needs its rows, unless a Raft snapshot replaces both.
@@ -277,18 +284,23 @@ export class Merges {
    * Returns the replica whose split would initialize a pending replica. If that parent has left this store or has been replaced by a Raft
    * snapshot, the split may have happened elsewhere, and the pending replica waits for a snapshot like any other.
    */
-  #splitParentOf({ regionId, index }: Tie): Peer | undefined {
+  #splitParentOf({ regionId, index }: RegionDependency): Peer | undefined {
     const parent = this.#live(regionId);
-    return parent?.row.origin === index ? parent : undefined;
+    return parent?.region.origin === index ? parent : undefined;
   }
 
   /** A split is an entry in the parent's log. If the parent has passed the split's epoch version here, that split has not happened. */
-  #checkPendingSplit(regionId: number, peerId: number, tie: Tie, parent: Peer): void {
-    if (parent.row.rangeVersion > tie.version) {
+  #checkPendingSplit(
+    regionId: number,
+    peerId: number,
+    dependency: RegionDependency,
+    parent: Peer,
+  ): void {
+    if (parent.region.rangeVersion > dependency.version) {
       // After a failure, the next tick tries again.
       this.#host.joiner.forget(regionId, peerId).catch(() => undefined);
     } else if (this.#hasWaited(regionId, PENDING_SPLIT_MS_MAX)) {
-      this.#send([...parent.row.stores.values()], regionId, tie, 'over');
+      this.#send([...parent.region.stores.values()], regionId, dependency, 'over');
     }
   }
 }

@@ -22,18 +22,13 @@ import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type {
-  Answer,
-  Call,
-  JoinCall,
-  NodeStatus,
-  Pd,
-  Request,
-  SplitCall,
-} from '../../rpc/messages/calls.js';
+import type { JoinCall, SplitCall } from '../../rpc/messages/admin.js';
+import type { Call, Request, RpcResponse } from '../../rpc/messages/calls.js';
+import type { Pd } from '../../rpc/messages/pd.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import type { Peer } from '../peer.js';
-import { holdsKey } from '../region/contains.js';
-import { isOrderedAlone, type Tie } from '../region/metadata.js';
+import { containsKey } from '../region/contains.js';
+import { assignsOwnTimestamps, type RegionDependency } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import { NOT_LEADER, refused, type Reply } from '../responses.js';
 
@@ -57,7 +52,7 @@ export interface AutoSplitterHost {
   /** True for this store, and for another store to which it has a connection. */
   readonly isReachable: (storeId: number) => boolean;
   /** Sends a request to a store, which may be this one. Rejects if no response arrives in time. */
-  readonly call: (storeId: number, request: Request) => Promise<Answer>;
+  readonly call: (storeId: number, request: Request) => Promise<RpcResponse>;
   /** The size above which a region is split. */
   readonly regionBytes: number;
   /** The load, in rows per second, above which a region is split. Infinity disables splits by load. */
@@ -116,18 +111,18 @@ export class AutoSplitter {
     const nowMs = env.clock.monotonicMs();
     const busyChecks = new Map<number, number>();
     const splits: PlannedSplit[] = [];
-    for (const { row, isLeader, regionId, traffic } of store.peers) {
+    for (const { region, isLeader, regionId, traffic } of store.peers) {
       if (!isLeader) continue;
       const { reads, writes } = traffic.rates(nowMs);
       const checks = reads + writes > regionRows ? (this.#busyChecks.get(regionId) ?? 0) + 1 : 0;
-      const isLarge = sizes.bytesIn(row.start, row.end) > regionBytes;
+      const isLarge = sizes.bytesIn(region.start, region.end) > regionBytes;
       let key: Uint8Array | undefined;
       if (isLarge || env.simulation?.buggify('early split') === true)
-        key = sizes.middleOf(row.start, row.end);
-      else if (checks >= BUSY_CHECKS) key = traffic.keys.middle();
+        key = sizes.middleOf(region.start, region.end);
+      else if (checks >= BUSY_CHECKS) key = traffic.keys.medianKey();
       if (key !== undefined) {
-        const storeIds = [...row.stores.values()];
-        splits.push({ regionId, rangeVersion: row.rangeVersion, storeIds, key });
+        const storeIds = [...region.stores.values()];
+        splits.push({ regionId, rangeVersion: region.rangeVersion, storeIds, key });
       } else if (checks > 0) busyChecks.set(regionId, checks);
     }
     this.#busyChecks = busyChecks;
@@ -184,7 +179,7 @@ export class AutoSplitter {
       regionId,
       rangeVersion,
       term: 0,
-      command: undefined,
+      requestId: undefined,
       call,
     };
     const { result, failure } = await this.#host.call(storeId, request);
@@ -204,11 +199,11 @@ export class AutoSplitter {
  * Step 3 on each store: returns the parent that an uninitialized replica has to remember, or undefined if the `join` is not for a split.
  * @throws NokvError NOKV_EPOCH if the parent can no longer split at the epoch version in the request
  */
-export function parentOfJoin(regions: Regions, { from }: JoinCall): Tie | undefined {
+export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDependency | undefined {
   if (from === undefined) return undefined;
   const { regionId, rangeVersion: version } = from;
-  const parent = regions.peers.get(regionId)?.row;
-  const canSplit = parent?.state === 'live' && parent.tie === undefined;
+  const parent = regions.peers.get(regionId)?.region;
+  const canSplit = parent?.state === 'live' && parent.dependsOn === undefined;
   if (!canSplit || parent.rangeVersion > version) {
     throw new NokvError('NOKV_EPOCH', `Cannot join: the range of region ${regionId} has changed`);
   }
@@ -217,7 +212,7 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): Tie | undefi
 
 /** Step 4: checks a `split` command at the leader, and proposes the split entry. Returns the refusal, if any. */
 export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): Reply | undefined {
-  const { row, adminProposer } = leader;
+  const { region, adminProposer } = leader;
   if (adminProposer === undefined) return NOT_LEADER;
   const { key, regionId } = call;
   const peers = new Map(call.peers.map(({ storeId, peerId }) => [storeId, peerId]));
@@ -229,14 +224,14 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
     const message = `Cannot split: the given peer ids are not uninitialized replicas of region ${regionId}`;
     return refused('NOKV_INVALID', message);
   }
-  const isWithin = compareArrays(key, row.start ?? FIRST_KEY) > 0 && holdsKey(row, key);
+  const isWithin = compareArrays(key, region.start ?? FIRST_KEY) > 0 && containsKey(region, key);
   if (!isWithin) return refused('NOKV_EPOCH', 'Cannot split: the key is not inside the region');
-  const isBusy = adminProposer.isBlocked || row.tie !== undefined;
-  if (isBusy || row.members.votersOutgoing.length + row.leaving.size > 0) {
+  const isBusy = adminProposer.isBlocked || region.dependsOn !== undefined;
+  if (isBusy || region.members.votersOutgoing.length + region.leaving.size > 0) {
     const message = 'Cannot split: a split, merge or membership change is in progress';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
-  const missing = [...row.stores.values()].find((storeId) => !peers.has(storeId));
+  const missing = [...region.stores.values()].find((storeId) => !peers.has(storeId));
   if (missing !== undefined) {
     return refused(
       'NOKV_INVALID',
@@ -255,7 +250,8 @@ export function proposeSplit(regions: Regions, leader: Peer, call: SplitCall): R
     adminProposer.proposeRangeChange({ split, closed: adminProposer.lastVersion + 1 });
   };
   // The only region of a cluster has assigned its own versions so far. After the split, both regions use timestamps from PD.
-  if (isOrderedAlone(row)) void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
+  if (assignsOwnTimestamps(region))
+    void adminProposer.afterPdCatchesUp(regions.timestamps, propose);
   else propose();
   return undefined;
 }

@@ -16,20 +16,20 @@ const POLL_MS = 10;
 
 /** Starts the transfer to the voter on a store. Returns the refusal if that store has no voter. */
 export function transferLeader(leader: Peer, storeId: number): Reply | undefined {
-  const { members, stores, peerId } = leader.row;
+  const { members, stores, peerId } = leader.region;
   const target = members.voters.find((id) => stores.get(id) === storeId);
   if (target === undefined) {
     const voters = members.voters.map((id) => stores.get(id)).join(', ');
     const message = `Cannot transfer the leadership: store ${storeId} has no voter; the voters are on stores ${voters}`;
     return refused('NOKV_INVALID', message);
   }
-  leader.attempt(() => {
+  leader.callRaft(() => {
     if (target !== peerId) leader.node.transferLeader(target);
   });
   return undefined;
 }
 
-export interface HandOverHost {
+export interface DrainLeadersHost {
   readonly clock: Clock;
   readonly times: RaftTimes;
   /** Returns the leaders on this store that are connected to at least one other replica. */
@@ -42,12 +42,17 @@ export interface HandOverHost {
  * Moves all leaders away before a shutdown, so that their regions need not wait for an election timeout. Resolves when no leader with a
  * possible successor is left, and at the latest after one election timeout.
  */
-export async function handOver({ clock, times, leading, wake }: HandOverHost): Promise<void> {
+export async function drainLeaders({
+  clock,
+  times,
+  leading,
+  wake,
+}: DrainLeadersHost): Promise<void> {
   const endMs = clock.monotonicMs() + times.tickMs * times.electionTicks;
   while (clock.monotonicMs() < endMs) {
     const peers = leading();
     if (peers.length === 0) return;
-    for (const peer of peers) peer.stepAside();
+    for (const peer of peers) peer.giveUpLeadership();
     wake(peers);
     await clock.sleep(POLL_MS);
   }

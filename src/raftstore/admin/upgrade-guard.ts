@@ -18,7 +18,7 @@ export function olderMemberRefusal(
   transport: Transport,
 ): Reply | undefined {
   if (!peer.isLeader || !writesEmptyKey(call)) return undefined;
-  for (const storeId of peer.row.stores.values()) {
+  for (const storeId of peer.region.stores.values()) {
     if ((transport.versionOf?.(storeId) ?? VERSION_MAX) >= VERSION_OF_EMPTY_KEY) continue;
     const message = `Cannot write the empty key: store ${storeId} runs an older version of nokv`;
     return refused('NOKV_REFUSED', message, { hint: 'Update the nodes of the cluster' });
@@ -31,7 +31,7 @@ function writesEmptyKey(call: Call): boolean {
   if (call.kind !== 'settle' || !hasEmptyKey(call) || !hasEmptyKey(call.transaction.primary))
     return false;
   // These steps store a commit record under the primary key, even if its prewrite was refused.
-  return call.step === 'ask' ? call.isOverdue : call.step !== 'commit';
+  return call.step === 'ask' ? call.isExpired : call.step !== 'commit';
 }
 
 function hasEmptyKey({ key }: { readonly key: Uint8Array }): boolean {

@@ -3,14 +3,14 @@ import { compareArrays } from '../../base/bytes.js';
 import {
   CHANGE_COST,
   type ChangedRow,
-  type ChangePlace,
+  type ChangePosition,
   type ChangesCall,
   type ChangesResult,
 } from '../../rpc/messages/changes.js';
 import type { FoundChanges } from './stored-changes.js';
 
 /** Returns the index of the first change after a position. The changes are sorted by version, and then by key. */
-export function firstBehind(rows: readonly ChangedRow[], { version, key }: ChangePlace): number {
+export function firstAfter(rows: readonly ChangedRow[], { version, key }: ChangePosition): number {
   const isBehind = (row: ChangedRow): boolean =>
     row.version > version ||
     (row.version === version && key !== undefined && compareArrays(row.key, key) > 0);
@@ -25,10 +25,10 @@ export function firstBehind(rows: readonly ChangedRow[], { version, key }: Chang
 export function pageOf(
   { rows, upTo }: FoundChanges,
   { bytesMax }: Pick<ChangesCall, 'bytesMax'>,
-  after: ChangePlace,
+  after: ChangePosition,
   closed: number,
 ): ChangesResult {
-  const first = firstBehind(rows, after);
+  const first = firstAfter(rows, after);
   let [end, bytes] = [first, 0];
   for (; end < rows.length && bytes < bytesMax; end++) {
     const { key, value } = rows[end] as ChangedRow;
@@ -36,7 +36,7 @@ export function pageOf(
   }
   const last = rows[end - 1];
   const next = rows[end];
-  let to = { version: upTo, key: undefined } as ChangePlace;
+  let to = { version: upTo, key: undefined } as ChangePosition;
   if (next !== undefined) {
     const isBetween = last?.version === next.version;
     // A page that ends between two changes of the same version needs the key in its position.

@@ -3,12 +3,12 @@ import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
-import type { RowRange } from '../../rpc/messages/calls.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
+import type { RowRange } from '../../rpc/messages/kv.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import { decodeRegionEntry, type RegionEntry } from '../region/entry.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 /** The row changes of one entry. */
 export interface ChangedRows {
@@ -38,16 +38,16 @@ export class RecentChanges {
    * regions wrote some of these keys. An entry has a higher version than all earlier ones, which gives `from`. @throws
    * CorruptionError, IoError
    */
-  static read(log: RegionLog, row: RegionRow, bytesMax: number): RecentChanges {
-    const recent = new RecentChanges(row.maxVersion);
+  static read(log: RegionLog, region: RegionMeta, bytesMax: number): RecentChanges {
+    const recent = new RecentChanges(region.maxVersion);
     const found: RegionEntry[] = [];
     let bytes = 0;
-    for (let index = row.applied; index >= log.firstIndex() && bytes < bytesMax; index--) {
+    for (let index = region.applied; index >= log.firstIndex() && bytes < bytesMax; index--) {
       const [entry] = log.entries(index, index + 1, Number.POSITIVE_INFINITY);
       if (entry === undefined) break;
       if (entry.type !== ENTRY_NORMAL || entry.data.length === 0) continue;
-      const decoded = decodeRegionEntry(entry.data, `entry ${index} of region ${row.regionId}`);
-      if (decoded.rangeVersion !== row.rangeVersion) break;
+      const decoded = decodeRegionEntry(entry.data, `entry ${index} of region ${region.regionId}`);
+      if (decoded.rangeVersion !== region.rangeVersion) break;
       found.push(decoded);
       bytes += entry.data.length;
       recent.from = Math.min(recent.from, decoded.version - 1);

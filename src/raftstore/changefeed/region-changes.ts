@@ -15,11 +15,11 @@ import type { Clock, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import { ROW_FAMILIES } from '../../engine/key.js';
-import type { RowRange } from '../../rpc/messages/calls.js';
-import type { ChangePlace, ChangesCall } from '../../rpc/messages/changes.js';
+import type { ChangePosition, ChangesCall } from '../../rpc/messages/changes.js';
+import type { RowRange } from '../../rpc/messages/kv.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
 import type { RegionEntry } from '../region/entry.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { TIMESTAMP_MIN } from '../region/timestamp.js';
 import {
   found as foundReply,
@@ -29,15 +29,15 @@ import {
   refusedFor,
   type Reply,
 } from '../responses.js';
-import { firstBehind, pageOf } from './changes-page.js';
+import { firstAfter, pageOf } from './changes-page.js';
 import { keyLocked } from '../txn/lock-view.js';
-import type { LogShare } from '../lifecycle/log-budget.js';
-import { PastVersions } from './version-history.js';
+import type { LogBudget } from '../lifecycle/log-budget.js';
+import { VersionHistory } from './version-history.js';
 import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
-import { type HeldLock, isWithin, type RegionLocks } from '../txn/lock-table.js';
-import { mustBeFree, mustHold } from '../region-checks.js';
+import { type HeldLock, isWithin, type LockTable } from '../txn/lock-table.js';
+import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
 import { familyNameOf } from '../read/region-reader.js';
-import type { PendingRequest, RegionWrites } from '../write/write-queue.js';
+import type { PendingRequest, WriteQueue } from '../write/write-queue.js';
 import type { FoundChanges, StoredChanges } from './stored-changes.js';
 
 export interface RegionChangesHost {
@@ -45,17 +45,17 @@ export interface RegionChangesHost {
   /** The replica whose changes are served. */
   readonly peer: {
     readonly log: RegionLog;
-    readonly locks: RegionLocks;
-    readonly row: RegionRow;
+    readonly locks: LockTable;
+    readonly region: RegionMeta;
   };
   readonly stored: StoredChanges;
-  readonly logShare: Pick<LogShare, 'bytesEach'>;
+  readonly logShare: Pick<LogBudget, 'bytesEach'>;
   /** The region time in wall milliseconds. */
   nowMs(): number;
   /** True if PD may have issued this version already. */
   isGiven(version: number): boolean;
   /** `closeUpTo` is called at every turn until the version is closed. */
-  readonly writes: Pick<RegionWrites, 'closeUpTo'>;
+  readonly writes: Pick<WriteQueue, 'closeUpTo'>;
   /** Schedules a turn of the store for this peer. */
   wake(): void;
 }
@@ -64,7 +64,7 @@ export interface RegionChangesHost {
 interface Watcher {
   readonly pending: PendingRequest;
   readonly call: ChangesCall;
-  after: ChangePlace;
+  after: ChangePosition;
   /** The monotonic time at which the request gets an empty response. */
   readonly dueMs: number;
   /** True if the range may have changes that the watcher has not received. */
@@ -87,7 +87,7 @@ const LOCKED_MS = 100;
 
 export class RegionChanges {
   readonly #host: RegionChangesHost;
-  readonly #past: PastVersions;
+  readonly #past: VersionHistory;
   #recent: RecentChanges | undefined;
   readonly #watchers: Set<Watcher>;
   #timer: Timer | undefined;
@@ -97,10 +97,10 @@ export class RegionChanges {
   /** `from` is the changefeed of the parent if the region is being created by a split. */
   constructor(host: RegionChangesHost, from?: RegionChanges) {
     this.#host = host;
-    const { maxVersion } = host.peer.row;
+    const { maxVersion } = host.peer.region;
     this.#past =
       from === undefined
-        ? new PastVersions(host.clock.monotonicMs(), maxVersion, host.peer.locks.oldest)
+        ? new VersionHistory(host.clock.monotonicMs(), maxVersion, host.peer.locks.oldest)
         : from.#past.copy();
     this.#recent = undefined;
     this.#watchers = new Set();
@@ -138,13 +138,13 @@ export class RegionChanges {
 
   /** Answers a watcher's first request with a position that precedes every write since `call.sinceMs`. */
   #startPosition(call: ChangesCall): Reply {
-    const row = this.#row;
-    mustBeFree(row);
-    mustHold(row, call);
+    const region = this.#row;
+    checkNotMerging(region);
+    checkRangeInRegion(region, call);
     const past = this.#past.at(call.sinceMs);
     if (past === undefined) {
       // This replica started after that moment, so it knows neither the version nor the locks of that time.
-      return beginning(Math.min(row.maxVersion, Math.max(row.safePoint, TIMESTAMP_MIN)), 0);
+      return beginning(Math.min(region.maxVersion, Math.max(region.safePoint, TIMESTAMP_MIN)), 0);
     }
     // `closed` tells the client the limit, which it recognizes by being different from the version.
     const { version, limit } = past;
@@ -153,16 +153,16 @@ export class RegionChanges {
   }
 
   /** Adds the history of a region that is merged into this one. */
-  takeIn(source: RegionChanges): void {
-    this.#past.takeIn(source.#past);
+  absorb(source: RegionChanges): void {
+    this.#past.absorb(source.#past);
   }
 
   /** Takes newly applied entries and answers the watchers that they affect. `isRangeNew` is true if the epoch version has changed. */
   applied(entries: readonly RegionEntry[], isRangeNew: boolean): void {
-    const row = this.#row;
+    const region = this.#row;
     const { bytesEach } = this.#host.logShare;
     this.#past.noteChange(oldestChangeOf(entries));
-    this.#past.note(this.#nowMs, row.maxVersion, this.#host.peer.locks.oldest);
+    this.#past.note(this.#nowMs, region.maxVersion, this.#host.peer.locks.oldest);
     if (isRangeNew) {
       this.#recent = undefined;
       this.refuseAll(refused('NOKV_EPOCH', 'Cannot answer: the range of the region has changed'));
@@ -185,7 +185,7 @@ export class RegionChanges {
   }
 
   /** Closes the versions that watchers are waiting for. The leader calls this once per turn. */
-  goOn(): void {
+  closeAwaitedVersions(): void {
     let goal = 0;
     for (const watcher of this.#watchers) goal = Math.max(goal, goalOf(watcher));
     if (goal > this.#row.maxVersion) this.#host.writes.closeUpTo(goal);
@@ -194,19 +194,19 @@ export class RegionChanges {
   /** Answers a watcher if that is possible now, and otherwise lets it wait. */
   #tryToAnswer(watcher: Watcher): void {
     const { call, after } = watcher;
-    const row = this.#row;
+    const region = this.#row;
     try {
-      mustBeFree(row);
-      mustHold(row, call);
+      checkNotMerging(region);
+      checkRangeInRegion(region, call);
       const goal = goalOf(watcher);
-      if (goal > row.maxVersion) {
-        if (!this.#host.isGiven(goal)) throw unknownPlace();
+      if (goal > region.maxVersion) {
+        if (!this.#host.isGiven(goal)) throw tokenFromFuture();
         this.#host.wake();
         this.#waitFor(watcher);
         return;
       }
       const lock = this.#oldestLock(call);
-      const closed = Math.min(row.maxVersion, (lock?.start ?? Infinity) - 1);
+      const closed = Math.min(region.maxVersion, (lock?.start ?? Infinity) - 1);
       if (closed < call.upTo) this.#waitForLock(watcher, lock as HeldLock);
       // The watcher's position was final when it was given out, so the resolved version never falls below it.
       else this.#sendChanges(watcher, Math.max(closed, after.version), lock);
@@ -234,7 +234,7 @@ export class RegionChanges {
       void this.#catchUpScan(watcher, upTo);
       return;
     }
-    const isNothing = firstBehind(found.rows, after) === found.rows.length;
+    const isNothing = firstAfter(found.rows, after) === found.rows.length;
     if (!isNothing || call.upTo > 0 || watcher.dueMs <= this.#nowMs) {
       this.#end(watcher, foundReply(pageOf(found, call, after, closed)));
       return;
@@ -255,7 +255,7 @@ export class RegionChanges {
     const { peer, stored } = this.#host;
     const above = aboveOf(after);
     if (above >= upTo) return { above, upTo, rows: [] };
-    this.#recent ??= RecentChanges.read(peer.log, peer.row, READ_BYTES_MAX);
+    this.#recent ??= RecentChanges.read(peer.log, peer.region, READ_BYTES_MAX);
     if (above >= this.#recent.from) {
       return { above, upTo, rows: this.#recent.find(call, above, upTo) };
     }
@@ -282,8 +282,8 @@ export class RegionChanges {
     }
   }
 
-  get #row(): RegionRow {
-    return this.#host.peer.row;
+  get #row(): RegionMeta {
+    return this.#host.peer.region;
   }
 
   get #nowMs(): number {
@@ -357,7 +357,7 @@ export class RegionChanges {
 const goalOf = ({ call, after }: Watcher): number => Math.max(call.upTo, after.version);
 
 /** The highest version of which the watcher has received all changes. */
-const aboveOf = ({ version, key }: ChangePlace): number =>
+const aboveOf = ({ version, key }: ChangePosition): number =>
   key === undefined ? version : version - 1;
 
 /** The lowest version of a row that the entries write; Infinity if they write none. */
@@ -384,7 +384,7 @@ const historyGone = (): NokvError =>
   );
 
 /** The error for a watch token whose version has not been issued yet. */
-export const unknownPlace = (): NokvError =>
+export const tokenFromFuture = (): NokvError =>
   new NokvError('NOKV_INVALID', 'Cannot resume the watch: the token is from the future', {
     hint: 'The token comes from another cluster, or the cluster has since been restored to an earlier state',
   });

@@ -7,8 +7,8 @@ import { compareArrays } from '../../base/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { RowRange } from '../../rpc/messages/calls.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
+import type { RowRange } from '../../rpc/messages/kv.js';
 
 /** All changes of a range with versions in (above, upTo], sorted by version and key. */
 export interface FoundChanges {

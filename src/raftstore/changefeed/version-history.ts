@@ -42,7 +42,7 @@ function joined(mark: Mark, other: Mark): Mark {
   return { ...mark, oldestLock, oldestChange: Math.min(mark.oldestChange, other.oldestChange) };
 }
 
-export class PastVersions {
+export class VersionHistory {
   /** Oldest first. */
   #marks: Mark[];
 
@@ -51,8 +51,8 @@ export class PastVersions {
   }
 
   /** Copies the history for the new region of a split. */
-  copy(): PastVersions {
-    const copy = new PastVersions(0, 0);
+  copy(): VersionHistory {
+    const copy = new VersionHistory(0, 0);
     copy.#marks = [...this.#marks];
     return copy;
   }
@@ -76,7 +76,7 @@ export class PastVersions {
   }
 
   /** Adds the marks of a region that is merged into this one. Only moments that both regions know remain. */
-  takeIn(source: PastVersions): void {
+  absorb(source: VersionHistory): void {
     const times = [...this.#marks, ...source.#marks].map(({ ms }) => ms).sort((a, b) => a - b);
     this.#marks = [...new Set(times)].flatMap((ms) => {
       const [own, other] = [this.#marks[this.#indexAt(ms)], source.#marks[source.#indexAt(ms)]];

@@ -3,7 +3,7 @@
  * address that a store announces for itself overrides both.
  */
 import { isAddress } from '../../rpc/address.js';
-import type { StoreAddress } from '../../rpc/messages/calls.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import type { Transport } from '../../rpc/services.js';
 
 /** Bounds the book, because any caller may claim to be a store. */
@@ -42,7 +42,7 @@ export class AddressBook {
     if (storeId === this.#storeId || address === this.addressOf(storeId)) return true;
     if (!isAddress(address) || this.#addresses.size >= STORES_MAX) return false;
     this.#addresses.set(storeId, address);
-    this.#transport.reach(storeId, address);
+    this.#transport.setAddress(storeId, address);
     return true;
   }
 

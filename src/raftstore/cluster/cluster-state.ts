@@ -64,14 +64,14 @@ export class ClusterState {
   }
 
   /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
-  inTurn(change: () => Promise<void>): Promise<void> {
+  serialize(change: () => Promise<void>): Promise<void> {
     const changed = this.#changing.then(change);
     this.#changing = changed.catch(() => undefined);
     return changed;
   }
 
   /** Writes the store row together with `rows`. Call it only within `inTurn`. @throws (rejects) the errors of an engine commit */
-  async keepStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
+  async saveStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
     await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
     this.#store = store;
   }
@@ -81,7 +81,7 @@ export class ClusterState {
    * @throws (rejects) NokvError NOKV_REFUSED for another identity or an unsupported version; the errors of an engine commit
    */
   merge(other: ClusterRecord): Promise<void> {
-    return this.inTurn(async () => {
+    return this.serialize(async () => {
       checkMergeable(this.record, other);
       const record = mergeRecords(this.record, other);
       if (record === this.record) return;
@@ -108,7 +108,7 @@ export class ClusterState {
 
   /** Stores the identity that this node proposes. @throws (rejects) the errors of an engine commit */
   propose(proposal: number): Promise<void> {
-    return this.inTurn(() => this.#keepRow({ record: this.record, proposal }));
+    return this.serialize(() => this.#keepRow({ record: this.record, proposal }));
   }
 
   /** The store row is rewritten too, because its format follows the cluster version. */

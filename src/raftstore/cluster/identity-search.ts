@@ -10,9 +10,9 @@ import { hasCode } from '../../base/errors.js';
 import type { Transport } from '../../rpc/services.js';
 import { LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import { VERSION_OF_CLUSTER_RECORD } from '../../rpc/format.js';
-import type { IdentityNote } from '../../rpc/messages/peer.js';
+import type { IdentityMessage } from '../../rpc/messages/peer.js';
 import { nextAgreementStep } from '../region/cluster-identity.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { ClusterState } from './cluster-state.js';
 import type { Regions } from '../regions.js';
 
@@ -41,9 +41,9 @@ export class IdentitySearch {
   }
 
   /** Returns false if the message does not come from a member of one of this store's regions. */
-  receive(fromStore: number, note: IdentityNote): boolean {
+  receive(fromStore: number, note: IdentityMessage): boolean {
     const { regionId, from, to, identity, isDecided } = note;
-    const region = this.#regions.peers.get(regionId)?.row;
+    const region = this.#regions.peers.get(regionId)?.region;
     if (region?.peerId !== to || region.stores.get(from) !== fromStore) return false;
     const own = this.#cluster.record.identity;
     if (own !== 0) {
@@ -71,7 +71,7 @@ export class IdentitySearch {
 
   async #round(): Promise<void> {
     if (this.#cluster.record.identity !== 0) return;
-    const rows = Array.from(this.#regions.peers.values(), (peer) => peer.row).filter(
+    const rows = Array.from(this.#regions.peers.values(), (peer) => peer.region).filter(
       ({ state }) => state === 'live',
     );
     const first = rows.find(({ start }) => start === undefined);
@@ -88,7 +88,7 @@ export class IdentitySearch {
     }
   }
 
-  async #agree({ peerId, stores }: RegionRow): Promise<void> {
+  async #agree({ peerId, stores }: RegionMeta): Promise<void> {
     const others = [...stores.keys()].filter((id) => id !== peerId);
     const heard = others.map((id) => this.#proposals.get(id));
     const step = nextAgreementStep(this.#cluster.proposal, heard, this.#env.random);
@@ -98,7 +98,7 @@ export class IdentitySearch {
     else await this.#cluster.merge({ ...LEGACY_RECORD, identity });
   }
 
-  #send(region: RegionRow, to: number, identity: number, isDecided: boolean): void {
+  #send(region: RegionMeta, to: number, identity: number, isDecided: boolean): void {
     const storeId = region.stores.get(to) ?? 0;
     // An older store would close the connection on this message.
     if ((this.#transport.versionOf?.(storeId) ?? 0) < VERSION_OF_CLUSTER_RECORD) return;

@@ -1,7 +1,7 @@
 /** Handles the cluster records that other nodes and operators send. Stores and PD members share this code. */
 import type { Clock } from '../../base/env.js';
 import { PACKAGE_VERSION } from '../../base/version.js';
-import type { Answer } from '../../rpc/messages/calls.js';
+import type { RpcResponse } from '../../rpc/messages/calls.js';
 import {
   checkRemote,
   CLUSTER_VERSION_MAX,
@@ -35,7 +35,7 @@ export async function answerRecordCall(
   cluster: ClusterState,
   clock: Clock,
   call: RecordCall,
-): Promise<Answer> {
+): Promise<RpcResponse> {
   const reply = await replyTo(cluster, call).catch(refusedFor);
   return { ...reply, clockMs: clock.monotonicMs(), leaderStore: 0, term: 0 };
 }

@@ -16,14 +16,14 @@ import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
-import type { FirstStartNote, PeerNote } from '../../rpc/messages/peer.js';
+import type { BootstrapMessage, PeerMessage } from '../../rpc/messages/peer.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
-import type { FirstRegion } from '../region/initial-regions.js';
-import { FirstStart, LATE } from '../region/bootstrap-agreement.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { InitialRegion } from '../region/initial-regions.js';
+import { BootstrapAgreement, WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import { refused, type Reply } from '../responses.js';
-import { emptyRow, FIRST_MEMBERS, firstRow } from './initial-metadata.js';
+import { emptyRegion, BOOTSTRAP_CONF_VERSION, bootstrappedRegion } from './initial-metadata.js';
 
 /** The interval at which a bootstrapping replica repeats its broadcast. */
 const BROADCAST_TICKS = 5;
@@ -40,11 +40,11 @@ export interface BootstrapHost {
   readonly raftLog: RaftLog;
   readonly regions: Regions;
   /** The regions with which the cluster starts. */
-  readonly firstRegions: readonly FirstRegion[];
+  readonly firstRegions: readonly InitialRegion[];
   /** The region whose bootstrap creates the cluster record. A PD member has none. */
   readonly foundingRegion: number | undefined;
   /** Sends a message to all other known stores. */
-  broadcast(message: PeerNote): void;
+  broadcast(message: PeerMessage): void;
 }
 
 export class Bootstrap {
@@ -75,10 +75,10 @@ export class Bootstrap {
    * alone while the other stores wait for it, and acknowledge writes that are on one disk only.
    * @throws NokvError NOKV_REFUSED
    */
-  checkMembers({ regionId, state, stores, memberVersion }: RegionRow): void {
+  checkMembers({ regionId, state, stores, memberVersion }: RegionMeta): void {
     const configured = this.#firstRegion(regionId)?.members ?? [];
     if (!configured.includes(this.#host.regions.store.storeId)) return;
-    if (state === 'gone' || stores.size === 0 || memberVersion > FIRST_MEMBERS) return;
+    if (state === 'gone' || stores.size === 0 || memberVersion > BOOTSTRAP_CONF_VERSION) return;
     const members = [...stores.values()].sort((a, b) => a - b);
     const wanted = [...new Set(configured)].sort((a, b) => a - b);
     if (members.join() === wanted.join()) return;
@@ -93,7 +93,14 @@ export class Bootstrap {
   }
 
   /** Registers a pending replica. An `empty` one starts or resumes its bootstrap; a `waiting` one waits to be added. */
-  addPending({ regionId, peerId, state, stores, memberVersion, tie }: RegionRow): void {
+  addPending({
+    regionId,
+    peerId,
+    state,
+    stores,
+    memberVersion,
+    dependsOn: dependency,
+  }: RegionMeta): void {
     const { regions, raftLog } = this.#host;
     const isWaiting = state === 'waiting';
     const members = isWaiting ? [] : (this.#firstRegion(regionId)?.members ?? []);
@@ -103,10 +110,10 @@ export class Bootstrap {
     const replica: PendingReplica = {
       regionId,
       peerId,
-      agreement: new FirstStart(regions.store.storeId, peerId, members, persisted),
-      tie,
+      agreement: new BootstrapAgreement(regions.store.storeId, peerId, members, persisted),
+      dependsOn: dependency,
       isWriting: false,
-      problem: isWaiting ? LATE : '',
+      problem: isWaiting ? WAITS_TO_BE_ADDED : '',
       role: isWaiting && memberVersion > 0 ? 'removed' : 'waiting',
     };
     regions.addPending(replica);
@@ -114,28 +121,28 @@ export class Bootstrap {
   }
 
   /** Handles the bootstrap broadcast of another store. */
-  receive(message: FirstStartNote): void {
+  receive(message: BootstrapMessage): void {
     const { regions } = this.#host;
     const replica = regions.pending.get(message.regionId);
     if (replica !== undefined) {
-      replica.agreement.hear(message.storeId, message.peerId, message.kept);
-      if (replica.agreement.isLate) replica.problem = LATE;
+      replica.agreement.receive(message.storeId, message.peerId, message.kept);
+      if (replica.agreement.mustBeAdded) replica.problem = WAITS_TO_BE_ADDED;
       this.#advance(replica);
       return;
     }
     // The region runs here already, so tell the sender which peer ids it started with.
     const peer = regions.peers.get(message.regionId);
     if (peer === undefined || message.isStarted) return;
-    if (!peer.row.stores.has(message.peerId)) this.#logUnknownPeer(message);
-    this.#broadcastIds(peer.row, true);
+    if (!peer.region.stores.has(message.peerId)) this.#logUnknownPeer(message);
+    this.#broadcastIds(peer.region, true);
   }
 
   tick(): void {
     if (++this.#ticks % BROADCAST_TICKS !== 1) return;
     for (const { regionId, agreement } of this.#host.regions.pending.values()) {
-      if (agreement.isLate) continue;
-      const { storeId, peerId, kept } = agreement;
-      const note = { regionId, storeId, peerId, kept, isStarted: false };
+      if (agreement.mustBeAdded) continue;
+      const { storeId, peerId, persisted } = agreement;
+      const note = { regionId, storeId, peerId, kept: persisted, isStarted: false };
       this.#host.broadcast({ kind: 'first-start', note });
     }
   }
@@ -146,7 +153,7 @@ export class Bootstrap {
     const problem = replica?.problem ?? '';
     // Another store may be able to serve the request.
     const isRetryable = true;
-    const hint = problem === LATE ? 'Use another node' : DISK_LOST_HINT;
+    const hint = problem === WAITS_TO_BE_ADDED ? 'Use another node' : DISK_LOST_HINT;
     if (problem !== '') return refused('NOKV_REFUSED', problem, { hint, isRetryable });
     const missing = replica?.agreement.missing ?? [];
     const message =
@@ -156,7 +163,7 @@ export class Bootstrap {
     return refused('NOKV_NOT_LEADER', message, { hint: START_HINT, isRetryable });
   }
 
-  #firstRegion(id: number): FirstRegion | undefined {
+  #firstRegion(id: number): InitialRegion | undefined {
     return this.#host.firstRegions.find(({ regionId }) => regionId === id);
   }
 
@@ -164,7 +171,7 @@ export class Bootstrap {
    * Logs each unknown peer id once. The sender may be unable to log the problem itself: if two stores have the same id, the answer goes
    * to the address of the other one.
    */
-  #logUnknownPeer({ regionId, storeId, peerId }: FirstStartNote): void {
+  #logUnknownPeer({ regionId, storeId, peerId }: BootstrapMessage): void {
     if (this.#unknownPeers.has(peerId) || this.#unknownPeers.size >= UNKNOWN_PEERS_MAX) return;
     this.#unknownPeers.add(peerId);
     const message =
@@ -172,9 +179,9 @@ export class Bootstrap {
     this.#host.log.write('error', message, { region: regionId, store: storeId });
   }
 
-  #broadcastIds({ regionId, peerId, stores, memberVersion }: RegionRow, isStarted: boolean): void {
+  #broadcastIds({ regionId, peerId, stores, memberVersion }: RegionMeta, isStarted: boolean): void {
     // After a configuration change the bootstrap is over for good. The empty set tells the receiver to wait until it is added.
-    const hasChanged = isStarted && memberVersion !== FIRST_MEMBERS;
+    const hasChanged = isStarted && memberVersion !== BOOTSTRAP_CONF_VERSION;
     const kept = hasChanged ? new Map<number, number>() : peerIdsByStore(stores);
     const { storeId } = this.#host.regions.store;
     const note = { regionId, storeId, peerId, kept, isStarted };
@@ -201,13 +208,13 @@ export class Bootstrap {
     replica.isWriting = true;
     const region =
       step.kind === 'keep'
-        ? emptyRow(regionId, peerId, step.ids)
-        : firstRow(regionId, peerId, step.ids, this.#firstRegion(regionId));
+        ? emptyRegion(regionId, peerId, step.ids)
+        : bootstrappedRegion(regionId, peerId, step.ids, this.#firstRegion(regionId));
     this.#persist(region).then(
       () => {
         replica.isWriting = false;
         if (step.kind === 'keep') {
-          agreement.keep(step.ids);
+          agreement.markPersisted(step.ids);
           this.#broadcastIds(region, false);
           this.#advance(replica);
           return;
@@ -225,7 +232,7 @@ export class Bootstrap {
   }
 
   /** The cluster record is durable before the founding region serves. After a crash in between, the same ids give the same record. */
-  async #persist(region: RegionRow): Promise<void> {
+  async #persist(region: RegionMeta): Promise<void> {
     const { regions, foundingRegion } = this.#host;
     if (region.state === 'live' && region.regionId === foundingRegion) {
       await regions.cluster.merge(newClusterRecord(identityOfFirstPeers(region.stores.keys())));
@@ -235,9 +242,9 @@ export class Bootstrap {
 }
 
 const isBootstrapping = ({ problem, agreement }: PendingReplica): boolean =>
-  problem === '' && !agreement.isLate;
+  problem === '' && !agreement.mustBeAdded;
 
-const peerIdsByStore = (stores: RegionRow['stores']): Map<number, number> =>
+const peerIdsByStore = (stores: RegionMeta['stores']): Map<number, number> =>
   new Map([...stores].map(([peerId, storeId]) => [storeId, peerId]));
 
 const storeNames = (ids: readonly number[]): string =>

@@ -20,14 +20,14 @@
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
-import type { PeerNote, RemovalNote } from '../../rpc/messages/peer.js';
+import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
-import { LATE } from '../region/bootstrap-agreement.js';
-import { drawPeerId, type RegionRow } from '../region/metadata.js';
+import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
+import { drawPeerId, type RegionMeta } from '../region/metadata.js';
 import type { Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { waitingRow } from './initial-metadata.js';
-import type { UnownedRows } from './orphaned-data.js';
+import { waitingRegion } from './initial-metadata.js';
+import type { OrphanedDataCleaner } from './orphaned-data.js';
 
 /** A peer that hears from no leader for this many election timeouts asks whether it was removed. */
 const SILENT_ELECTIONS = 3;
@@ -43,12 +43,12 @@ export interface DestroyerHost {
   readonly raftLog: RaftLog;
   readonly regions: Regions;
   readonly bootstrap: Bootstrap;
-  readonly orphanedData: UnownedRows;
+  readonly orphanedData: OrphanedDataCleaner;
   /** Resolves when the applier has no more entries of the peer. */
   drained(peer: Peer): Promise<void>;
-  send(storeId: number, message: PeerNote): void;
+  send(storeId: number, message: PeerMessage): void;
   /** Sends a message to all other known stores. */
-  broadcast(message: PeerNote): void;
+  broadcast(message: PeerMessage): void;
 }
 
 export class Destroyer {
@@ -62,8 +62,8 @@ export class Destroyer {
   }
 
   /** Continues the destruction of a replica whose metadata was `gone` when the store opened. */
-  resume(region: RegionRow): void {
-    if (region.tie === undefined) void this.#replaceWithPending(region);
+  resume(region: RegionMeta): void {
+    if (region.dependsOn === undefined) void this.#replaceWithPending(region);
     else this.#dropLog(region.regionId);
   }
 
@@ -75,30 +75,30 @@ export class Destroyer {
     const { times, regions, bootstrap } = this.#host;
     const ticks = peer.countTickWithoutLeader();
     if (ticks <= SILENT_ELECTIONS * times.electionTicks || ticks % QUERY_TICKS !== 0) return;
-    const { regionId, peerId, memberVersion, state } = peer.row;
+    const { regionId, peerId, memberVersion, state } = peer.region;
     if (state === 'live') {
       const note = { regionId, peerId, memberVersion, isRemoved: false };
       this.#host.broadcast({ kind: 'removal', note });
       return;
     }
     regions.stopPeer(peer);
-    bootstrap.addPending(waitingRow(regionId, peerId, 0));
+    bootstrap.addPending(waitingRegion(regionId, peerId, 0));
   }
 
   /** Handles a removal query of another store, or the answer to a query of this store. */
-  receive(fromStore: number, message: RemovalNote): void {
+  receive(fromStore: number, message: RemovalMessage): void {
     if (message.isRemoved) this.#onRemovalConfirmed(message);
     else this.#answerQuery(fromStore, message);
   }
 
   /** Confirms the removal if this store has proof of it. A peer that may still be in its group gets no answer. */
-  #answerQuery(fromStore: number, query: RemovalNote): void {
+  #answerQuery(fromStore: number, query: RemovalMessage): void {
     const { regions } = this.#host;
     const confirm = (memberVersion: number): void => {
       const note = { ...query, memberVersion, isRemoved: true };
       this.#host.send(fromStore, { kind: 'removal', note });
     };
-    const region = regions.peers.get(query.regionId)?.row;
+    const region = regions.peers.get(query.regionId)?.region;
     if (region?.state !== 'live') {
       if (regions.mergeTargetOf(query.regionId) !== undefined) confirm(MERGED_CONF_VERSION);
     } else if (region.memberVersion > query.memberVersion && !region.stores.has(query.peerId)) {
@@ -106,12 +106,12 @@ export class Destroyer {
     }
   }
 
-  #onRemovalConfirmed({ regionId, peerId, memberVersion }: RemovalNote): void {
+  #onRemovalConfirmed({ regionId, peerId, memberVersion }: RemovalMessage): void {
     const peer = this.#host.regions.peers.get(regionId);
-    if (peer?.row.state !== 'live' || peer.row.peerId !== peerId) return;
+    if (peer?.region.state !== 'live' || peer.region.peerId !== peerId) return;
     // A prepared merge source must keep its data until the local target has applied the merge (admin/merge.ts).
-    if (memberVersion === MERGED_CONF_VERSION && peer.row.tie !== undefined) return;
-    if (memberVersion > peer.row.memberVersion) this.destroyRemoved(peer);
+    if (memberVersion === MERGED_CONF_VERSION && peer.region.dependsOn !== undefined) return;
+    if (memberVersion > peer.region.memberVersion) this.destroyRemoved(peer);
   }
 
   /** Destroys a peer that a configuration change has removed. */
@@ -121,20 +121,20 @@ export class Destroyer {
     regions.stopPeer(peer);
     env.log.write('info', 'replica removed', {
       region: peer.regionId,
-      peer: peer.row.peerId,
-      message: LATE,
+      peer: peer.region.peerId,
+      message: WAITS_TO_BE_ADDED,
     });
-    void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.row));
+    void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.region));
   }
 
-  async #replaceWithPending({ regionId, memberVersion }: RegionRow): Promise<void> {
+  async #replaceWithPending({ regionId, memberVersion }: RegionMeta): Promise<void> {
     const { env, regions, bootstrap, orphanedData } = this.#host;
-    const region = waitingRow(regionId, drawPeerId(env.random), memberVersion);
+    const region = waitingRegion(regionId, drawPeerId(env.random), memberVersion);
     for (;;) {
       try {
         await regions.saveMetadata(region);
         bootstrap.addPending(region);
-        orphanedData.look();
+        orphanedData.scheduleScan();
         return;
       } catch (error) {
         env.log.write('warn', 'cannot store a new peer id after a removal', {
@@ -152,10 +152,10 @@ export class Destroyer {
     if (!regions.isCurrent(source)) return;
     source.markGone();
     regions.stopPeer(source);
-    const gone = source.row;
+    const gone = source.region;
     env.log.write('info', 'region became part of another one', {
       region: gone.regionId,
-      other: gone.tie?.regionId,
+      other: gone.dependsOn?.regionId,
     });
     this.#host
       .drained(source)
@@ -163,7 +163,7 @@ export class Destroyer {
       .then(
         () => {
           this.#dropLog(gone.regionId);
-          orphanedData.look();
+          orphanedData.scheduleScan();
         },
         (error: unknown) => {
           env.log.write('warn', 'cannot destroy the replica of a merged region', {
@@ -177,7 +177,7 @@ export class Destroyer {
   destroyPending(regionId: number): void {
     const { regions } = this.#host;
     const replica = regions.pending.get(regionId);
-    if (replica?.agreement.isLate !== true || replica.isWriting) return;
+    if (replica?.agreement.mustBeAdded !== true || replica.isWriting) return;
     regions.removePending(regionId);
     this.#dropLog(regionId);
   }
@@ -196,7 +196,7 @@ export class Destroyer {
       this.#dropRecords.delete(regionId);
       raftLog
         .sync()
-        .then(() => regions.cluster.inTurn(() => regions.deleteMetadata(regionId)))
+        .then(() => regions.cluster.serialize(() => regions.deleteMetadata(regionId)))
         .catch((error: unknown) => {
           // After any other error, the next start of the store deletes the metadata.
           const isTransient = error instanceof NokvError && error.retryable;

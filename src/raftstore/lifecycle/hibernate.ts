@@ -11,7 +11,7 @@
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
-import type { RestNote } from '../../rpc/messages/peer.js';
+import type { HibernateMessage } from '../../rpc/messages/peer.js';
 import type { Peer, RaftTimes } from '../peer.js';
 
 /** The interval at which a leader repeats its hibernate message. */
@@ -21,14 +21,14 @@ const HIBERNATE_MS_MAX = 65_000;
 /** If an idle leader cannot hibernate yet, it is checked again after this many ticks. */
 const RECHECK_TICKS = 10;
 
-export interface RestingHost {
+export interface HibernationHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly times: RaftTimes;
   readonly transport: Pick<Transport, 'send' | 'isConnected'>;
 }
 
-export class Resting {
-  readonly #host: RestingHost;
+export class Hibernation {
+  readonly #host: HibernationHost;
   /** The monotonic time of the last message from each store. */
   readonly #lastMessageMs: Map<number, number>;
   /** The stores with hibernating followers of local leaders. They get the next keepalive. */
@@ -39,7 +39,7 @@ export class Resting {
   /** True during a tick that has sent the keepalives. `shouldSkipTick` then rebuilds `#followerStores`. */
   #isKeepaliveTick: boolean;
 
-  constructor(host: RestingHost) {
+  constructor(host: HibernationHost) {
     this.#host = host;
     this.#lastMessageMs = new Map();
     this.#followerStores = new Set();
@@ -49,12 +49,12 @@ export class Resting {
   }
 
   /** Records that a message has arrived from a store. */
-  heard(storeId: number): void {
+  recordMessageFrom(storeId: number): void {
     this.#lastMessageMs.set(storeId, this.#host.clock.monotonicMs());
   }
 
   /** Handles a hibernate message. A keepalive has region id 0, and so no peer. */
-  hear(fromStore: number, { term, index }: RestNote, peer: Peer | undefined): void {
+  receive(fromStore: number, { term, index }: HibernateMessage, peer: Peer | undefined): void {
     if (peer === undefined || peer.isLeader || peer.term !== term) return;
     const isInSync = peer.storeOf(peer.leader) === fromStore && peer.hasAllUpTo(index);
     if (isInSync) peer.hibernateUntil(this.#host.clock.monotonicMs() + HIBERNATE_MS_MAX);
@@ -72,20 +72,20 @@ export class Resting {
   }
 
   /** Returns true if the peer hibernates during this tick. Starts, renews or ends its hibernation as needed. */
-  keeps(peer: Peer): boolean {
+  shouldSkipTick(peer: Peer): boolean {
     const nowMs = this.#nowMs;
     if (!peer.isLeader) {
-      if (peer.restUntilMs === 0) return false;
-      if (nowMs < peer.restUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs))
+      if (peer.hibernateUntilMs === 0) return false;
+      if (nowMs < peer.hibernateUntilMs && this.#isStoreAlive(peer.storeOf(peer.leader), nowMs))
         return true;
       peer.wake();
       return false;
     }
-    if (peer.restUntilMs === 0 && !this.#mayHibernate(peer)) return false;
-    const isAnnounced = nowMs < peer.restUntilMs;
+    if (peer.hibernateUntilMs === 0 && !this.#mayHibernate(peer)) return false;
+    const isAnnounced = nowMs < peer.hibernateUntilMs;
     if (isAnnounced && !this.#isKeepaliveTick) return true;
     const { regionId, term } = peer;
-    const region = peer.row;
+    const region = peer.region;
     const note = { regionId, term, index: region.applied };
     for (const [peerId, storeId] of region.stores) {
       if (peerId === region.peerId) continue;
@@ -97,9 +97,9 @@ export class Resting {
   }
 
   #mayHibernate(peer: Peer): boolean {
-    const { restTicks = 0 } = this.#host.times;
-    if (restTicks === 0 || peer.countIdleTick() < restTicks) return false;
-    if (peer.isAtRest) return true;
+    const { hibernateTicks = 0 } = this.#host.times;
+    if (hibernateTicks === 0 || peer.countIdleTick() < hibernateTicks) return false;
+    if (peer.canHibernate) return true;
     peer.postponeHibernation(RECHECK_TICKS);
     return false;
   }

@@ -2,35 +2,35 @@
 import type { BatchOperation } from '../../engine/batch.js';
 import { BLANK_RECORD, CLUSTER_VERSION_MIN } from '../../rpc/messages/cluster-record.js';
 import { ConfState } from '../../raft/core/index.js';
-import type { FirstRegion } from '../region/initial-regions.js';
+import type { InitialRegion } from '../region/initial-regions.js';
 import type { IdSet } from '../region/bootstrap-agreement.js';
 import { encodeRecordRow, RECORD_KEY, type RecordRow } from '../cluster/record-row.js';
 import {
   drawPeerId,
-  encodeRegionRow,
+  encodeRegionMeta,
   NONE_REFUSED,
-  type RegionRow,
-  type Tie,
+  type RegionMeta,
+  type RegionDependency,
 } from '../region/metadata.js';
 import { encodeStoreRow, regionKey, STORE_KEY, type StoreRow } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 
 /** The conf version of a bootstrapped region before its first configuration change. */
-export const FIRST_MEMBERS = 1;
+export const BOOTSTRAP_CONF_VERSION = 1;
 
 /**
  * The rows of a new store: the store row, a blank cluster record, and a random peer id for each region. With `isJoining` the
  * replicas wait to be added, and take no part in a bootstrap.
  */
-export function firstRows(
+export function initialRows(
   store: StoreRow,
   random: { u32(): number },
   isJoining: boolean,
 ): BatchOperation[] {
   const rows = store.regions.map((regionId) => {
     const peerId = drawPeerId(random);
-    return rowPut(
-      isJoining ? waitingRow(regionId, peerId, 0) : emptyRow(regionId, peerId, new Map()),
+    return regionPut(
+      isJoining ? waitingRegion(regionId, peerId, 0) : emptyRegion(regionId, peerId, new Map()),
     );
   });
   return [
@@ -46,23 +46,28 @@ export const storePut = (store: StoreRow, clusterVersion: number): BatchOperatio
 export const recordPut = (row: RecordRow): BatchOperation =>
   systemPut(RECORD_KEY, encodeRecordRow(row));
 
-export const rowPut = (region: RegionRow): BatchOperation =>
-  systemPut(regionKey(region.regionId), encodeRegionRow(region));
+export const regionPut = (region: RegionMeta): BatchOperation =>
+  systemPut(regionKey(region.regionId), encodeRegionMeta(region));
 
 /**
  * The metadata of a replica that waits to be added. The conf version is the one at which an earlier replica was removed from this
  * store, or 0. The last argument names the parent region if a split is to create this one.
  */
-export function waitingRow(
+export function waitingRegion(
   regionId: number,
   peerId: number,
   memberVersion: number,
-  tie?: Tie,
-): RegionRow {
-  return { ...emptyRow(regionId, peerId, new Map()), state: 'waiting', memberVersion, tie };
+  dependency?: RegionDependency,
+): RegionMeta {
+  return {
+    ...emptyRegion(regionId, peerId, new Map()),
+    state: 'waiting',
+    memberVersion,
+    dependsOn: dependency,
+  };
 }
 
-export function emptyRow(regionId: number, peerId: number, ids: IdSet): RegionRow {
+export function emptyRegion(regionId: number, peerId: number, ids: IdSet): RegionMeta {
   return {
     regionId,
     state: 'empty',
@@ -85,26 +90,26 @@ export function emptyRow(regionId: number, peerId: number, ids: IdSet): RegionRo
     keepsHistory: false,
     refused: NONE_REFUSED,
     parents: [],
-    tie: undefined,
+    dependsOn: undefined,
     merged: [],
   };
 }
 
 /** The metadata of a region at the end of its bootstrap. It is the same on all stores, except for `peerId`. */
-export function firstRow(
+export function bootstrappedRegion(
   regionId: number,
   peerId: number,
   ids: IdSet,
-  range: FirstRegion | undefined,
-): RegionRow {
+  range: InitialRegion | undefined,
+): RegionMeta {
   const voters = [...ids.values()].sort((a, b) => a - b);
   return {
-    ...emptyRow(regionId, peerId, ids),
+    ...emptyRegion(regionId, peerId, ids),
     state: 'live',
     start: range?.start,
     end: range?.end,
     rangeVersion: 1,
-    memberVersion: FIRST_MEMBERS,
+    memberVersion: BOOTSTRAP_CONF_VERSION,
     members: new ConfState(voters),
     applied: 1,
     appliedTerm: 1,

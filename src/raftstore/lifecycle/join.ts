@@ -14,10 +14,10 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { Peer } from '../peer.js';
-import { drawPeerId, type Tie } from '../region/metadata.js';
+import { drawPeerId, type RegionDependency } from '../region/metadata.js';
 import type { PendingReplica, Regions } from '../regions.js';
 import type { Bootstrap } from './bootstrap.js';
-import { emptyRow, rowPut, waitingRow } from './initial-metadata.js';
+import { emptyRegion, regionPut, waitingRegion } from './initial-metadata.js';
 
 export class Joiner {
   readonly #random: Env['random'];
@@ -32,7 +32,7 @@ export class Joiner {
 
   /** The pending replicas that wait to be added, or to be created by a split. */
   waiting(): PendingReplica[] {
-    return [...this.#regions.pending.values()].filter(({ agreement }) => agreement.isLate);
+    return [...this.#regions.pending.values()].filter(({ agreement }) => agreement.mustBeAdded);
   }
 
   /**
@@ -41,14 +41,14 @@ export class Joiner {
    * @throws (rejects) NokvError NOKV_BUSY if the store has a running replica of the region, NOKV_INVALID if it belongs to another cluster;
    * the errors of an engine commit
    */
-  join(clusterId: string, regionId: number, parent?: Tie): Promise<void> {
-    return this.#regions.cluster.inTurn(() => this.#join(clusterId, regionId, parent));
+  join(clusterId: string, regionId: number, parent?: RegionDependency): Promise<void> {
+    return this.#regions.cluster.serialize(() => this.#join(clusterId, regionId, parent));
   }
 
-  async #join(clusterId: string, regionId: number, parent?: Tie): Promise<void> {
+  async #join(clusterId: string, regionId: number, parent?: RegionDependency): Promise<void> {
     const { store, cluster, pending } = this.#regions;
     const hasMetadata = store.regions.includes(regionId);
-    if (hasMetadata && pending.get(regionId)?.agreement.isLate !== true) {
+    if (hasMetadata && pending.get(regionId)?.agreement.mustBeAdded !== true) {
       throw new NokvError(
         'NOKV_BUSY',
         'Cannot join: the store already has a replica of the region',
@@ -64,19 +64,19 @@ export class Joiner {
       throw new NokvError('NOKV_INVALID', message);
     }
     if (hasMetadata) {
-      await cluster.keepStore({ ...store, clusterId });
+      await cluster.saveStore({ ...store, clusterId });
       return;
     }
-    const region = waitingRow(regionId, drawPeerId(this.#random), 0, parent);
+    const region = waitingRegion(regionId, drawPeerId(this.#random), 0, parent);
     const regions = [...store.regions, regionId];
-    await cluster.keepStore({ ...store, clusterId, regions }, [rowPut(region)]);
+    await cluster.saveStore({ ...store, clusterId, regions }, [regionPut(region)]);
     this.#bootstrap.addPending(region);
   }
 
   /** Deletes a pending replica whose region was never created. @throws (rejects) the errors of an engine commit */
   forget(regionId: number, peerId: number): Promise<void> {
     const regions = this.#regions;
-    return regions.cluster.inTurn(async () => {
+    return regions.cluster.serialize(async () => {
       const replica = this.#waitingReplica(regionId, peerId);
       if (replica?.role !== 'waiting') return;
       replica.isWriting = true;
@@ -93,12 +93,13 @@ export class Joiner {
   createUninitializedPeer(regionId: number, peerId: number): Peer | undefined {
     if (this.#waitingReplica(regionId, peerId) === undefined) return undefined;
     this.#regions.removePending(regionId);
-    return this.#regions.startPeer(emptyRow(regionId, peerId, new Map()));
+    return this.#regions.startPeer(emptyRegion(regionId, peerId, new Map()));
   }
 
   #waitingReplica(regionId: number, peerId: number): PendingReplica | undefined {
     const replica = this.#regions.pending.get(regionId);
-    const isWaiting = replica?.peerId === peerId && replica.agreement.isLate && !replica.isWriting;
+    const isWaiting =
+      replica?.peerId === peerId && replica.agreement.mustBeAdded && !replica.isWriting;
     return isWaiting ? replica : undefined;
   }
 }

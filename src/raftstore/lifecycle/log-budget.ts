@@ -15,7 +15,7 @@ export interface LogLimits {
 
 export const DEFAULT_LOG_LIMITS: LogLimits = { keptBytes: 64 * MIB, keptBytesMax: GIB };
 
-export class LogShare {
+export class LogBudget {
   readonly #limits: LogLimits;
   #regions: number;
   #bytes: number;

@@ -17,7 +17,7 @@ export interface LogSyncerHost {
   wake(): void;
   /** A sync has failed, so the contents of the log on disk are unknown. */
   onFailure(error: unknown): void;
-  onSilence(ms: number): void;
+  onHung(ms: number): void;
 }
 
 /** Responses that wait for a log record to be synced. */
@@ -40,7 +40,7 @@ export class LogSyncer {
   /** The monotonic time at which the running sync started. */
   #sinceMs: number;
   /** True while a sync hangs. The store then gives its leaderships away. */
-  isSilent: boolean;
+  isHung: boolean;
   #isClosed: boolean;
   /** The number of syncs started so far. */
   syncs: number;
@@ -53,7 +53,7 @@ export class LogSyncer {
     this.#neededRecord = 0;
     this.isSyncing = false;
     this.#sinceMs = 0;
-    this.isSilent = false;
+    this.isHung = false;
     this.#isClosed = false;
     this.syncs = 0;
     this.times = new DurationHistogram();
@@ -80,7 +80,7 @@ export class LogSyncer {
     this.syncs++;
     log.sync().then(() => {
       this.isSyncing = false;
-      this.isSilent = false;
+      this.isHung = false;
       this.times.record(clock.monotonicMs() - this.#sinceMs);
       this.#releaseResponses();
       wake();
@@ -103,12 +103,12 @@ export class LogSyncer {
    * Checks at every tick for a hung sync. A hung disk reports no error, so the store would keep leading without committing
    * anything.
    */
-  watch(): void {
-    if (!this.isSyncing || this.isSilent) return;
+  checkHung(): void {
+    if (!this.isSyncing || this.isHung) return;
     const ms = this.#host.clock.monotonicMs() - this.#sinceMs;
     if (ms < SYNC_MS_MAX) return;
-    this.isSilent = true;
-    this.#host.onSilence(ms);
+    this.isHung = true;
+    this.#host.onHung(ms);
   }
 
   /** Keeps a completed sync from starting the next one. */

@@ -14,13 +14,13 @@ import type { LogPosition } from '../../log/record-log.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
 import { encodeLogRow, LOG_KEY } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
-import type { LogShare } from './log-budget.js';
+import type { LogBudget } from './log-budget.js';
 import type { Peer } from '../peer.js';
 
-export class LogKeeper {
+export class LogTruncator {
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
-  readonly #share: LogShare;
+  readonly #share: LogBudget;
   readonly #isPinned: (peer: Peer) => boolean;
   /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
   isRotating: boolean;
@@ -30,7 +30,7 @@ export class LogKeeper {
   constructor(
     db: ClusterDb,
     log: RaftLog,
-    share: LogShare,
+    share: LogBudget,
     isPinned: (peer: Peer) => boolean = () => false,
   ) {
     this.#isPinned = isPinned;
@@ -42,7 +42,7 @@ export class LogKeeper {
   }
 
   /** Records durably in the engine that the log reaches this position, so that a restart detects a shorter log. @throws IoError */
-  async keepPosition(position: LogPosition): Promise<void> {
+  async savePosition(position: LogPosition): Promise<void> {
     await this.#db.db.commit([systemPut(LOG_KEY, encodeLogRow(position))], 'disk');
   }
 
@@ -50,7 +50,7 @@ export class LogKeeper {
   async rotate(): Promise<void> {
     this.isRotating = true;
     try {
-      await this.#log.rotate((position) => this.keepPosition(position));
+      await this.#log.rotate((position) => this.savePosition(position));
     } finally {
       this.isRotating = false;
     }
@@ -65,7 +65,7 @@ export class LogKeeper {
   }
 
   /** Truncates the logs that are too long, and deletes unneeded segments. Does nothing while an earlier call runs. @throws IoError */
-  async tidy(peers: Iterable<Peer>): Promise<void> {
+  async truncate(peers: Iterable<Peer>): Promise<void> {
     if (this.#isTruncating || this.isRotating) return;
     const all = [...peers];
     this.#share.refresh(all.map(({ log }) => log));
@@ -81,7 +81,7 @@ export class LogKeeper {
   }
 
   async #truncate(due: readonly Peer[]): Promise<void> {
-    const applied = new Map(due.map((peer) => [peer, peer.row.applied]));
+    const applied = new Map(due.map((peer) => [peer, peer.region.applied]));
     // The sync makes everything up to the applied indexes above durable.
     await this.#db.db.sync();
     if (this.isRotating) return;
@@ -96,6 +96,6 @@ export class LogKeeper {
 
   /** The index through which the peer's log may be truncated, or 0. */
   #truncationOf(peer: Peer): number {
-    return this.#isPinned(peer) ? 0 : this.#share.truncationOf(peer.log, peer.row.keepFrom);
+    return this.#isPinned(peer) ? 0 : this.#share.truncationOf(peer.log, peer.region.keepFrom);
   }
 }

@@ -22,7 +22,7 @@ import {
 import type { OpenOptions } from '../../engine/options.js';
 import type { Transport } from '../../rpc/services.js';
 import { DEFAULT_RAFT_LOG_OPTIONS, RaftLog, type RaftLogOptions } from '../../raft/log/raft-log.js';
-import { type FirstRegion, regionsOfStore, wholeRegion } from '../region/initial-regions.js';
+import { type InitialRegion, regionsOfStore, wholeRegion } from '../region/initial-regions.js';
 import {
   decodeLogRow,
   decodeStoreRow,
@@ -33,7 +33,7 @@ import {
 } from '../region/store-rows.js';
 import { systemPut } from '../applier.js';
 import { ClusterState } from '../cluster/cluster-state.js';
-import { firstRows } from './initial-metadata.js';
+import { initialRows } from './initial-metadata.js';
 import type { Regions } from '../regions.js';
 import { Store, type StoreOptions } from '../store.js';
 
@@ -41,7 +41,7 @@ export interface OpenStoreOptions extends StoreOptions {
   /** The store ids of the replicas of a cluster that starts with a single region. */
   readonly members: readonly number[];
   /** The regions with which the cluster starts. If present, `members` is ignored. */
-  readonly regions?: readonly FirstRegion[] | undefined;
+  readonly regions?: readonly InitialRegion[] | undefined;
   /** Initializes an empty workdir, and takes part in the bootstrap of a new cluster (`--init`). */
   readonly isFirstStart: boolean;
   /** Initializes an empty workdir, and waits until an existing cluster adds replicas to it (`--join`). */
@@ -81,7 +81,7 @@ export async function openStore(
   try {
     const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
     if (cluster.store.clusterId === '' && options.clusterId !== '') {
-      await cluster.keepStore({ ...cluster.store, clusterId: options.clusterId });
+      await cluster.saveStore({ ...cluster.store, clusterId: options.clusterId });
     }
     const position = db.reader.get(FAMILY_SYSTEM, LOG_KEY, 1);
     const synced = position === undefined ? undefined : decodeLogRow(position, workdir);
@@ -105,7 +105,7 @@ export async function openStore(
   }
 }
 
-const firstRegionsOf = ({ regions, members }: OpenStoreOptions): readonly FirstRegion[] =>
+const firstRegionsOf = ({ regions, members }: OpenStoreOptions): readonly InitialRegion[] =>
   regions ?? [wholeRegion(members)];
 
 const isNew = ({ isFirstStart, isJoining = false }: OpenStoreOptions): boolean =>
@@ -178,7 +178,7 @@ async function storeRow(
     const first = firstRegionsOf(options);
     const row = { clusterId, storeId, regions: regionsOfStore(first, storeId) };
     const isMember = first.some(({ members }) => members.includes(storeId));
-    await db.db.commit(firstRows(row, env.random, isJoining || !isMember), 'disk');
+    await db.db.commit(initialRows(row, env.random, isJoining || !isMember), 'disk');
     return row;
   }
   const row = decodeStoreRow(bytes, workdir);

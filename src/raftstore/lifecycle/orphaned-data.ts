@@ -9,10 +9,10 @@ import type { Log } from '../../base/env.js';
 import { hasCode } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { overlaps, type Range } from '../region/contains.js';
-import { LATE } from '../region/bootstrap-agreement.js';
+import { WAITS_TO_BE_ADDED } from '../region/bootstrap-agreement.js';
 import type { Regions } from '../regions.js';
 
-export interface UnownedRowsHost {
+export interface OrphanedDataHost {
   readonly db: ClusterDb;
   readonly log: Log;
   readonly regions: Regions;
@@ -25,15 +25,15 @@ const DELAY_TICKS = 50;
 /** The interval of the periodic scan. It finds data that was still in a memtable during an earlier scan. */
 const RESCAN_TICKS = 3_000;
 
-export class UnownedRows {
-  readonly #host: UnownedRowsHost;
+export class OrphanedDataCleaner {
+  readonly #host: OrphanedDataHost;
   /** Ticks until the next scan. */
   #ticksLeft: number;
   /** The gaps deleted since a replica was last destroyed. Size estimates may still show data there, so scans skip them. */
   #cleared: readonly Range[];
   #clearing: Range | undefined;
 
-  constructor(host: UnownedRowsHost) {
+  constructor(host: OrphanedDataHost) {
     this.#host = host;
     // An earlier process may have left orphaned data behind.
     this.#ticksLeft = DELAY_TICKS;
@@ -46,13 +46,13 @@ export class UnownedRows {
   }
 
   /** Schedules a scan, because a replica has been destroyed. */
-  look(): void {
+  scheduleScan(): void {
     this.#cleared = [];
     this.#ticksLeft = DELAY_TICKS;
   }
 
   /** True if data in this range is being deleted. */
-  holds(range: Range): boolean {
+  isDeleting(range: Range): boolean {
     return this.#clearing !== undefined && overlaps(this.#clearing, range);
   }
 
@@ -61,7 +61,9 @@ export class UnownedRows {
     this.#ticksLeft = RESCAN_TICKS;
     const { regions, isInstalling } = this.#host;
     // A bootstrapping region has no range yet, so its range would look like a gap.
-    const isBootstrapping = [...regions.pending.values()].some(({ problem }) => problem !== LATE);
+    const isBootstrapping = [...regions.pending.values()].some(
+      ({ problem }) => problem !== WAITS_TO_BE_ADDED,
+    );
     if (isInstalling() || isBootstrapping) {
       this.#ticksLeft = DELAY_TICKS;
       return;
@@ -73,7 +75,7 @@ export class UnownedRows {
   #findOrphanedRanges(): readonly Range[] {
     const { db, regions } = this.#host;
     const live = [...regions.peers.values()].flatMap((peer) =>
-      peer.row.state === 'live' ? [peer.row] : [],
+      peer.region.state === 'live' ? [peer.region] : [],
     );
     const gaps = gapsBetween(live).filter((gap) => !this.#cleared.some((one) => isSame(one, gap)));
     if (gaps.length === 0) return [];

@@ -9,8 +9,8 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { digestEmptyKey } from '../../engine/digest/empty-key.js';
 import { sumOf } from '../../engine/digest/row-digest.js';
 import { FAMILY_DEFAULT } from '../../engine/key.js';
-import type { DigestCall } from '../../rpc/messages/calls.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { DigestCall } from '../../rpc/messages/admin.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
@@ -28,14 +28,14 @@ const PAGE_STEPS = 16;
 export function digestPage(
   clock: Clock,
   db: ClusterDb,
-  { row, locks }: Pick<Peer, 'row' | 'locks'>,
+  { region, locks }: Pick<Peer, 'region' | 'locks'>,
   call: DigestCall,
   rangeVersion: number,
 ): Reply {
-  if (rangeVersion !== 0 && row.rangeVersion > rangeVersion) {
+  if (rangeVersion !== 0 && region.rangeVersion > rangeVersion) {
     return refused('NOKV_EPOCH', 'Cannot compute a digest: the range of the region has changed');
   }
-  if (row.state !== 'live' || row.applied < call.applied) {
+  if (region.state !== 'live' || region.applied < call.applied) {
     const message = 'Cannot compute a digest: the replica is behind';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
@@ -46,16 +46,17 @@ export function digestPage(
       const message = 'Cannot compute a digest: a transaction still holds locks';
       return refused('NOKV_BUSY', message, { isRetryable: true });
     }
-    if (version < row.safePoint || timeMs < wallMsOf(row.safePoint)) throw snapshotTooOld(row);
-    return found({ kind: 'digest', ...readPage(clock, db, row, call) });
+    if (version < region.safePoint || timeMs < wallMsOf(region.safePoint))
+      throw snapshotTooOld(region);
+    return found({ kind: 'digest', ...readPage(clock, db, region, call) });
   } catch (error) {
     return refusedFor(error);
   }
 }
 
-function readPage(clock: Clock, db: ClusterDb, row: RegionRow, call: DigestCall) {
+function readPage(clock: Clock, db: ClusterDb, region: RegionMeta, call: DigestCall) {
   const { family, rowsMax, at } = call;
-  const [start, end] = [call.start ?? row.start, call.end ?? row.end];
+  const [start, end] = [call.start ?? region.start, call.end ?? region.end];
   const range = {
     columnFamily: familyNameOf(family),
     ...(start === undefined ? {} : { gte: start }),
@@ -78,7 +79,7 @@ function readPage(clock: Clock, db: ClusterDb, row: RegionRow, call: DigestCall)
   }
 }
 
-function snapshotTooOld({ safePoint }: RegionRow): NokvError {
+function snapshotTooOld({ safePoint }: RegionMeta): NokvError {
   return new NokvError('NOKV_CHANGED', 'Cannot compute a digest: the snapshot is too old', {
     details: { oldest_ms: wallMsOf(safePoint) },
     hint: 'Old versions and expired rows are kept for ten minutes. Start again with a later time',

@@ -3,22 +3,22 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { encodeKey } from '../../engine/key.js';
 import { estimateRange } from '../../engine/read/range-estimate.js';
 import type { EstimateCall } from '../../rpc/messages/kv.js';
-import { holds } from '../region/contains.js';
+import { containsRange } from '../region/contains.js';
 import { found, NOT_LEADER, refusedFor, type Reply } from '../responses.js';
 import type { Peer } from '../peer.js';
-import { mustHoldKey } from '../region-checks.js';
+import { checkKeyInRegion } from '../region-checks.js';
 import { familyNameOf } from './region-reader.js';
 
 export function estimateRegion(db: ClusterDb, peer: Peer, call: EstimateCall): Reply {
-  const { row, isLeader, term } = peer;
+  const { region, isLeader, term } = peer;
   // A hibernating follower has to wake up to notice that its leader is gone.
   if (!isLeader) peer.wake();
-  if (!isLeader || row.appliedTerm !== term) return NOT_LEADER;
+  if (!isLeader || region.appliedTerm !== term) return NOT_LEADER;
   const { family, start = new Uint8Array(0) } = call;
   try {
     familyNameOf(family);
-    mustHoldKey(row, start);
-    const next = holds(row, call) ? undefined : row.end;
+    checkKeyInRegion(region, start);
+    const next = containsRange(region, call) ? undefined : region.end;
     const end = next ?? call.end;
     const lower = encodeKey(family, start);
     const upper = end === undefined ? Uint8Array.of(family + 1) : encodeKey(family, end);

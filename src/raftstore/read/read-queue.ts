@@ -17,57 +17,52 @@
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type {
-  Call,
-  GetCall,
-  ReadMoment,
-  Result,
-  ScanCall,
-  ValidateCall,
-} from '../../rpc/messages/calls.js';
+import type { Call, Result } from '../../rpc/messages/calls.js';
+import type { GetCall, ReadSnapshot, ScanCall } from '../../rpc/messages/kv.js';
+import type { ValidateCall } from '../../rpc/messages/txn.js';
 import type { ReadState } from '../../raft/core/index.js';
-import { holdsRead } from '../region/contains.js';
-import { wereSeveral } from '../region/merge.js';
-import type { RegionRow } from '../region/metadata.js';
+import { containsRead } from '../region/contains.js';
+import { spannedSeveralRegions } from '../region/merge.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { found, NOT_LEADER, refusedFor } from '../responses.js';
 import { keyLocked } from '../txn/lock-view.js';
-import { pastMoment } from './stale-read.js';
+import { staleSnapshotAt } from './stale-read.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
 import { IS_BEHIND, NEEDS_TIMESTAMP, rangeRead, type ReadRules } from './read-rules.js';
 import {
-  mustBeFree,
-  mustHaveEpoch,
-  mustHoldRead,
-  mustHoldUnchanged,
-  mustKnow,
+  checkNotMerging,
+  checkEpoch,
+  checkReadInRegion,
+  checkReadSetInRegion,
+  checkSnapshotRegion,
 } from '../region-checks.js';
 import type { RegionClock } from '../time/region-clock.js';
 import type { HeldLock } from '../txn/lock-table.js';
-import { isRefused, type RegionOrder } from '../write/timestamp-assignment.js';
+import { isRefused, type TimestampAssigner } from '../write/timestamp-assignment.js';
 import { type ReadTimes, type RegionReader, TIME_UNKNOWN } from './region-reader.js';
 import type { PendingRequest } from '../write/write-queue.js';
 
-export interface RegionReadsHost {
+export interface ReadQueueHost {
   readonly db: ClusterDb;
-  readonly row: RegionRow;
+  readonly row: RegionMeta;
   /**
    * The engine's visible sequence number when `row` was applied, or 0 if unknown. A higher one means that the engine may be ahead
    * of `row`.
    */
   readonly rowSeq: number;
   readonly clock: RegionClock;
-  readonly order: RegionOrder;
+  readonly order: TimestampAssigner;
   readonly reader: RegionReader;
   readonly rules: ReadRules;
   readonly proposals: Proposals;
   /** True if the region's versions follow the timestamps of PD. */
-  readonly isOrdered: boolean;
+  readonly usesPdTimestamps: boolean;
   readonly env: Pick<Env, 'clock' | 'simulation'>;
   /** Starts a ReadIndex request. `confirm` later receives the same context. */
   readIndex(context: Uint8Array): void;
   /** Proposes an entry that replicates the leader's time. */
-  tellTime(): void;
+  replicateTime(): void;
   wantTimestamp(): void;
   /** Proposes an entry that advances the region's version to the present. */
   catchUp(): void;
@@ -119,8 +114,8 @@ const staleSnapshot = (reason: string): NokvError =>
     hint: 'Start the read again',
   });
 
-export class RegionReads {
-  readonly #host: RegionReadsHost;
+export class ReadQueue {
+  readonly #host: ReadQueueHost;
   /** The reads that the next ReadIndex request will cover. */
   #waiting: PendingRequest[];
   /** The reads whose ReadIndex request is in flight, by the number in its context. */
@@ -132,7 +127,7 @@ export class RegionReads {
   /** The monotonic time until which the leader closes versions for stale reads. */
   #closeUntilMs: number;
 
-  constructor(host: RegionReadsHost) {
+  constructor(host: ReadQueueHost) {
     this.#host = host;
     this.#waiting = [];
     this.#confirming = new Map();
@@ -154,19 +149,20 @@ export class RegionReads {
    * Serves a stale read on a follower, if no later entry can write into its snapshot. Returns false if the read has to go to the
    * leader, which then closes versions regularly so that followers can serve the next ones.
    */
-  answerPast({ request, resolve }: PendingRequest): boolean {
+  serveStaleRead({ request, resolve }: PendingRequest): boolean {
     const { call } = request;
     if ((call.kind !== 'get' && call.kind !== 'scan') || call.at?.version !== 0) return false;
-    const { row, isOrdered } = this.#host;
-    if (!holdsRead(row, call)) return false;
-    const times = { regionMs: row.nowMs, leaderMs: row.nowMs };
-    if (call.at.timeMs >= row.nowMs || row.state !== 'live' || row.tie !== undefined) return false;
+    const { row: region, usesPdTimestamps } = this.#host;
+    if (!containsRead(region, call)) return false;
+    const times = { regionMs: region.nowMs, leaderMs: region.nowMs };
+    if (call.at.timeMs >= region.nowMs || region.state !== 'live' || region.dependsOn !== undefined)
+      return false;
     try {
-      const at = pastMoment(call.at, times, row.safePoint);
-      if (at === TIME_UNKNOWN || (isOrdered && at.version > row.maxVersion)) return false;
+      const at = staleSnapshotAt(call.at, times, region.safePoint);
+      if (at === TIME_UNKNOWN || (usesPdTimestamps && at.version > region.maxVersion)) return false;
       // The client gets the reason for this refusal from the leader.
-      const isCommon = call.at.regionId === 0 || wereSeveral(row, at.version);
-      if (isCommon && isRefused(row.refused, at.version)) return false;
+      const isCommon = call.at.regionId === 0 || spannedSeveralRegions(region, at.version);
+      if (isCommon && isRefused(region.refused, at.version)) return false;
       const result = this.#readAt(call, at, times);
       if (typeof result === 'symbol' || !('kind' in result)) return false;
       resolve(found(result));
@@ -177,12 +173,12 @@ export class RegionReads {
   }
 
   /** True if a client has recently made a stale read that followers could serve if the leader closed its versions. */
-  hasPast(nowMs: number): boolean {
+  hasRecentStaleRead(nowMs: number): boolean {
     return nowMs < this.#closeUntilMs;
   }
 
   /** Starts one ReadIndex request for all queued reads. The peer calls this once per turn. */
-  askIndex(): void {
+  requestReadIndex(): void {
     if (this.#waiting.length === 0) return;
     const context = new Uint8Array(8);
     const number = ++this.#lastNumber;
@@ -227,12 +223,12 @@ export class RegionReads {
     try {
       const { call, rangeVersion } = read.request;
       // The range may have changed while the read waited.
-      mustHaveEpoch(this.#host.row, rangeVersion);
+      checkEpoch(this.#host.row, rangeVersion);
       const result = this.#read(call);
       if (result === TIME_UNKNOWN) {
         this.#mustReachTimeSoon(call);
         // The read is repeated after an entry has replicated the leader's time.
-        this.#host.tellTime();
+        this.#host.replicateTime();
         this.#waiting.push(read);
       } else if (result === NEEDS_TIMESTAMP) {
         this.#host.wantTimestamp();
@@ -274,10 +270,10 @@ export class RegionReads {
   #read(call: Call): Found {
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
-    const { row, clock } = this.#host;
-    if (call.kind === 'scan' || call.keys.length > 0) mustBeFree(row);
-    mustHoldRead(row, call);
-    const times = { regionMs: row.nowMs, leaderMs: clock.nowMs() };
+    const { row: region, clock } = this.#host;
+    if (call.kind === 'scan' || call.keys.length > 0) checkNotMerging(region);
+    checkReadInRegion(region, call);
+    const times = { regionMs: region.nowMs, leaderMs: clock.nowMs() };
     if (call.at?.version === 0 && call.at.timeMs > times.leaderMs - RECENT_MS) {
       this.#closeUntilMs = this.#host.env.clock.monotonicMs() + CLOSE_VERSIONS_MS;
     }
@@ -285,43 +281,43 @@ export class RegionReads {
     return typeof at === 'symbol' ? at : this.#readAt(call, at, times);
   }
 
-  #readAt(call: GetCall | ScanCall, at: ReadMoment | undefined, times: ReadTimes): Found {
+  #readAt(call: GetCall | ScanCall, at: ReadSnapshot | undefined, times: ReadTimes): Found {
     return call.kind === 'get'
       ? this.#get({ ...call, at }, times)
       : this.#scan({ ...call, at }, times);
   }
 
-  #snapshotOf(at: ReadMoment | undefined, times: ReadTimes): ReadMoment | undefined | NotYet {
-    const { row, rules, order, isOrdered } = this.#host;
-    if (at === undefined) return isOrdered ? rules.admitNewest(row) : undefined;
+  #snapshotOf(at: ReadSnapshot | undefined, times: ReadTimes): ReadSnapshot | undefined | NotYet {
+    const { row: region, rules, order, usesPdTimestamps } = this.#host;
+    if (at === undefined) return usesPdTimestamps ? rules.admitNewest(region) : undefined;
     if (at.version === 0) {
-      const past = pastMoment(at, times, row.safePoint);
+      const past = staleSnapshotAt(at, times, region.safePoint);
       const hadNoOrder = past !== TIME_UNKNOWN && order.refuses(past.version);
-      if (hadNoOrder && (at.regionId === 0 || wereSeveral(row, past.version)))
+      if (hadNoOrder && (at.regionId === 0 || spannedSeveralRegions(region, past.version)))
         throw noConsistentSnapshot();
       // In local order, versions follow the region's own clock, so the read needs no timestamp from PD.
-      const follows = isOrdered && !order.isAlone;
-      const isOpen = past !== TIME_UNKNOWN && follows && !order.isPast(past.version, row);
+      const follows = usesPdTimestamps && !order.isLocalOrder;
+      const isOpen = past !== TIME_UNKNOWN && follows && !order.isPast(past.version, region);
       return isOpen ? NEEDS_TIMESTAMP : past;
     }
-    if (at.regionId !== 0 || !isOrdered) {
-      mustKnow(row, at);
-      return pastMoment(at, times, row.safePoint);
+    if (at.regionId !== 0 || !usesPdTimestamps) {
+      checkSnapshotRegion(region, at);
+      return staleSnapshotAt(at, times, region.safePoint);
     }
-    return rules.admit(at.version, row) ?? at;
+    return rules.admit(at.version, region) ?? at;
   }
 
   #get(call: GetCall, times: ReadTimes): Found {
-    const { reader, rules, row, db, rowSeq } = this.#host;
+    const { reader, rules, row: region, db, rowSeq } = this.#host;
     const blocker = rules.blockerOfGet(call, call.at, times.leaderMs);
     if (blocker !== undefined) return blocker;
     if (this.#isRegionSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
-    return reader.get(call, times, row.maxVersion, db.reader.visibleSeq !== rowSeq);
+    return reader.get(call, times, region.maxVersion, db.reader.visibleSeq !== rowSeq);
   }
 
   #scan(call: ScanCall, times: ReadTimes): Found {
-    const { reader, rules, row } = this.#host;
-    const page = reader.scan(call, times, row.maxVersion);
+    const { reader, rules, row: region } = this.#host;
+    const page = reader.scan(call, times, region.maxVersion);
     if (page === TIME_UNKNOWN || page.kind !== 'scan') return page;
     const last = page.isEnd ? undefined : page.rows.at(-1)?.key;
     const blocker = rules.blockerOfScan(call, last, times.leaderMs);
@@ -335,30 +331,30 @@ export class RegionReads {
   }
 
   /** True for a snapshot that is a region's version and not a timestamp from PD, in a cluster whose transactions take locks. */
-  #isRegionSnapshot(at: ReadMoment | undefined): at is ReadMoment {
-    return at !== undefined && at.regionId !== 0 && this.#host.isOrdered;
+  #isRegionSnapshot(at: ReadSnapshot | undefined): at is ReadSnapshot {
+    return at !== undefined && at.regionId !== 0 && this.#host.usesPdTimestamps;
   }
 
   /** Refuses the read if one of the keys was locked at the snapshot and has been committed since. @throws NokvError NOKV_CHANGED */
-  #mustNotMissCommit(family: number, keys: readonly Uint8Array[], at: ReadMoment): void {
+  #mustNotMissCommit(family: number, keys: readonly Uint8Array[], at: ReadSnapshot): void {
     if (!this.#host.reader.hasCommitAfterLock(family, keys, at.version)) return;
     throw staleSnapshot('a transaction was being committed when it was taken');
   }
 
   #validate(call: ValidateCall): Found {
-    const { row, rules, reader, clock, order } = this.#host;
-    const { start, version, unchanged } = call;
-    mustBeFree(row);
-    mustHoldUnchanged(row, unchanged);
-    const unknown = rules.admit(start, row) ?? rules.admit(version, row);
+    const { row: region, rules, reader, clock, order } = this.#host;
+    const { startTs, commitTs, unchanged } = call;
+    checkNotMerging(region);
+    checkReadSetInRegion(region, unchanged);
+    const unknown = rules.admit(startTs, region) ?? rules.admit(commitTs, region);
     if (unknown !== undefined) return unknown;
-    const blocker = rules.blockerOfCheck(call, clock.nowMs());
+    const blocker = rules.blockerOfValidation(call, clock.nowMs());
     if (blocker !== undefined) return blocker;
-    const atMs = wallMsOf(version);
+    const atMs = wallMsOf(commitTs);
     const unmet = unchanged.findIndex((read) => {
       const isLive = read.expiresAt === 0 || read.expiresAt > atMs;
       // Compaction may have dropped a delete below the safe point, and a write without PD may lie below a refused timestamp.
-      const isCheckable = read.since >= row.safePoint && !order.refuses(read.since);
+      const isCheckable = read.since >= region.safePoint && !order.refuses(read.since);
       return !isLive || !isCheckable || !reader.isUnchanged(read);
     });
     return { kind: 'write', unmet };
@@ -375,7 +371,7 @@ export class RegionReads {
   }
 
   /** Removes and returns the reads for which `isOver` is true. */
-  takeOut(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
+  removeIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#waiting, ...this.#held.map(({ read }) => read)].filter(isOver);
     if (over.length > 0) {
       this.#waiting = this.#waiting.filter((read) => !isOver(read));

@@ -4,24 +4,18 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
-import type {
-  GetCall,
-  ReadMoment,
-  RowKey,
-  RowRange,
-  ScanCall,
-  ValidateCall,
-} from '../../rpc/messages/calls.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { GetCall, ReadSnapshot, RowRange, ScanCall } from '../../rpc/messages/kv.js';
+import type { RowKey, ValidateCall } from '../../rpc/messages/txn.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import { keyLocked } from '../txn/lock-view.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
-import { type HeldLock, isWithin, type RegionLocks } from '../txn/lock-table.js';
-import type { RegionOrder } from '../write/timestamp-assignment.js';
+import { type HeldLock, isWithin, type LockTable } from '../txn/lock-table.js';
+import type { TimestampAssigner } from '../write/timestamp-assignment.js';
 import { RowIndex } from '../row-index.js';
 import { rowName } from '../row-name.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
-import { tooLate } from '../txn/prewrite.js';
+import { timestampRefused } from '../txn/prewrite.js';
 
 /** The read has to wait until the leader has received a timestamp from PD. */
 export const NEEDS_TIMESTAMP = Symbol('needs a timestamp');
@@ -35,15 +29,15 @@ export const IS_BEHIND = Symbol('is behind');
 const SNAPSHOT_AGE_MS_MAX = 30_000;
 
 export class ReadRules {
-  readonly #locks: RegionLocks;
+  readonly #locks: LockTable;
   readonly #proposals: Proposals;
-  readonly #order: RegionOrder;
+  readonly #order: TimestampAssigner;
   readonly #timestamps: () => StoreTimestamps | undefined;
 
   constructor(
-    locks: RegionLocks,
+    locks: LockTable,
     proposals: Proposals,
-    order: RegionOrder,
+    order: TimestampAssigner,
     timestamps: () => StoreTimestamps | undefined,
   ) {
     this.#timestamps = timestamps;
@@ -56,16 +50,16 @@ export class ReadRules {
    * Admits a timestamp at which a transaction reads or commits. All later writes of the region get higher versions.
    * @throws ConflictError if the region cannot provide that snapshot
    */
-  admit(timestamp: number, { safePoint }: RegionRow): typeof NEEDS_TIMESTAMP | undefined {
-    if (timestamp < safePoint || this.#order.refuses(timestamp)) throw tooLate(timestamp);
-    if (this.#timestamps()?.isGiven(timestamp, this.#order.nowMs()) === false) {
-      throw tooLate(timestamp);
+  admit(timestamp: number, { safePoint }: RegionMeta): typeof NEEDS_TIMESTAMP | undefined {
+    if (timestamp < safePoint || this.#order.refuses(timestamp)) throw timestampRefused(timestamp);
+    if (this.#timestamps()?.isIssued(timestamp, this.#order.nowMs()) === false) {
+      throw timestampRefused(timestamp);
     }
     // In local order, the snapshots before the refused interval no longer change, so they need no timestamp from PD. A region
     // that covers all keys assigns its own versions, and never asks PD for a timestamp.
-    const isOrderedByPd = this.#timestamps() !== undefined && !this.#order.isAlone;
-    if (isOrderedByPd && !this.#order.isFresh) return NEEDS_TIMESTAMP;
-    this.#order.meet(timestamp);
+    const isOrderedByPd = this.#timestamps() !== undefined && !this.#order.isLocalOrder;
+    if (isOrderedByPd && !this.#order.isSyncedWithPd) return NEEDS_TIMESTAMP;
+    this.#order.observe(timestamp);
     return undefined;
   }
 
@@ -74,19 +68,19 @@ export class ReadRules {
    * that version only if it is recent and not among the refused timestamps. Otherwise the region has to advance its version
    * first.
    */
-  admitNewest({ maxVersion }: RegionRow): typeof NEEDS_TIMESTAMP | typeof IS_BEHIND | undefined {
-    if (this.#order.isAlone) return undefined;
+  admitNewest({ maxVersion }: RegionMeta): typeof NEEDS_TIMESTAMP | typeof IS_BEHIND | undefined {
+    if (this.#order.isLocalOrder) return undefined;
     const latest = this.#timestamps()?.latest ?? 0;
     const isRecent = wallMsOf(latest) - wallMsOf(maxVersion) <= SNAPSHOT_AGE_MS_MAX;
     if (isRecent && !this.#order.refuses(maxVersion)) return undefined;
-    return this.#order.isFresh ? IS_BEHIND : NEEDS_TIMESTAMP;
+    return this.#order.isSyncedWithPd ? IS_BEHIND : NEEDS_TIMESTAMP;
   }
 
   /**
    * Returns the entry in flight that must be applied before the keys are read at `at`, where undefined means the newest state.
    * @throws NokvError NOKV_KEY_LOCKED
    */
-  blockerOfGet({ family, keys }: GetCall, at: ReadMoment | undefined, nowMs: number) {
+  blockerOfGet({ family, keys }: GetCall, at: ReadSnapshot | undefined, nowMs: number) {
     if (this.#cannotBeBlocked(at)) return undefined;
     for (const key of keys) {
       const blocker = this.#blockerOf({ family, key }, versionOf(at), 0, nowMs);
@@ -108,12 +102,15 @@ export class ReadRules {
   }
 
   /** Returns the entry in flight that must be applied before a read set is validated. The transaction's own locks do not count. */
-  blockerOfCheck({ unchanged, start, version }: ValidateCall, nowMs: number): Proposal | undefined {
-    const blockerIn = this.#rangeBlockers(version, start, nowMs);
+  blockerOfValidation(
+    { unchanged, startTs, commitTs }: ValidateCall,
+    nowMs: number,
+  ): Proposal | undefined {
+    const blockerIn = this.#rangeBlockers(commitTs, startTs, nowMs);
     for (const { family, rows } of unchanged) {
       const blocker =
         'key' in rows
-          ? this.#blockerOf({ family, key: rows.key }, version, start, nowMs)
+          ? this.#blockerOf({ family, key: rows.key }, commitTs, startTs, nowMs)
           : blockerIn({ family, ...rows });
       if (blocker !== undefined) return blocker;
     }
@@ -121,7 +118,7 @@ export class ReadRules {
   }
 
   /** The fast path: true if the region has no locks, and no entry in flight can write into the snapshot. */
-  #cannotBeBlocked(at: ReadMoment | undefined): boolean {
+  #cannotBeBlocked(at: ReadSnapshot | undefined): boolean {
     if (!this.#locks.isEmpty) return false;
     return at === undefined || at.regionId !== 0 || this.#proposals.count === 0;
   }
@@ -194,7 +191,7 @@ function successorOf(key: Uint8Array): Uint8Array {
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** A read of the newest state must see every transaction that committed before it arrived, so every lock blocks it. */
-const versionOf = (at: ReadMoment | undefined): number => at?.version ?? NEWEST;
+const versionOf = (at: ReadSnapshot | undefined): number => at?.version ?? NEWEST;
 
 function isKey({ key }: BatchOperation, wanted: Uint8Array): boolean {
   return compareArrays(key as Uint8Array, wanted) === 0;

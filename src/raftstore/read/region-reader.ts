@@ -15,19 +15,19 @@ import {
 } from '../../engine/key.js';
 import type { FamilyName } from '../../engine/options.js';
 import { LOCKS_FAMILIES, NOTES_FAMILY } from '../../engine/requests.js';
+import type { Result } from '../../rpc/messages/calls.js';
 import {
   CLEAR_BYTES_MAX,
   CLEAR_ROWS_MAX,
   type FoundRow,
   type FoundValue,
   type GetCall,
-  type ReadMoment,
-  type Result,
+  type ReadSnapshot,
   type RowRange,
   type ScanCall,
   type Unchanged,
-} from '../../rpc/messages/calls.js';
-import type { RegionRow } from '../region/metadata.js';
+} from '../../rpc/messages/kv.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
 
 const FAMILY_NAMES: Readonly<Record<number, FamilyName>> = {
@@ -110,7 +110,7 @@ export class RegionReader {
       bytes += value?.value.length ?? 0;
     }
     this.#traffic?.addReads(values.length, bytes);
-    this.#traffic?.keys.note(call.keys[0]);
+    this.#traffic?.keys.record(call.keys[0]);
     return { kind: 'get', values, at, nowMs: Math.max(times.leaderMs, at.timeMs) };
   }
 
@@ -118,7 +118,7 @@ export class RegionReader {
    * Returns the snapshot for a read of the newest state. Its time is the leader's clock, because the last entry of an idle region
    * is old and rows have expired since. A region without any write uses version 1, at which it has no rows.
    */
-  #newestSnapshot({ regionMs, leaderMs }: ReadTimes, newest: number): ReadMoment {
+  #newestSnapshot({ regionMs, leaderMs }: ReadTimes, newest: number): ReadSnapshot {
     const [version, timeMs] = [Math.max(1, newest), Math.max(1, regionMs, leaderMs)];
     return { version, timeMs, regionId: this.#regionId };
   }
@@ -161,7 +161,7 @@ export class RegionReader {
   /** Returns the keys of the applied rows in a range, or undefined if there are more than one write may clear. */
   keysIn(
     { family, start, end }: RowRange,
-    { nowMs, maxVersion }: RegionRow,
+    { nowMs, maxVersion }: RegionMeta,
   ): readonly Uint8Array[] | undefined {
     const range = { kind: 'scan', family, start, end, isReverse: false, isKeysOnly: true } as const;
     const limits = { rowsMax: this.#clearRowsMax, bytesMax: CLEAR_BYTES_MAX, at: undefined };
@@ -203,7 +203,7 @@ export class RegionReader {
 
   #readRows(
     call: ScanCall,
-    at: ReadMoment,
+    at: ReadSnapshot,
     snapshot: ReturnType<ClusterDb['snapshotAt']>,
     leaderMs: number,
     rows: FoundRow[],
@@ -231,7 +231,7 @@ export class RegionReader {
       return true;
     } finally {
       this.#traffic?.addReads(rows.length, bytes);
-      this.#traffic?.keys.note(rows[0]?.key);
+      this.#traffic?.keys.record(rows[0]?.key);
       iterator.close();
     }
   }
@@ -241,7 +241,7 @@ export class RegionReader {
  * Returns the times for a read at a given snapshot. If the snapshot is later than the replicated time, expiry in between is still
  * unknown.
  */
-const timesAt = ({ timeMs }: ReadMoment, { regionMs }: ReadTimes): ReadTimes => {
+const timesAt = ({ timeMs }: ReadSnapshot, { regionMs }: ReadTimes): ReadTimes => {
   return { regionMs: Math.min(regionMs, timeMs), leaderMs: timeMs };
 };
 

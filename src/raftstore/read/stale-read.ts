@@ -1,6 +1,6 @@
 /** Stale reads: converts a time in the past into the MVCC snapshot of that time. */
 import { NokvError } from '../../base/errors.js';
-import type { ReadMoment } from '../../rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../rpc/messages/kv.js';
 import { lastTimestampOf } from '../region/timestamp.js';
 import { type ReadTimes, TIME_UNKNOWN } from './region-reader.js';
 
@@ -10,11 +10,11 @@ import { type ReadTimes, TIME_UNKNOWN } from './region-reader.js';
  * TIME_UNKNOWN.
  * @throws NokvError NOKV_INVALID for a time in the future, NOKV_CHANGED for a snapshot below the safe point
  */
-export function pastMoment(
-  asked: ReadMoment,
+export function staleSnapshotAt(
+  asked: ReadSnapshot,
   times: ReadTimes,
   safePoint: number,
-): ReadMoment | typeof TIME_UNKNOWN {
+): ReadSnapshot | typeof TIME_UNKNOWN {
   const { timeMs } = asked;
   let at = asked;
   if (at.version === 0) {

@@ -10,12 +10,13 @@
  */
 
 /** The status text of a replica for which `isLate` is true. */
-export const LATE = 'Waits to be added to a region, by PD or with nokv regions add-peer';
+export const WAITS_TO_BE_ADDED =
+  'Waits to be added to a region, by PD or with nokv regions add-peer';
 
 /** Peer ids by store id. */
 export type IdSet = ReadonlyMap<number, number>;
 
-export type FirstStartStep =
+export type BootstrapStep =
   /** Keep broadcasting, and wait for more messages. */
   | { readonly kind: 'wait' }
   /** Persist this set, then call `markPersisted`. */
@@ -25,7 +26,7 @@ export type FirstStartStep =
   /** The other stores know this store under another peer id. */
   | { readonly kind: 'refused'; readonly otherId: number };
 
-export class FirstStart {
+export class BootstrapAgreement {
   readonly storeId: number;
   readonly peerId: number;
   /** The store ids of the region's initial replicas. */
@@ -48,29 +49,29 @@ export class FirstStart {
     this.#heard = new Map([[storeId, peerId]]);
     this.#reported = new Map();
     this.#persisted = undefined;
-    if (persisted !== undefined) this.keep(persisted);
+    if (persisted !== undefined) this.markPersisted(persisted);
   }
 
   /** The set that this store has persisted, and broadcasts. */
-  get kept(): IdSet | undefined {
+  get persisted(): IdSet | undefined {
     return this.#persisted;
   }
 
   /** Records that the set is durable. */
-  keep(ids: IdSet): void {
+  markPersisted(ids: IdSet): void {
     this.#persisted = ids;
     this.#reported.set(this.storeId, ids);
   }
 
   /** Records the peer id and the persisted set of another store. */
-  hear(storeId: number, peerId: number, kept: IdSet | undefined): void {
+  receive(storeId: number, peerId: number, kept: IdSet | undefined): void {
     if (!this.#members.includes(storeId) || storeId === this.storeId) return;
     this.#heard.set(storeId, peerId);
     if (kept !== undefined) this.#reported.set(storeId, kept);
   }
 
   /** True if the region started without this store, or has changed its configuration since. The replica can then only be added. */
-  get isLate(): boolean {
+  get mustBeAdded(): boolean {
     const isExcluded = [...this.#reported.values()].some((ids) => !ids.has(this.storeId));
     return isExcluded || this.#members.length === 0;
   }
@@ -80,8 +81,8 @@ export class FirstStart {
     return this.#members.filter((id) => !this.#heard.has(id));
   }
 
-  next(): FirstStartStep {
-    if (this.isLate) return { kind: 'wait' };
+  next(): BootstrapStep {
+    if (this.mustBeAdded) return { kind: 'wait' };
     if (this.#persisted === undefined) {
       const isFull = this.#members.every((id) => this.#heard.has(id));
       return isFull ? { kind: 'keep', ids: new Map(this.#heard) } : this.#refusal();
@@ -92,7 +93,7 @@ export class FirstStart {
   }
 
   /** Refuses if a majority, or all other stores, persisted the same other id for this store. They may have started under that id. */
-  #refusal(): FirstStartStep {
+  #refusal(): BootstrapStep {
     const counts = new Map<number, number>();
     for (const [storeId, ids] of this.#reported) {
       const named = ids.get(this.storeId);

@@ -9,10 +9,10 @@ import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
 import type { AnyConfChange, ConfState } from '../../raft/core/index.js';
-import { readLeaving, type RegionRow, writeLeaving } from './metadata.js';
+import { readLeaving, type RegionMeta, writeLeaving } from './metadata.js';
 
 /** The store and address of a peer. */
-export interface MemberPlace {
+export interface PeerLocation {
   readonly peerId: number;
   readonly storeId: number;
   /** Empty if the leader does not know the address. */
@@ -22,8 +22,8 @@ export interface MemberPlace {
 const utf8 = new TextEncoder();
 
 interface ChangeContext {
-  readonly places: readonly MemberPlace[];
-  readonly leaving: RegionRow['leaving'];
+  readonly places: readonly PeerLocation[];
+  readonly leaving: RegionMeta['leaving'];
 }
 
 export function encodeContext({ places, leaving }: ChangeContext): Uint8Array {
@@ -45,7 +45,7 @@ export function encodeContext({ places, leaving }: ChangeContext): Uint8Array {
 function decodeContext(context: Uint8Array): ChangeContext | undefined {
   if (context.length === 0) return undefined;
   const reader = new ByteReader(context, 0, context.length);
-  const places: MemberPlace[] = [];
+  const places: PeerLocation[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
     const [peerId, storeId] = [reader.read(), reader.read()];
     places.push({ peerId, storeId, address: new TextDecoder().decode(reader.sized()) });
@@ -60,11 +60,11 @@ function decodeContext(context: Uint8Array): ChangeContext | undefined {
  * Returns the metadata after a change. `members` is the core's new configuration. @throws RaftError if the store of a peer is
  * unknown
  */
-export function changedRow(
-  region: RegionRow,
+export function applyConfChange(
+  region: RegionMeta,
   change: AnyConfChange,
   members: ConfState,
-): RegionRow {
+): RegionMeta {
   const { voters, learners, votersOutgoing, learnersNext } = members;
   const ids = new Set([...voters, ...learners, ...votersOutgoing, ...learnersNext]);
   const { places, leaving } = decodeContext(change.context) ?? { places: [], ...region };
@@ -95,10 +95,10 @@ export function changedRow(
 
 /** Drops the removals that are finished, and cancels the removal of a voter whose replacement has itself been removed. */
 function stillLeaving(
-  leaving: RegionRow['leaving'],
+  leaving: RegionMeta['leaving'],
   { learners }: ConfState,
   ids: ReadonlySet<number>,
-): RegionRow['leaving'] {
+): RegionMeta['leaving'] {
   const left = [...leaving].filter(
     ([id, next]) => ids.has(id) && (ids.has(next) || learners.includes(id)),
   );

@@ -7,23 +7,25 @@ export interface Range {
   readonly end: Uint8Array | undefined;
 }
 
-export function holdsKey({ start, end }: Range, key: Uint8Array): boolean {
+export function containsKey({ start, end }: Range, key: Uint8Array): boolean {
   if (start !== undefined && isLess(key, start)) return false;
   return end === undefined || isLess(key, end);
 }
 
-export function holds(region: Range, { start, end }: Range): boolean {
+export function containsRange(region: Range, { start, end }: Range): boolean {
   const isBefore =
     region.start !== undefined && (start === undefined || isLess(start, region.start));
   const isBehind = region.end !== undefined && (end === undefined || isLess(region.end, end));
   return !isBefore && !isBehind;
 }
 
-export function holdsRead(
+export function containsRead(
   region: Range,
   read: Range | { readonly keys: readonly Uint8Array[] },
 ): boolean {
-  return 'keys' in read ? read.keys.every((key) => holdsKey(region, key)) : holds(region, read);
+  return 'keys' in read
+    ? read.keys.every((key) => containsKey(region, key))
+    : containsRange(region, read);
 }
 
 /** True if the two ranges have a key in common. */

@@ -15,7 +15,7 @@ import { CorruptionError, FormatError } from '../../base/errors.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_DELETE, KIND_PUT } from '../../engine/entry.js';
 import type { MergeStep } from './merge.js';
-import { decodeRegionRow, encodeRegionRow, type RefusedTimestamps } from './metadata.js';
+import { decodeRegionMeta, encodeRegionMeta, type RefusedTimestamps } from './metadata.js';
 import type { Split } from './split.js';
 
 const FORMAT = 1;
@@ -30,7 +30,7 @@ const MERGE_STEPS: readonly MergeStep['kind'][] = ['prepare', 'commit', 'rollbac
 const OWN_VERSION = 0x80;
 
 /** The request id of a write and its result, for the deduplication table. A retry with the same id gets the same result. */
-export interface NamedCommand {
+export interface RequestRecord {
   readonly client: number;
   readonly number: number;
   /** The index of the first condition that failed, in which case nothing was written. -1 if the write was done. */
@@ -48,7 +48,7 @@ export interface RegionEntry {
   readonly safePoint: number;
   /** The new bound for log truncation, or 0 for no change. */
   readonly keepFrom: number;
-  readonly commands: readonly NamedCommand[];
+  readonly commands: readonly RequestRecord[];
   /** The writes of a cross-region transaction have its `commitTs` as their version. Other writes have the entry's version. */
   readonly operations: readonly BatchOperation[];
   /** The new interval of rejected timestamps, or undefined for no change. */
@@ -125,7 +125,7 @@ function writeMerge(writer: ByteWriter, step: MergeStep): void {
   if (step.kind === 'rollback') return;
   writer.varint(step.memberVersion);
   if (step.kind === 'commit') {
-    writer.sized(encodeRegionRow(step.source));
+    writer.sized(encodeRegionMeta(step.source));
     return;
   }
   writer.varint(step.regionId);
@@ -140,7 +140,7 @@ function readMerge(reader: ByteReader, where: string): MergeStep {
   if (kind === 'prepare') {
     return { kind, memberVersion, regionId: reader.read(), version: reader.read() };
   }
-  return { kind, memberVersion, source: decodeRegionRow(reader.sized(), where) };
+  return { kind, memberVersion, source: decodeRegionMeta(reader.sized(), where) };
 }
 
 function maxEncodedSize(entry: RegionEntry): number {
@@ -188,7 +188,7 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
 }
 
 /** Decodes only the request ids, to rebuild the deduplication table after a restart. @throws FormatError, CorruptionError */
-export function decodeCommands(bytes: Uint8Array, where: string): readonly NamedCommand[] {
+export function decodeCommands(bytes: Uint8Array, where: string): readonly RequestRecord[] {
   return decodeHead(new ByteReader(bytes, 0, bytes.length), where).commands;
 }
 
@@ -210,7 +210,7 @@ function decodeHead(
   const timeMs = reader.read();
   const safePoint = reader.read();
   const keepFrom = reader.read();
-  const commands: NamedCommand[] = [];
+  const commands: RequestRecord[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
     const client = reader.read();
     const number = reader.read();

@@ -1,5 +1,5 @@
 /** A region that a new cluster starts with. */
-export interface FirstRegion {
+export interface InitialRegion {
   readonly regionId: number;
   /** The range [start, end) of user keys. Undefined means no bound. */
   readonly start: Uint8Array | undefined;
@@ -11,12 +11,12 @@ export interface FirstRegion {
 /** The id of the region that covers all keys in a cluster with a single region. */
 export const WHOLE_REGION = 1;
 
-export function wholeRegion(members: readonly number[]): FirstRegion {
+export function wholeRegion(members: readonly number[]): InitialRegion {
   return { regionId: WHOLE_REGION, start: undefined, end: undefined, members };
 }
 
 /** The ids of the initial regions with a replica on this store. A spare store gets the first region, and waits to be added to it. */
-export function regionsOfStore(regions: readonly FirstRegion[], storeId: number): number[] {
+export function regionsOfStore(regions: readonly InitialRegion[], storeId: number): number[] {
   const own = regions.filter(({ members }) => members.includes(storeId));
   return (own.length > 0 ? own : regions.slice(0, 1)).map(({ regionId }) => regionId);
 }

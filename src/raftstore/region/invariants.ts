@@ -1,13 +1,13 @@
 /** Assertions on region metadata. A failure is a bug of the store, which stops rather than serve or replicate wrong data. */
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes.js';
-import { holds, overlaps, type Range } from './contains.js';
-import type { RegionRow } from './metadata.js';
+import { containsRange, overlaps, type Range } from './contains.js';
+import type { RegionMeta } from './metadata.js';
 
 const FIRST_KEY = new Uint8Array(0);
 
 /** Asserts that `next` can follow `previous` on one replica, through applied entries or a snapshot. Cheap enough for every batch. */
-export function assertAdvances(previous: RegionRow, next: RegionRow): void {
+export function assertAdvances(previous: RegionMeta, next: RegionMeta): void {
   assert(next.regionId === previous.regionId, 'region: a replica keeps its region id');
   assert(next.peerId === previous.peerId, 'region: a replica keeps its peer id');
   assert(next.applied >= previous.applied, 'region: the applied index only grows');
@@ -35,4 +35,4 @@ export function assertDisjoint(ranges: readonly Range[]): void {
 }
 
 const isSameRange = (a: Range, b: Range): boolean =>
-  (a.start === b.start && a.end === b.end) || (holds(a, b) && holds(b, a));
+  (a.start === b.start && a.end === b.end) || (containsRange(a, b) && containsRange(b, a));

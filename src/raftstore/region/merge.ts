@@ -12,7 +12,7 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { WHOLE_REGION } from './initial-regions.js';
-import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionRow } from './metadata.js';
+import type { MergedRegion, ParentRegion, RefusedTimestamps, RegionMeta } from './metadata.js';
 import { PARENTS_MAX } from './split.js';
 
 export type MergeStep =
@@ -29,7 +29,7 @@ export type MergeStep =
       /** The conf version of the target when its leader proposed the step. */
       readonly memberVersion: number;
       /** The metadata of the source on the store of the target's leader. */
-      readonly source: RegionRow;
+      readonly source: RegionMeta;
     }
   | { readonly kind: 'rollback' };
 
@@ -40,10 +40,10 @@ export type MergeStep =
 export const MERGED_MAX = 64;
 
 /** Returns the metadata after a merge step. `index` is the log index of the step's entry. */
-export function steppedRow(region: RegionRow, step: MergeStep, index: number): RegionRow {
+export function applyMergeStep(region: RegionMeta, step: MergeStep, index: number): RegionMeta {
   if (step.kind === 'rollback') return withNextEpoch(region);
   // A prepared source ignores every step but a rollback, because its target may be committing the merge.
-  if (region.tie !== undefined) return region;
+  if (region.dependsOn !== undefined) return region;
   const isSameConf = region.memberVersion === step.memberVersion;
   if (step.kind === 'commit') {
     const canCommit = isSameConf && mergeRefusal(step.source, region) === '';
@@ -51,15 +51,15 @@ export function steppedRow(region: RegionRow, step: MergeStep, index: number): R
   }
   if (!isSameConf) return region;
   const { regionId, version } = step;
-  return { ...withNextEpoch(region), tie: { regionId, version, index } };
+  return { ...withNextEpoch(region), dependsOn: { regionId, version, index } };
 }
 
-const withNextEpoch = (region: RegionRow): RegionRow => {
-  return { ...region, rangeVersion: region.rangeVersion + 1, tie: undefined };
+const withNextEpoch = (region: RegionMeta): RegionMeta => {
+  return { ...region, rangeVersion: region.rangeVersion + 1, dependsOn: undefined };
 };
 
 /** Why `source` cannot be merged into `target`, as the end of an error message. Empty if it can. */
-export function mergeRefusal(source: RegionRow, target: RegionRow): string {
+export function mergeRefusal(source: RegionMeta, target: RegionMeta): string {
   const [from, into] = [source.regionId, target.regionId];
   if (from === WHOLE_REGION) {
     return `region ${from} cannot be merged away, because it is the default region of commands. Merge region ${into} into it`;
@@ -83,13 +83,13 @@ export function mergeRefusal(source: RegionRow, target: RegionRow): string {
   return '';
 }
 
-const storesOf = ({ stores }: RegionRow): number[] => [...stores.values()].sort((a, b) => a - b);
+const storesOf = ({ stores }: RegionMeta): number[] => [...stores.values()].sort((a, b) => a - b);
 
 /** True if the second region starts where the first one ends. */
-const isAdjacent = ({ end }: RegionRow, { start }: RegionRow): boolean =>
+const isAdjacent = ({ end }: RegionMeta, { start }: RegionMeta): boolean =>
   end !== undefined && start !== undefined && compareArrays(end, start) === 0;
 
-function committed(target: RegionRow, source: RegionRow): RegionRow {
+function committed(target: RegionMeta, source: RegionMeta): RegionMeta {
   const [low, high] = isAdjacent(source, target) ? [source, target] : [target, source];
   const version = Math.max(target.rangeVersion, source.rangeVersion) + 1;
   const { regionId, maxVersion } = source;
@@ -131,7 +131,7 @@ function refusedByBoth(a: RefusedTimestamps, b: RefusedTimestamps): RefusedTimes
  * True if the region's keys were spread over several regions at this data version. Their writes may have had no common order
  * then.
  */
-export function wereSeveral({ merged, parents }: RegionRow, version: number): boolean {
+export function spannedSeveralRegions({ merged, parents }: RegionMeta, version: number): boolean {
   return merged.some(({ regionId }) =>
     parents.some((one) => one.regionId === regionId && version <= one.version),
   );
@@ -141,8 +141,8 @@ export function wereSeveral({ merged, parents }: RegionRow, version: number): bo
  * The outcome of a prepared merge, as far as the metadata of one other region proves it: `taken` if the merge was committed,
  * `free` if it can never be committed, and undefined if this metadata proves neither.
  */
-export function fateIn(
-  region: RegionRow,
+export function mergeOutcomeIn(
+  region: RegionMeta,
   source: { readonly regionId: number; readonly into: number; readonly version: number },
 ): 'taken' | 'free' | undefined {
   const { merged } = region;

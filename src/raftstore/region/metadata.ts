@@ -45,7 +45,7 @@ export const NONE_REFUSED: RefusedTimestamps = { from: 0, to: 0 };
  * merge source: it is frozen, and the other region is the target. A `waiting` replica with a dependency is to be created by a
  * split of the other region. The merge or split can happen only while the other region has the epoch version `version`.
  */
-export interface Tie {
+export interface RegionDependency {
   readonly regionId: number;
   readonly version: number;
   /** For a merge source, the index of its prepare entry. For a split, the `origin` of the parent's replica on this store. */
@@ -59,7 +59,7 @@ export interface MergedRegion {
   readonly version: number;
 }
 
-export interface RegionRow {
+export interface RegionMeta {
   readonly regionId: number;
   readonly state: RegionState;
   /** The peer id of the replica on this store. */
@@ -101,7 +101,7 @@ export interface RegionRow {
   readonly refused: RefusedTimestamps;
   /** The regions whose keys this one inherited, oldest first. */
   readonly parents: readonly ParentRegion[];
-  readonly tie: Tie | undefined;
+  readonly dependsOn: RegionDependency | undefined;
   /** The last MERGED_MAX regions that were merged into this one, oldest first. */
   readonly merged: readonly MergedRegion[];
 }
@@ -110,7 +110,7 @@ export interface RegionRow {
  * True if the region assigns its own timestamps, without PD. That holds only for a region that has always covered all keys. A
  * region that covers all keys again after merges keeps using PD, as its sources did.
  */
-export function isOrderedAlone({ start, end, merged }: RegionRow): boolean {
+export function assignsOwnTimestamps({ start, end, merged }: RegionMeta): boolean {
   return start === undefined && end === undefined && merged.length === 0;
 }
 
@@ -125,7 +125,7 @@ export function drawPeerId(random: { u32(): number }): number {
 const utf8 = new TextEncoder();
 const writer = new ByteWriter();
 
-export function encodeRegionRow(region: RegionRow): Uint8Array {
+export function encodeRegionMeta(region: RegionMeta): Uint8Array {
   writer.reset();
   writer.u8(FORMAT);
   writer.u8(STATES.indexOf(region.state));
@@ -168,14 +168,14 @@ export function encodeRegionRow(region: RegionRow): Uint8Array {
     writer.varint(regionId);
     writer.varint(version);
   }
-  if (region.tie !== undefined || region.merged.length > 0) writeMerges(writer, region);
+  if (region.dependsOn !== undefined || region.merged.length > 0) writeMerges(writer, region);
   return writer.copy();
 }
 
-function writeMerges(to: ByteWriter, { tie, merged }: RegionRow): void {
-  to.varint(tie?.regionId ?? 0);
-  to.varint(tie?.version ?? 0);
-  to.varint(tie?.index ?? 0);
+function writeMerges(to: ByteWriter, { dependsOn: dependency, merged }: RegionMeta): void {
+  to.varint(dependency?.regionId ?? 0);
+  to.varint(dependency?.version ?? 0);
+  to.varint(dependency?.index ?? 0);
   to.varint(merged.length);
   for (const { regionId, version } of merged) {
     to.varint(regionId);
@@ -183,12 +183,12 @@ function writeMerges(to: ByteWriter, { tie, merged }: RegionRow): void {
   }
 }
 
-function readTie(reader: ByteReader): Tie | undefined {
+function readDependency(reader: ByteReader): RegionDependency | undefined {
   const tie = { regionId: reader.read(), version: reader.read(), index: reader.read() };
   return tie.regionId === 0 ? undefined : tie;
 }
 
-export function writeLeaving(to: ByteWriter, leaving: RegionRow['leaving']): void {
+export function writeLeaving(to: ByteWriter, leaving: RegionMeta['leaving']): void {
   to.varint(leaving.size);
   for (const [peerId, next] of leaving) {
     to.varint(peerId);
@@ -196,7 +196,7 @@ export function writeLeaving(to: ByteWriter, leaving: RegionRow['leaving']): voi
   }
 }
 
-export function readLeaving(reader: ByteReader): RegionRow['leaving'] {
+export function readLeaving(reader: ByteReader): RegionMeta['leaving'] {
   const leaving = new Map<number, number>();
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
     leaving.set(reader.read(), reader.read());
@@ -205,7 +205,7 @@ export function readLeaving(reader: ByteReader): RegionRow['leaving'] {
 }
 
 /** `file` says where the bytes were found. @throws FormatError for a newer format, CorruptionError for invalid bytes */
-export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
+export function decodeRegionMeta(bytes: Uint8Array, file: string): RegionMeta {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, file);
   const state = STATES[reader.u8()];
@@ -248,7 +248,7 @@ export function decodeRegionRow(bytes: Uint8Array, file: string): RegionRow {
     refused: reader.isDone ? NONE_REFUSED : { from: reader.read(), to: reader.read() },
     parents: reader.isDone ? [] : readRegions(reader),
     // Metadata without a dependency and without merges ends here.
-    tie: reader.isDone ? undefined : readTie(reader),
+    dependsOn: reader.isDone ? undefined : readDependency(reader),
     merged: reader.isDone ? [] : readRegions(reader),
   };
   if (!reader.isDone || state === undefined) {
@@ -290,6 +290,6 @@ export function checkRowFormat(found: number, supported: number, file: string): 
 }
 
 /** The store ids of the voters. In a joint configuration these are the incoming voters, a majority of which the leader also needs. */
-export function voterStores({ members, stores }: RegionRow): number[] {
+export function voterStores({ members, stores }: RegionMeta): number[] {
   return [...new Set(members.voters.map((peerId) => stores.get(peerId) ?? 0))];
 }

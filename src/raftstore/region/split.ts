@@ -3,7 +3,7 @@
  * function is pure, so all replicas compute the same result. admin/split.ts describes the whole operation.
  */
 import { ConfState } from '../../raft/core/index.js';
-import { type RegionRow } from './metadata.js';
+import { type RegionMeta } from './metadata.js';
 
 export interface Split {
   /** The first key of the new region. */
@@ -20,10 +20,10 @@ const FIRST_CONF_VERSION = 2;
  * Returns the metadata of both regions. Returns undefined, so that the split has no effect, if the split names no peer for one of
  * the parent's stores or the parent is in a joint configuration. The leader has checked that the key is inside the range.
  */
-export function splitRow(
-  region: RegionRow,
+export function applySplit(
+  region: RegionMeta,
   split: Split,
-): { readonly parent: RegionRow; readonly created: RegionRow } | undefined {
+): { readonly parent: RegionMeta; readonly created: RegionMeta } | undefined {
   const { key, regionId, peers } = split;
   const rangeVersion = region.rangeVersion + 1;
   const stores = new Map<number, number>();
@@ -38,7 +38,7 @@ export function splitRow(
     ids.map((id) => newIds.get(id) as number).sort((a, b) => a - b);
   const { voters, learners, votersOutgoing } = region.members;
   if (votersOutgoing.length > 0) return undefined;
-  const created: RegionRow = {
+  const created: RegionMeta = {
     ...region,
     regionId,
     peerId: newIds.get(region.peerId) ?? 0,

@@ -10,9 +10,9 @@ import { checkRowFormat } from './metadata.js';
 const FORMAT = 1;
 
 /** The lock on one key. */
-export interface LockRow {
+export interface LockRecord {
   /** The transaction's `startTs`, which also identifies it. */
-  readonly start: number;
+  readonly startTs: number;
   /** The primary key, whose commit record decides the transaction. */
   readonly primaryFamily: number;
   readonly primaryKey: Uint8Array;
@@ -24,10 +24,10 @@ export interface LockRow {
   readonly expiresAt: number;
 }
 
-export function encodeLock(lock: LockRow): Uint8Array {
+export function encodeLock(lock: LockRecord): Uint8Array {
   const writer = new ByteWriter(64 + lock.primaryKey.length + (lock.value?.length ?? 0));
   writer.u8(FORMAT);
-  writer.varint(lock.start);
+  writer.varint(lock.startTs);
   writer.u8(lock.primaryFamily);
   writer.sized(lock.primaryKey);
   writer.varint(lock.untilMs);
@@ -37,11 +37,11 @@ export function encodeLock(lock: LockRow): Uint8Array {
 }
 
 /** The decoded key and value are views of `bytes`. @throws FormatError, CorruptionError */
-export function decodeLock(bytes: Uint8Array, where: string): LockRow {
+export function decodeLock(bytes: Uint8Array, where: string): LockRecord {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, where);
   const lock = {
-    start: reader.read(),
+    startTs: reader.read(),
     primaryFamily: reader.u8(),
     primaryKey: reader.sized(),
     untilMs: reader.read(),
@@ -53,25 +53,25 @@ export function decodeLock(bytes: Uint8Array, where: string): LockRow {
 }
 
 /** The commit or rollback record of a transaction. It is stored under the primary key, with `startTs` as its version. */
-export interface OutcomeRow {
-  readonly start: number;
+export interface CommitRecord {
+  readonly startTs: number;
   /** The `commitTs`, or 0 if the transaction was rolled back. */
-  readonly version: number;
+  readonly commitTs: number;
 }
 
-export function encodeOutcome({ start, version }: OutcomeRow): Uint8Array {
+export function encodeCommitRecord({ startTs, commitTs }: CommitRecord): Uint8Array {
   const writer = new ByteWriter(24);
   writer.u8(FORMAT);
-  writer.varint(start);
-  writer.varint(version);
+  writer.varint(startTs);
+  writer.varint(commitTs);
   return writer.copy();
 }
 
 /** @throws FormatError, CorruptionError */
-export function decodeOutcome(bytes: Uint8Array, where: string): OutcomeRow {
+export function decodeCommitRecord(bytes: Uint8Array, where: string): CommitRecord {
   const reader = new ByteReader(bytes, 0, bytes.length);
   checkRowFormat(reader.u8(), FORMAT, where);
-  const outcome = { start: reader.read(), version: reader.read() };
+  const outcome = { startTs: reader.read(), commitTs: reader.read() };
   if (reader.isDone) return outcome;
   throw new CorruptionError('commit record does not decode', { file: where, offset: 0 });
 }

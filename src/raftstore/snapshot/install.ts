@@ -12,18 +12,18 @@ import { AssertionError } from '../../base/assert.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { assertAdvances } from '../region/invariants.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Destroyer } from '../lifecycle/destroy.js';
-import { rowPut } from '../lifecycle/initial-metadata.js';
-import type { UnownedRows } from '../lifecycle/orphaned-data.js';
+import { regionPut } from '../lifecycle/initial-metadata.js';
+import type { OrphanedDataCleaner } from '../lifecycle/orphaned-data.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
 
-export interface CopyInstallerHost {
+export interface SnapshotInstallerHost {
   readonly db: ClusterDb;
   readonly regions: Regions;
   readonly destroyer: Destroyer;
-  readonly orphanedData: UnownedRows;
+  readonly orphanedData: OrphanedDataCleaner;
   /** False once the store has closed or failed. */
   isRunning(): boolean;
   /** Resolves when the applier has no more entries of the peer. */
@@ -34,18 +34,18 @@ export interface CopyInstallerHost {
   onFailure(error: unknown): void;
 }
 
-export class CopyInstaller {
-  readonly #host: CopyInstallerHost;
+export class SnapshotInstaller {
+  readonly #host: SnapshotInstallerHost;
   /** The peers whose data is being replaced. The store neither delivers messages to them nor sends theirs. */
   readonly #paused: Set<Peer>;
 
-  constructor(host: CopyInstallerHost) {
+  constructor(host: SnapshotInstallerHost) {
     this.#host = host;
     this.#paused = new Set();
   }
 
   /** True while a snapshot is replacing the data of this peer. */
-  replaces(peer: Peer): boolean {
+  isInstallingFor(peer: Peer): boolean {
     return this.#paused.has(peer);
   }
 
@@ -54,9 +54,9 @@ export class CopyInstaller {
   }
 
   /** True if the range of a snapshot overlaps neither another region nor orphaned data that is being deleted. */
-  isRangeFree(snapshot: RegionRow): boolean {
+  isRangeFree(snapshot: RegionMeta): boolean {
     const { regions, orphanedData } = this.#host;
-    return regions.findOverlap(snapshot) === undefined && !orphanedData.holds(snapshot);
+    return regions.findOverlap(snapshot) === undefined && !orphanedData.isDeleting(snapshot);
   }
 
   /**
@@ -64,25 +64,25 @@ export class CopyInstaller {
    * longer needs the snapshot. After a rejection the replica has its old data, and has only missed some messages.
    * @throws (rejects) NokvError NOKV_BUSY if the range is not free; the errors of ClusterDb.installRows
    */
-  async install(peer: Peer, snapshot: RegionRow, paths: readonly string[]): Promise<boolean> {
+  async install(peer: Peer, snapshot: RegionMeta, paths: readonly string[]): Promise<boolean> {
     const { db, regions, destroyer, isRunning, drained, onEnd } = this.#host;
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
-    if (!regions.isCurrent(peer) || peer.has(snapshot)) return false;
+    if (!regions.isCurrent(peer) || peer.coversSnapshot(snapshot)) return false;
     this.#checkRangeFree(snapshot);
-    const region = { ...snapshot, peerId: peer.row.peerId, origin: snapshot.applied };
+    const region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);
     let sources: readonly Peer[] = [];
     let isInstalled = false;
     try {
       await drained(peer);
-      assertAdvances(peer.row, region);
+      assertAdvances(peer.region, region);
       // The sources are looked up only now, because the entries just applied may have merged some of them.
       sources = regions.mergeSourcesOf(snapshot);
       for (const source of sources) this.#pause(source);
       for (const source of sources) await drained(source);
       if (!isRunning()) throw new ClosedError('install a snapshot');
-      const gone = sources.map((source) => rowPut(mergedAway(source.row, region)));
-      await db.installRows(region.start, region.end, paths, [rowPut(region), ...gone]);
+      const gone = sources.map((source) => regionPut(mergedAway(source.region, region)));
+      await db.installRows(region.start, region.end, paths, [regionPut(region), ...gone]);
       isInstalled = true;
       return true;
     } catch (error) {
@@ -91,17 +91,17 @@ export class CopyInstaller {
     } finally {
       this.#paused.clear();
       if (isRunning()) {
-        regions.startPeer(isInstalled ? region : peer.row);
+        regions.startPeer(isInstalled ? region : peer.region);
         for (const source of sources) {
           if (isInstalled) destroyer.destroyMerged(source, true);
-          else regions.startPeer(source.row);
+          else regions.startPeer(source.region);
         }
         onEnd();
       }
     }
   }
 
-  #checkRangeFree(snapshot: RegionRow): void {
+  #checkRangeFree(snapshot: RegionMeta): void {
     if (this.isRangeFree(snapshot)) return;
     const owner = this.#host.regions.findOverlap(snapshot)?.regionId;
     const why = owner === undefined ? 'are being deleted' : `still belong to region ${owner}`;
@@ -119,7 +119,11 @@ export class CopyInstaller {
  * The `gone` metadata of a merge source. It names the target even if this replica never applied the prepare step, because that is how
  * a restart tells a merged replica from a removed one.
  */
-function mergedAway(source: RegionRow, target: RegionRow): RegionRow {
-  const tie = source.tie ?? { regionId: target.regionId, version: target.rangeVersion, index: 0 };
-  return { ...source, state: 'gone', tie };
+function mergedAway(source: RegionMeta, target: RegionMeta): RegionMeta {
+  const dependency = source.dependsOn ?? {
+    regionId: target.regionId,
+    version: target.rangeVersion,
+    index: 0,
+  };
+  return { ...source, state: 'gone', dependsOn: dependency };
 }

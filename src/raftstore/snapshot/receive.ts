@@ -8,13 +8,13 @@
 import type { Env, FsFile } from '../../base/env.js';
 import { writeWhole } from '../../log/write-whole.js';
 import type { Transport } from '../../rpc/services.js';
-import type { PieceNote } from '../../rpc/messages/peer.js';
+import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
 import { clearDirectory } from './clear-directory.js';
-import type { CopyInstaller } from './install.js';
+import type { SnapshotInstaller } from './install.js';
 import { decodeTicket } from './ticket.js';
 import type { Peer } from '../peer.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 const RETRY_TICKS = 10;
 /** A transfer without progress is abandoned after this many ticks, or after IMPATIENT_TICKS if other offers are queued. */
@@ -25,7 +25,7 @@ interface Incoming {
   readonly peer: Peer;
   readonly store: number;
   readonly ticket: number;
-  readonly region: RegionRow;
+  readonly region: RegionMeta;
   readonly paths: string[];
   at: number;
   handle: FsFile | undefined;
@@ -34,21 +34,21 @@ interface Incoming {
   isInstalling: boolean;
 }
 
-export interface CopyReceiverHost {
+export interface SnapshotReceiverHost {
   readonly env: Pick<Env, 'fs' | 'log'>;
   readonly transport: Transport;
   /** The scratch directory for the received files, inside the workdir. */
   readonly directory: string;
-  readonly installer: CopyInstaller;
+  readonly installer: SnapshotInstaller;
 }
 
-export class CopyReceiver {
-  readonly #host: CopyReceiverHost;
+export class SnapshotReceiver {
+  readonly #host: SnapshotReceiverHost;
   #incoming: Incoming | undefined;
   /** The queued offers in order of arrival, at most one per region. */
   #waiting: Incoming[];
 
-  constructor(host: CopyReceiverHost) {
+  constructor(host: SnapshotReceiverHost) {
     this.#host = host;
     this.#incoming = undefined;
     this.#waiting = [];
@@ -60,7 +60,7 @@ export class CopyReceiver {
   }
 
   /** Handles a MsgSnap. The offer replaces an earlier one for the same region. */
-  offered(store: number, peer: Peer, { snapshot }: Message): void {
+  receiveOffer(store: number, peer: Peer, { snapshot }: Message): void {
     if (snapshot === undefined) return;
     const { ticket, region } = decodeTicket(snapshot.data);
     const known = [this.#incoming, ...this.#waiting];
@@ -77,7 +77,7 @@ export class CopyReceiver {
       silentTicks: 0,
       isInstalling: false,
     };
-    if (peer.has(region)) {
+    if (peer.coversSnapshot(region)) {
       this.#pull(incoming, true);
       return;
     }
@@ -100,7 +100,7 @@ export class CopyReceiver {
     this.#pull(next, false);
   }
 
-  piece(store: number, note: PieceNote): void {
+  receiveChunk(store: number, note: SnapshotChunk): void {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isInstalling) return;
     if (store !== incoming.store || note.ticket !== incoming.ticket) return;
@@ -134,7 +134,7 @@ export class CopyReceiver {
     this.#waiting = [];
   }
 
-  #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: PieceNote): void {
+  #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: SnapshotChunk): void {
     if (file < files) {
       const { fs } = this.#host.env;
       if (incoming.handle === undefined) {

@@ -17,11 +17,11 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { OUTGOING_DIRECTORY } from '../../engine/files/file-names.js';
 import type { RegionExport } from '../../engine/region/region-export.js';
 import type { Transport } from '../../rpc/services.js';
-import type { PieceNote, PieceState, PullNote } from '../../rpc/messages/peer.js';
+import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages/peer.js';
 import { Snapshot } from '../../raft/core/index.js';
 import { encodeTicket } from './ticket.js';
 import { clearDirectory } from './clear-directory.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { Peer } from '../peer.js';
 
 const CHUNK_BYTES = 256 * KIB;
@@ -49,16 +49,16 @@ interface Offer {
   open: { readonly file: number; readonly handle: FsFile } | undefined;
 }
 
-export interface CopyHost {
+export interface SnapshotSenderHost {
   /** The oldest timestamp at which the region must stay readable. The snapshot includes the versions that such reads need. */
-  historyOf(region: RegionRow): number;
+  gcSafePointOf(region: RegionMeta): number;
   readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
   readonly transport: Transport;
 }
 
-export class CopySender {
-  readonly #host: CopyHost;
+export class SnapshotSender {
+  readonly #host: SnapshotSenderHost;
   readonly #directory: string;
   #offer: Offer | undefined;
   /** Ticks until the next snapshot may start. */
@@ -68,7 +68,7 @@ export class CopySender {
   /** True if the export was cancelled to leave the remaining disk space to client writes. */
   #isDiskFull: boolean;
 
-  constructor(host: CopyHost) {
+  constructor(host: SnapshotSenderHost) {
     this.#host = host;
     this.#directory = host.env.fs.join(host.db.db.workdir, OUTGOING_DIRECTORY);
     this.#offer = undefined;
@@ -85,7 +85,7 @@ export class CopySender {
   offer(peer: Peer): Snapshot | undefined {
     if (this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0)
       return;
-    const region = peer.row;
+    const region = peer.region;
     if (!this.#host.db.hasRoomToSpare) {
       this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
       return;
@@ -120,11 +120,11 @@ export class CopySender {
    * True while a snapshot of this leader is in transfer. Its log must not be truncated, because the follower needs the later
    * entries.
    */
-  isCopying(peer: Peer): boolean {
+  isSending(peer: Peer): boolean {
     return this.#offer?.peer === peer;
   }
 
-  pull(fromStore: number, pull: PullNote): void {
+  pull(fromStore: number, pull: SnapshotPull): void {
     const offer = this.#offer;
     if (offer?.ticket !== pull.ticket) {
       if (!pull.isDone) this.#answer(fromStore, pull, 'gone');
@@ -135,7 +135,7 @@ export class CopySender {
     else this.#answerPull(fromStore, pull, offer);
   }
 
-  #answerPull(fromStore: number, pull: PullNote, offer: Offer): void {
+  #answerPull(fromStore: number, pull: SnapshotPull, offer: Offer): void {
     const { files, earlierFiles, rows } = offer;
     if (files === undefined) {
       this.#answer(fromStore, pull, 'waits');
@@ -178,11 +178,15 @@ export class CopySender {
   }
 
   async #writePart(offer: Offer): Promise<void> {
-    const region = offer.peer.row;
+    const region = offer.peer.region;
     const { env, db } = this.#host;
     try {
       clearDirectory(env.fs, this.#directory);
-      offer.rows ??= await db.beginExport(region.start, region.end, this.#host.historyOf(region));
+      offer.rows ??= await db.beginExport(
+        region.start,
+        region.end,
+        this.#host.gcSafePointOf(region),
+      );
       if (this.#offer !== offer) return;
       const files = await offer.rows.write(this.#directory);
       if (this.#offer === offer) offer.files = files;
@@ -205,7 +209,13 @@ export class CopySender {
     this.#backoffTicks = ticks;
   }
 
-  #sendChunk(fromStore: number, pull: PullNote, offer: Offer, path: string, files: number): void {
+  #sendChunk(
+    fromStore: number,
+    pull: SnapshotPull,
+    offer: Offer,
+    path: string,
+    files: number,
+  ): void {
     try {
       if (offer.open?.file !== pull.file) {
         offer.open?.handle.close();
@@ -227,9 +237,9 @@ export class CopySender {
 
   #answer(
     store: number,
-    { regionId, ticket, file, at }: PullNote,
-    state: PieceState,
-    piece: Pick<PieceNote, 'files' | 'fileBytes' | 'data'> = {
+    { regionId, ticket, file, at }: SnapshotPull,
+    state: ChunkState,
+    piece: Pick<SnapshotChunk, 'files' | 'fileBytes' | 'data'> = {
       files: 0,
       fileBytes: 0,
       data: NO_DATA,
@@ -247,7 +257,7 @@ export class CopySender {
     // If an export is running, `#writePart` releases the pinned state when it ends.
     if (this.#exporting === undefined) offer.rows?.close();
     if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
-    if (offer.peerId !== 0) offer.peer.reportCopy(offer.peerId, isDone);
+    if (offer.peerId !== 0) offer.peer.reportSnapshot(offer.peerId, isDone);
     if (offer.files !== undefined) clearDirectory(this.#host.env.fs, this.#directory);
   }
 }

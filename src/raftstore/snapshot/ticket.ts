@@ -5,25 +5,25 @@
 import { ByteReader } from '../../base/byte-reader.js';
 import { ByteWriter } from '../../base/byte-writer.js';
 import { RaftError } from '../../base/errors.js';
-import { decodeRegionRow, encodeRegionRow, type RegionRow } from '../region/metadata.js';
+import { decodeRegionMeta, encodeRegionMeta, type RegionMeta } from '../region/metadata.js';
 
-export interface CopyTicket {
+export interface SnapshotTicket {
   readonly ticket: number;
-  readonly region: RegionRow;
+  readonly region: RegionMeta;
 }
 
-export function encodeTicket({ ticket, region }: CopyTicket): Uint8Array {
+export function encodeTicket({ ticket, region }: SnapshotTicket): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(ticket);
-  writer.sized(encodeRegionRow(region));
+  writer.sized(encodeRegionMeta(region));
   return writer.copy();
 }
 
 /** @throws RaftError, CorruptionError, FormatError */
-export function decodeTicket(bytes: Uint8Array): CopyTicket {
+export function decodeTicket(bytes: Uint8Array): SnapshotTicket {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const ticket = reader.read();
   const region = reader.sized();
   if (!reader.isDone) throw new RaftError('invalid', 'a snapshot has no ticket');
-  return { ticket, region: decodeRegionRow(region, 'snapshot') };
+  return { ticket, region: decodeRegionMeta(region, 'snapshot') };
 }

@@ -19,7 +19,7 @@ export class KeySamples {
   }
 
   /** Counts a request, and may sample its key. A new sample replaces the oldest. */
-  note(key: Uint8Array | undefined): void {
+  record(key: Uint8Array | undefined): void {
     if (key === undefined || this.#calls++ % SAMPLE_INTERVAL !== 0) return;
     this.#keys[this.#sampled++ % SAMPLES_MAX] = key.slice();
   }
@@ -28,7 +28,7 @@ export class KeySamples {
    * Returns a key with about half of the traffic below it. Returns undefined if there are too few samples, or if one hot key
    * makes every split leave more than three quarters of the traffic on one side.
    */
-  middle(): Uint8Array | undefined {
+  medianKey(): Uint8Array | undefined {
     const keys = [...this.#keys].sort(compareArrays);
     if (keys.length < SAMPLES_MIN) return undefined;
     const isBoundary = (at: number): boolean =>

@@ -7,7 +7,7 @@ import { ClosedError, IoError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
 import type { RangeSizes } from '../../engine/read/range-sizes.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 const FRESH_MS = 5_000;
 
@@ -41,7 +41,7 @@ export class StoreSizes {
   }
 
   /** The approximate size of a region's data. */
-  bytesOf({ regionId, rangeVersion, start, end }: RegionRow): number {
+  bytesOf({ regionId, rangeVersion, start, end }: RegionMeta): number {
     // An uninitialized peer has no bounds, and would count all the data of the store.
     if (rangeVersion === 0) return 0;
     this.#refresh();

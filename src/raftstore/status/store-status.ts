@@ -5,7 +5,7 @@ import {
   type NodeClock,
   type NodeStatus,
   type RegionStatus,
-} from '../../rpc/messages/calls.js';
+} from '../../rpc/messages/status.js';
 import {
   STATE_CANDIDATE,
   STATE_FOLLOWER,
@@ -13,7 +13,7 @@ import {
   STATE_PRE_CANDIDATE,
   type StateType,
 } from '../../raft/core/index.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import type { FollowerActivity } from '../admin/follower-activity.js';
 import type { Peer } from '../peer.js';
 import type { Regions } from '../regions.js';
@@ -46,10 +46,10 @@ export function nodeStatus(from: StatusHost): NodeStatus {
   const { clusterId, storeId } = regions.store;
   const [trouble, nowMs] = [from.trouble(), from.nowMs()];
   const peers = [...regions.peers.values()];
-  const stores = book.list(new Set(peers.flatMap((peer) => [...peer.row.stores.values()])));
+  const stores = book.list(new Set(peers.flatMap((peer) => [...peer.region.stores.values()])));
   const running = peers.map((peer) => {
     const status = regionStatus(peer, from);
-    const bytes = sizes.bytesOf(peer.row);
+    const bytes = sizes.bytesOf(peer.region);
     const traffic = peer.traffic.rates(nowMs);
     return { ...status, bytes, traffic, problem: status.problem || trouble };
   });
@@ -74,11 +74,11 @@ export function nodeStatus(from: StatusHost): NodeStatus {
 
 /** True for the leader itself, and for a follower that answers it. A broken connection shows sooner than silence does. */
 function isActive({ book, activity }: StatusHost, leader: Peer, peerId: number): boolean {
-  if (peerId === leader.row.peerId) return true;
+  if (peerId === leader.region.peerId) return true;
   return book.isConnected(leader.storeOf(peerId)) && !activity.isSilent(leader, peerId);
 }
 
-export function membersOf({ members, stores }: RegionRow): Member[] {
+export function membersOf({ members, stores }: RegionMeta): Member[] {
   const ids = [...new Set([...members.voters, ...members.votersOutgoing, ...members.learners])];
   return ids.map((peerId) => ({
     peerId,
@@ -92,18 +92,18 @@ export function problemOf(peer: Peer): string {
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
   if (target !== 0) return `waiting for region ${target} to commit or roll back the merge`;
-  return failure?.applied === peer.row.applied ? `snapshot failed: ${failure.reason}` : '';
+  return failure?.applied === peer.region.applied ? `snapshot failed: ${failure.reason}` : '';
 }
 
 function roleOf(peer: Peer): RegionStatus['role'] {
   const { problem, role } = peer;
-  const region = peer.row;
+  const region = peer.region;
   if (problem !== '') return 'failed';
   return region.members.learners.includes(region.peerId) ? 'learner' : ROLES[role];
 }
 
 function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' | 'traffic'> {
-  const [region, log] = [peer.row, peer.log];
+  const [region, log] = [peer.region, peer.log];
   const { progress } = peer.node.status();
   return {
     regionId: region.regionId,
@@ -128,7 +128,7 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     maxVersion: region.maxVersion,
     safePoint: region.safePoint,
     oldestLock: peer.locks.oldest,
-    mergesInto: region.tie?.regionId ?? 0,
+    mergesInto: region.dependsOn?.regionId ?? 0,
     problem: problemOf(peer),
   };
 }

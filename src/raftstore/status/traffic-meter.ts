@@ -2,7 +2,7 @@
  * Measures the read and write rates of a replica. The rates cover the current and the previous time window, so old traffic drops
  * out.
  */
-import type { Traffic } from '../../rpc/messages/calls.js';
+import type { Traffic } from '../../rpc/messages/status.js';
 import { KeySamples } from './key-samples.js';
 
 const WINDOW_MS = 5_000;

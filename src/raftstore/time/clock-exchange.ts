@@ -5,11 +5,11 @@
 import type { Env } from '../../base/env.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
-import type { NodeClock } from '../../rpc/messages/calls.js';
-import type { Transport } from '../../rpc/services.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { ClockMessage } from '../../rpc/messages/peer.js';
+import type { NodeClock } from '../../rpc/messages/status.js';
+import type { Transport } from '../../rpc/services.js';
 import { VERSION_OF_CLOCKS } from '../../rpc/format.js';
-import type { ClockNote } from '../../rpc/messages/peer.js';
 import { decodeTimeOffset, encodeTimeOffset, TIME_OFFSET_KEY } from '../region/store-rows.js';
 import type { AddressBook } from '../cluster/address-book.js';
 import { refused, refusedFor, type Reply } from '../responses.js';
@@ -75,12 +75,12 @@ export class ClockExchange {
   }
 
   /** A node has connected. It may have restarted, so it gets a reading at the next tick. */
-  greeted(storeId: number): void {
+  onStoreConnected(storeId: number): void {
     this.#sentMs.delete(storeId);
   }
 
-  hear(fromStore: number, { wallMs, offsetMs }: ClockNote): void {
-    this.#clocks.hear(fromStore, wallMs);
+  receive(fromStore: number, { wallMs, offsetMs }: ClockMessage): void {
+    this.#clocks.record(fromStore, wallMs);
     // Only a cluster of this version has an offset. A store that has no identity yet may be connected to another cluster.
     if (this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
       this.#clocks.raiseOffset(offsetMs);
@@ -98,7 +98,7 @@ export class ClockExchange {
       else if (nowMs - (this.#sentMs.get(storeId) ?? -SEND_MS) >= SEND_MS) {
         this.#sentMs.set(storeId, nowMs);
         const isOlder = (transport.versionOf?.(storeId) ?? VERSION_OF_CLOCKS) < VERSION_OF_CLOCKS;
-        if (isOlder) this.#clocks.hear(storeId, undefined);
+        if (isOlder) this.#clocks.record(storeId, undefined);
         else transport.send(storeId, { kind: 'clock', note });
       }
     }
@@ -132,9 +132,9 @@ export class ClockExchange {
 
   /** The time that this node, the nodes that it hears and the nodes that share its regions confirm; 0 if too few are heard. */
   #confirmedMs(): number {
-    const group = new Set(this.#clocks.heard);
+    const group = new Set(this.#clocks.knownStores);
     for (const peer of this.#host.regions.peers.values()) {
-      for (const storeId of peer.row.stores.values()) group.add(storeId);
+      for (const storeId of peer.region.stores.values()) group.add(storeId);
     }
     return this.#clocks.confirmedBy(() => [...group]).nowMs();
   }

@@ -50,12 +50,12 @@ export class NodeClocks {
   }
 
   /** Records the clock of another node. `wallMs` undefined: the node is too old to send one, and counts as agreeing with this node. */
-  hear(storeId: number, wallMs: number | undefined): void {
+  record(storeId: number, wallMs: number | undefined): void {
     this.#readings.set(storeId, { wallMs, heardMs: this.#clock.monotonicMs() });
   }
 
   /** Store ids of this node and of the nodes whose readings are still valid. */
-  get heard(): number[] {
+  get knownStores(): number[] {
     const nowMs = this.#clock.monotonicMs();
     for (const [storeId, { heardMs }] of this.#readings) {
       if (nowMs - heardMs > READING_MS_MAX) this.#readings.delete(storeId);

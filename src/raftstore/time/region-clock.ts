@@ -32,7 +32,7 @@ export class RegionClock {
   }
 
   /** Advances the clock to at least this time. */
-  hear(timeMs: number): void {
+  advanceTo(timeMs: number): void {
     const monotonicMs = this.#clock.monotonicMs();
     this.#ms = Math.max(timeMs, this.#ms + PACE * (monotonicMs - this.#atMs));
     this.#atMs = monotonicMs;
@@ -42,7 +42,7 @@ export class RegionClock {
   nowMs(): number {
     const sourceMs = this.#clock.nowMs();
     if (sourceMs > 0) this.#isSet = true;
-    this.hear(sourceMs);
+    this.advanceTo(sourceMs);
     return Math.floor(this.#ms);
   }
 }

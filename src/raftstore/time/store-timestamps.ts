@@ -9,13 +9,14 @@ import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type {
   IdsCall,
-  NodeStatus,
   Pd,
   SafePoints,
+  StoresCall,
+  StoresReport,
   TimestampCall,
   ViewCall,
-} from '../../rpc/messages/calls.js';
-import type { StoresCall, StoresReport } from '../../rpc/messages/pd.js';
+} from '../../rpc/messages/pd.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
 import { found, refused, refusedFor, type Reply } from '../responses.js';
 import { wallMsOf } from '../region/timestamp.js';
 
@@ -34,7 +35,7 @@ const FIRST_ANSWER_MS = 2_000;
 const OLDEST_MS = 30_000;
 
 /** Forwards a client's request for timestamps or ids to PD. */
-export async function giveNumbers(
+export async function forwardAllocation(
   timestamps: StoreTimestamps | undefined,
   call: TimestampCall | IdsCall,
 ): Promise<Reply> {
@@ -47,10 +48,12 @@ export async function giveNumbers(
       },
     );
   }
-  if (call.kind === 'timestamp') timestamps.noteOldest(call.oldest);
+  if (call.kind === 'timestamp') timestamps.recordOldestRead(call.oldest);
   try {
     const allocation =
-      call.kind === 'ids' ? timestamps.ids(call.count) : timestamps.ask(call.count, call.above);
+      call.kind === 'ids'
+        ? timestamps.ids(call.count)
+        : timestamps.allocate(call.count, call.above);
     return found({ kind: 'numbers', first: await allocation });
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
@@ -62,7 +65,7 @@ export async function giveNumbers(
 }
 
 /** Forwards an operator's request about the stores or the cluster view to PD. */
-export async function passOn(
+export async function forwardToPd(
   timestamps: StoreTimestamps | undefined,
   call: StoresCall | ViewCall,
 ): Promise<Reply> {
@@ -143,7 +146,7 @@ export class StoreTimestamps {
    * Only PD can prove that a timestamp is invented: this store may not have heard from PD since it started.
    * @throws NokvError NOKV_BUSY until PD has answered; the client sends its request again
    */
-  isGiven(timestamp: number, regionMs: number): boolean {
+  isIssued(timestamp: number, regionMs: number): boolean {
     if (this.isPlausible(timestamp, regionMs)) return true;
     const verdict = this.#suspects.get(timestamp);
     if (verdict === 'future') return false;
@@ -174,7 +177,7 @@ export class StoreTimestamps {
       return 0;
     }
     try {
-      return await this.ask(count, above);
+      return await this.allocate(count, above);
     } catch {
       this.#isUnreachable = true;
       return 0;
@@ -182,7 +185,7 @@ export class StoreTimestamps {
   }
 
   /** Like `next`, but always contacts PD. @throws (rejects) if PD is unreachable */
-  async ask(count: number, above: number): Promise<number> {
+  async allocate(count: number, above: number): Promise<number> {
     const sentMs = this.#clock.monotonicMs();
     const first = await this.#pd.timestamps(count, above);
     this.#isUnreachable = false;
@@ -212,12 +215,12 @@ export class StoreTimestamps {
   async #probe(): Promise<void> {
     if (this.#isProbing) return;
     this.#isProbing = true;
-    await this.ask(1, 0).catch(() => undefined);
+    await this.allocate(1, 0).catch(() => undefined);
     this.#isProbing = false;
   }
 
   /** Records that a client still reads at this timestamp, for the next reports. */
-  noteOldest(timestamp: number): void {
+  recordOldestRead(timestamp: number): void {
     if (timestamp === 0) return;
     this.#rotateOldest();
     const [now, before] = this.#oldest;

@@ -5,7 +5,8 @@
  * A read snapshot with a version is not converted in either direction: it comes from a store or from a timestamp, and clients
  * only send it back. The caller of a digest converts its time itself (client/admin).
  */
-import type { Call, Request, Result, RowOperation } from '../../rpc/messages/calls.js';
+import type { Call, Request, Result } from '../../rpc/messages/calls.js';
+import type { RowOperation } from '../../rpc/messages/kv.js';
 import type { Reply } from '../responses.js';
 
 interface Expiring {

@@ -1,6 +1,6 @@
 /** The status check that a client sends to the primary key's region when it runs into a lock. See prewrite.ts for the whole protocol. */
-import type { SettleCall } from '../../rpc/messages/calls.js';
-import { mustHoldKey } from '../region-checks.js';
+import type { ResolveCall } from '../../rpc/messages/txn.js';
+import { checkKeyInRegion } from '../region-checks.js';
 import {
   primaryLockOf,
   readCommitRecord,
@@ -17,19 +17,19 @@ import { rollbackPrimary } from './rollback.js';
  */
 export function checkTxnStatus(
   context: TxnContext,
-  { transaction, isOverdue }: SettleCall,
+  { transaction, isExpired }: ResolveCall,
 ): TxnStatus {
   const { region, draft } = context;
-  mustHoldKey(region, transaction.primary.key);
+  checkKeyInRegion(region, transaction.primary.key);
   const record = readCommitRecord(context, transaction);
   // A delayed prewrite may have left locks here after the decision.
-  if (record !== undefined) return resolveLocks(context, transaction, record.version);
+  if (record !== undefined) return resolveLocks(context, transaction, record.commitTs);
   const lock = primaryLockOf(context, transaction);
   // Regions are prewritten in parallel, so the primary lock may be missing only because its prewrite is in flight. In that case
   // the transaction counts as alive until the lock that the caller met has expired.
   const isAlive =
     lock === undefined
-      ? !isOverdue && transaction.start > region.safePoint
+      ? !isExpired && transaction.startTs > region.safePoint
       : lock.untilMs > draft.timeMs;
   return isAlive ? UNDECIDED : rollbackPrimary(context, transaction);
 }

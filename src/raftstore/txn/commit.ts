@@ -1,7 +1,7 @@
 /** Commit, the second phase of a transaction across regions. See prewrite.ts for the whole protocol. */
 import { TimeoutError } from '../../base/errors.js';
-import type { SettleCall } from '../../rpc/messages/calls.js';
-import { holdsKey } from '../region/contains.js';
+import type { ResolveCall } from '../../rpc/messages/txn.js';
+import { containsKey } from '../region/contains.js';
 import {
   decide,
   primaryLockOf,
@@ -15,16 +15,13 @@ import {
  * Commits the locks of a transaction in this region. In the region of the primary key the result may be a rollback.
  * @throws TimeoutError with an unknown outcome if the commit record may have been garbage-collected
  */
-export function commit(
-  context: TxnContext,
-  { transaction, version: commitTs }: SettleCall,
-): TxnStatus {
+export function commit(context: TxnContext, { transaction, commitTs }: ResolveCall): TxnStatus {
   const { region } = context;
-  const { start: startTs, primary } = transaction;
+  const { startTs, primary } = transaction;
   // A client commits a secondary region only after the primary key has been committed.
-  if (!holdsKey(region, primary.key)) return resolveLocks(context, transaction, commitTs);
+  if (!containsKey(region, primary.key)) return resolveLocks(context, transaction, commitTs);
   const record = readCommitRecord(context, transaction);
-  if (record !== undefined) return resolveLocks(context, transaction, record.version);
+  if (record !== undefined) return resolveLocks(context, transaction, record.commitTs);
   const isLocked = primaryLockOf(context, transaction) !== undefined;
   if (!isLocked && startTs <= region.safePoint) {
     // Compaction may have dropped a commit record this old, so its absence proves nothing to a client that repeats its commit.

@@ -9,8 +9,8 @@ import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import { LOCKS_FAMILIES } from '../../engine/requests.js';
 import type { FamilyName } from '../../engine/options.js';
-import type { RegionRow } from '../region/metadata.js';
-import { decodeLock, type OutcomeRow } from '../region/transaction-rows.js';
+import type { RegionMeta } from '../region/metadata.js';
+import { decodeLock, type CommitRecord } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 
 /** A locked key, and the transaction that holds the lock. `start` is the transaction's startTs. */
@@ -29,13 +29,13 @@ export class TransactionChanges {
   /** By the `rowName` of the key. A value of undefined means that the entry removes the lock. */
   readonly locks: Map<string, HeldLock | undefined>;
   /** The commit records, by startTs. */
-  readonly outcomes: Map<number, OutcomeRow>;
+  readonly commitRecords: Map<number, CommitRecord>;
   /** The `rowName` of each key that the entry locks, by startTs. */
   readonly #names: Map<number, string[]>;
 
   constructor() {
     this.locks = new Map();
-    this.outcomes = new Map();
+    this.commitRecords = new Map();
     this.#names = new Map();
   }
 
@@ -52,7 +52,7 @@ export class TransactionChanges {
   }
 
   get isEmpty(): boolean {
-    return this.locks.size + this.outcomes.size === 0;
+    return this.locks.size + this.commitRecords.size === 0;
   }
 }
 
@@ -61,12 +61,12 @@ const LOCKED_FAMILIES: ReadonlyMap<number, number> = new Map(
   ROW_FAMILIES.map((family) => [locksOf(family), family]),
 );
 
-export class RegionLocks {
+export class LockTable {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
 
   /** Loads the region's locks from the engine. @throws CorruptionError, FormatError */
-  constructor(db: ClusterDb, { start, end }: RegionRow) {
+  constructor(db: ClusterDb, { start, end }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
     for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
@@ -76,7 +76,7 @@ export class RegionLocks {
     { db }: ClusterDb,
     family: number,
     name: FamilyName,
-    { start, end }: Pick<RegionRow, 'start' | 'end'>,
+    { start, end }: Pick<RegionMeta, 'start' | 'end'>,
   ): void {
     const iterator = db.iterator({
       columnFamily: name,
@@ -120,7 +120,7 @@ export class RegionLocks {
   }
 
   /** Adds the locks of a region that is merged into this one. */
-  takeIn(other: RegionLocks): void {
+  absorb(other: LockTable): void {
     for (const lock of other.#byName.values()) this.#add(lock);
   }
 
@@ -136,7 +136,7 @@ export class RegionLocks {
   }
 
   /** Drops the locks outside the region's range after a split. */
-  keepWithin({ start, end }: Pick<RegionRow, 'start' | 'end'>): void {
+  keepWithin({ start, end }: Pick<RegionMeta, 'start' | 'end'>): void {
     for (const [name, lock] of [...this.#byName]) {
       if (!isWithin(lock, lock.family, start, end)) this.#remove(name, lock);
     }
@@ -159,8 +159,8 @@ export class RegionLocks {
 }
 
 function heldLock(family: number, key: Uint8Array, value: Uint8Array): HeldLock {
-  const { start, primaryFamily, primaryKey, untilMs } = decodeLock(value, 'a lock');
-  return { family, key, start, primaryFamily, primaryKey: primaryKey.slice(), untilMs };
+  const { startTs, primaryFamily, primaryKey, untilMs } = decodeLock(value, 'a lock');
+  return { family, key, start: startTs, primaryFamily, primaryKey: primaryKey.slice(), untilMs };
 }
 
 /** True if the locked key is in the family and in [start, end). An undefined bound is open. */

@@ -4,19 +4,19 @@
  */
 import { NokvError } from '../../base/errors.js';
 import { locksOf } from '../../engine/key.js';
-import type { RowKey } from '../../rpc/messages/calls.js';
-import type { OutcomeRow } from '../region/transaction-rows.js';
+import type { RowKey } from '../../rpc/messages/txn.js';
+import type { CommitRecord } from '../region/transaction-rows.js';
 import type { Proposals } from '../write/proposals.js';
-import { type HeldLock, type RegionLocks, type TransactionChanges } from './lock-table.js';
+import { type HeldLock, type LockTable, type TransactionChanges } from './lock-table.js';
 import { RangeLocks } from './range-locks.js';
 import { rowName } from '../row-name.js';
 
 export class LockView {
   readonly ranges = new RangeLocks();
-  readonly #applied: RegionLocks;
+  readonly #applied: LockTable;
   readonly #proposals: Proposals;
 
-  constructor(applied: RegionLocks, proposals: Proposals) {
+  constructor(applied: LockTable, proposals: Proposals) {
     this.#applied = applied;
     this.#proposals = proposals;
   }
@@ -71,11 +71,11 @@ export class LockView {
   }
 
   /** Returns the commit record of a transaction if the draft or an entry in flight writes it. */
-  outcome(start: number, draft: TransactionChanges): OutcomeRow | undefined {
-    const inDraft = draft.outcomes.get(start);
+  commitRecord(start: number, draft: TransactionChanges): CommitRecord | undefined {
+    const inDraft = draft.commitRecords.get(start);
     if (inDraft !== undefined) return inDraft;
-    for (const { outcomes } of this.#proposals.changes()) {
-      const found = outcomes.get(start);
+    for (const { commitRecords } of this.#proposals.changes()) {
+      const found = commitRecords.get(start);
       if (found !== undefined) return found;
     }
     return undefined;

@@ -20,32 +20,33 @@ import { assert, INVARIANTS } from '../../base/assert.js';
 import { ConflictError } from '../../base/errors.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf } from '../../engine/key.js';
-import type { LockCall, Result, RowKey } from '../../rpc/messages/calls.js';
-import { holdsKey } from '../region/contains.js';
-import { encodeLock, type LockRow } from '../region/transaction-rows.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
+import { containsKey } from '../region/contains.js';
+import { encodeLock, type LockRecord } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 import { expiryOf } from '../write/write-evaluator.js';
 import { readCommitRecord, type TxnContext } from './resolve-lock.js';
 
 /** The TTL of a lock. A commit takes milliseconds, so a client that has sent no heartbeat for this long is presumed dead. */
-export const LOCK_MS = 5_000;
+export const LOCK_TTL_MS = 5_000;
 
 /**
  * Locks the keys of a write, unless one of its conditions fails.
  * @throws ConflictError if the transaction is already decided or began below the safe point; as WriteEvaluator.evaluate
  */
-export function prewrite(context: TxnContext, call: LockCall): Result {
+export function prewrite(context: TxnContext, call: PrewriteCall): Result {
   const { writes, draft, region } = context;
   const { transaction } = call;
-  const { start: startTs, primary } = transaction;
+  const { startTs, primary } = transaction;
   const isDecided =
-    holdsKey(region, primary.key) && readCommitRecord(context, transaction) !== undefined;
-  if (isDecided || startTs <= region.safePoint) throw tooLate(startTs);
+    containsKey(region, primary.key) && readCommitRecord(context, transaction) !== undefined;
+  if (isDecided || startTs <= region.safePoint) throw timestampRefused(startTs);
   writes.checkLocks(call, draft, startTs);
   const unmet = writes.firstUnmet(call, draft, region);
   if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
-  const untilMs = draft.timeMs + LOCK_MS;
-  const owner = { start: startTs, primaryFamily: primary.family, primaryKey: primary.key, untilMs };
+  const untilMs = draft.timeMs + LOCK_TTL_MS;
+  const owner = { startTs, primaryFamily: primary.family, primaryKey: primary.key, untilMs };
   for (const operation of writes.operationsOf(call, draft, region)) {
     const isPut = operation.type === 'put';
     putLock(context, operation, {
@@ -63,22 +64,22 @@ export function prewrite(context: TxnContext, call: LockCall): Result {
 export function putLock(
   { locks, draft }: TxnContext,
   { family, key }: RowKey,
-  lock: LockRow,
+  lock: LockRecord,
 ): void {
-  const { start, primaryFamily, primaryKey, untilMs } = lock;
+  const { startTs, primaryFamily, primaryKey, untilMs } = lock;
   if (INVARIANTS) {
-    const owner = locks.on({ family, key }, draft.changes)?.start ?? start;
-    assert(owner === start, 'prewrite: a lock never replaces the lock of another transaction');
+    const owner = locks.on({ family, key }, draft.changes)?.start ?? startTs;
+    assert(owner === startTs, 'prewrite: a lock never replaces the lock of another transaction');
   }
   const { version } = draft;
   const value = encodeLock(lock);
   draft.add({ kind: KIND_PUT, family: locksOf(family), key, value, expiresAt: 0, version });
   const name = rowName(family, key);
-  draft.changes.lock(name, { family, key, start, primaryFamily, primaryKey, untilMs });
+  draft.changes.lock(name, { family, key, start: startTs, primaryFamily, primaryKey, untilMs });
   draft.lockRows.set(name, value);
 }
 
 /** The error for a timestamp that the region cannot serve. The transaction has to restart with a new startTs. */
-export function tooLate(startTs: number): ConflictError {
+export function timestampRefused(startTs: number): ConflictError {
   return new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 });
 }

@@ -6,8 +6,9 @@
  * clear atomic: the client validates at commitTs that the range has no new rows, and retries otherwise. The locks make that validation
  * succeed under a steady stream of inserts.
  */
-import type { RowKey, RowRange, TransactionId } from '../../rpc/messages/calls.js';
-import { holdsKey } from '../region/contains.js';
+import type { RowRange } from '../../rpc/messages/kv.js';
+import type { RowKey, TransactionId } from '../../rpc/messages/txn.js';
+import { containsKey } from '../region/contains.js';
 import type { HeldLock } from './lock-table.js';
 
 interface RangeLock {
@@ -21,10 +22,13 @@ export class RangeLocks {
   /** By startTs. */
   readonly #locks = new Map<number, RangeLock>();
 
-  add({ start, primary }: TransactionId, ranges: readonly RowRange[], untilMs: number): void {
+  add({ startTs, primary }: TransactionId, ranges: readonly RowRange[], untilMs: number): void {
     // The keys are views of a network buffer, which may be large.
-    this.#locks.set(start, {
-      transaction: { start, primary: { family: primary.family, key: new Uint8Array(primary.key) } },
+    this.#locks.set(startTs, {
+      transaction: {
+        startTs,
+        primary: { family: primary.family, key: new Uint8Array(primary.key) },
+      },
       ranges: ranges.map(({ family, start: from, end }) => ({
         family,
         start: from && new Uint8Array(from),
@@ -44,7 +48,7 @@ export class RangeLocks {
       if (untilMs <= nowMs) this.#locks.delete(start);
       if (untilMs <= nowMs || start === ownStartTs) continue;
       const row = rows.find(({ family, key }) =>
-        ranges.some((range) => range.family === family && holdsKey(range, key)),
+        ranges.some((range) => range.family === family && containsKey(range, key)),
       );
       if (row === undefined) continue;
       const { family: primaryFamily, key: primaryKey } = transaction.primary;

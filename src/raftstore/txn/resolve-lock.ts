@@ -6,20 +6,21 @@
  */
 import { assert } from '../../base/assert.js';
 import { KIND_PUT } from '../../engine/entry.js';
-import { locksOf, outcomesOf } from '../../engine/key.js';
+import { locksOf, commitRecordsOf } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { Result, TransactionId } from '../../rpc/messages/calls.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { Result } from '../../rpc/messages/calls.js';
+import type { TransactionId } from '../../rpc/messages/txn.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
 import {
   decodeLock,
-  decodeOutcome,
-  encodeOutcome,
-  type LockRow,
-  type OutcomeRow,
+  decodeCommitRecord,
+  encodeCommitRecord,
+  type LockRecord,
+  type CommitRecord,
 } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
-import { deletion, type EntryDraft, type WriteDecider } from '../write/write-evaluator.js';
+import { deletion, type EntryDraft, type WriteEvaluator } from '../write/write-evaluator.js';
 import type { HeldLock } from './lock-table.js';
 import type { LockView } from './lock-view.js';
 
@@ -27,8 +28,8 @@ import type { LockView } from './lock-view.js';
 export interface TxnContext {
   readonly db: ClusterDb;
   readonly locks: LockView;
-  readonly writes: WriteDecider;
-  readonly region: RegionRow;
+  readonly writes: WriteEvaluator;
+  readonly region: RegionMeta;
   /** The log entry to which the step adds its row changes. */
   readonly draft: EntryDraft;
 }
@@ -36,33 +37,36 @@ export interface TxnContext {
 /** The response to every step except prewrite. `version` is the commitTs of a committed transaction. */
 export type TxnStatus = Extract<Result, { readonly kind: 'settle' }>;
 
-export const UNDECIDED: TxnStatus = { kind: 'settle', state: 'open', version: 0 };
-const ROLLED_BACK: TxnStatus = { kind: 'settle', state: 'rolled-back', version: 0 };
+export const UNDECIDED: TxnStatus = { kind: 'settle', state: 'open', commitTs: 0 };
+const ROLLED_BACK: TxnStatus = { kind: 'settle', state: 'rolled-back', commitTs: 0 };
 
 /** Returns the commit record of a transaction, whether it is applied or only proposed. Requires that the region holds the primary key. */
 export function readCommitRecord(
   { db, locks, draft }: TxnContext,
-  { start: startTs, primary }: TransactionId,
-): OutcomeRow | undefined {
-  const proposed = locks.outcome(startTs, draft.changes);
+  { startTs, primary }: TransactionId,
+): CommitRecord | undefined {
+  const proposed = locks.commitRecord(startTs, draft.changes);
   if (proposed !== undefined) return proposed;
   // The expiry time of a record is meant only for compaction, so this read ignores it by passing a time of 1 ms.
-  const bytes = db.reader.get(outcomesOf(primary.family), primary.key, 1, startTs);
-  const stored = bytes === undefined ? undefined : decodeOutcome(bytes, 'a commit record');
-  return stored?.start === startTs ? stored : undefined;
+  const bytes = db.reader.get(commitRecordsOf(primary.family), primary.key, 1, startTs);
+  const stored = bytes === undefined ? undefined : decodeCommitRecord(bytes, 'a commit record');
+  return stored?.startTs === startTs ? stored : undefined;
 }
 
 /** Returns the lock on the primary key if it belongs to this transaction. */
 export function primaryLockOf(
   { locks, draft }: TxnContext,
-  { start: startTs, primary }: TransactionId,
+  { startTs, primary }: TransactionId,
 ): HeldLock | undefined {
   const lock = locks.on(primary, draft.changes);
   return lock?.start === startTs ? lock : undefined;
 }
 
 /** Reads the full row of a lock. The lock table in memory lacks the value that the transaction writes. */
-export function readLockRow({ db, locks, draft }: TxnContext, lock: HeldLock): LockRow | undefined {
+export function readLockRow(
+  { db, locks, draft }: TxnContext,
+  lock: HeldLock,
+): LockRecord | undefined {
   const { family, key } = lock;
   const bytes =
     draft.lockRows.get(rowName(family, key)) ??
@@ -70,7 +74,7 @@ export function readLockRow({ db, locks, draft }: TxnContext, lock: HeldLock): L
     db.reader.get(locksOf(family), key, 1);
   if (bytes === undefined) return undefined;
   const row = decodeLock(bytes, 'a lock');
-  assert(row.start === lock.start, 'resolve-lock: a stored lock belongs to its transaction');
+  assert(row.startTs === lock.start, 'resolve-lock: a stored lock belongs to its transaction');
   return row;
 }
 
@@ -81,15 +85,15 @@ export function decide(
   commitTs: number,
 ): TxnStatus {
   const { draft } = context;
-  const { start: startTs, primary } = transaction;
+  const { startTs, primary } = transaction;
   assert(commitTs === 0 || commitTs > startTs, 'resolve-lock: commitTs is above startTs');
-  const record = { start: startTs, version: commitTs };
-  draft.changes.outcomes.set(startTs, record);
+  const record = { startTs, commitTs };
+  draft.changes.commitRecords.set(startTs, record);
   draft.add({
     kind: KIND_PUT,
-    family: outcomesOf(primary.family),
+    family: commitRecordsOf(primary.family),
     key: primary.key,
-    value: encodeOutcome(record),
+    value: encodeCommitRecord(record),
     // Compaction drops the record with the MVCC history of its time. By then no region holds a lock of the transaction.
     expiresAt: wallMsOf(startTs) + 1,
     version: startTs,
@@ -103,7 +107,7 @@ export function decide(
  */
 export function resolveLocks(
   context: TxnContext,
-  { start: startTs }: TransactionId,
+  { startTs }: TransactionId,
   commitTs: number,
   mayBeRepeated = true,
 ): TxnStatus {
@@ -120,7 +124,7 @@ export function resolveLocks(
     draft.add(deletion(locksOf(family), key, draft.version));
     draft.changes.locks.set(rowName(family, key), undefined);
   }
-  return commitTs === 0 ? ROLLED_BACK : { kind: 'settle', state: 'committed', version: commitTs };
+  return commitTs === 0 ? ROLLED_BACK : { kind: 'settle', state: 'committed', commitTs };
 }
 
 /**

@@ -1,6 +1,6 @@
 /** Rollback of a transaction across regions. See prewrite.ts for the whole protocol. */
-import type { SettleCall, TransactionId } from '../../rpc/messages/calls.js';
-import { holdsKey } from '../region/contains.js';
+import type { ResolveCall, TransactionId } from '../../rpc/messages/txn.js';
+import { containsKey } from '../region/contains.js';
 import {
   decide,
   primaryLockOf,
@@ -11,18 +11,18 @@ import {
 } from './resolve-lock.js';
 
 /** Removes the locks of a transaction in this region. The region of the primary key reports a commit instead if that came first. */
-export function rollback(context: TxnContext, { transaction }: SettleCall): TxnStatus {
-  if (!holdsKey(context.region, transaction.primary.key))
+export function rollback(context: TxnContext, { transaction }: ResolveCall): TxnStatus {
+  if (!containsKey(context.region, transaction.primary.key))
     return resolveLocks(context, transaction, 0);
   const record = readCommitRecord(context, transaction);
-  if (record !== undefined) return resolveLocks(context, transaction, record.version);
+  if (record !== undefined) return resolveLocks(context, transaction, record.commitTs);
   return rollbackPrimary(context, transaction);
 }
 
 /** Rolls back a transaction that has no commit record. The new record also refuses a prewrite or a commit that arrives later. */
 export function rollbackPrimary(context: TxnContext, transaction: TransactionId): TxnStatus {
   const isLocked = primaryLockOf(context, transaction) !== undefined;
-  if (isLocked || transaction.start > context.region.safePoint)
+  if (isLocked || transaction.startTs > context.region.safePoint)
     return decide(context, transaction, 0);
   // Below the safe point, compaction may have dropped the commit record, and a rollback record must not take its place.
   // A record outlives every lock of its transaction, so a lock that is still here was never committed.

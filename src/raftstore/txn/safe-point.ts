@@ -8,7 +8,7 @@
  */
 import type { SimulationHooks } from '../../base/simulation.js';
 import { timestampOf } from '../region/timestamp.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 /** How long a scan or a snapshot stays readable. */
 const HISTORY_MS = 600_000;
@@ -37,7 +37,7 @@ export class SafePoint {
    * region time.
    */
   next(
-    { keepsHistory, maxVersion, safePoint }: RegionRow,
+    { keepsHistory, maxVersion, safePoint }: RegionMeta,
     nowMs: number,
     regionMs: number,
   ): number {

@@ -10,56 +10,56 @@ import type { Env } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
 import { type Entry, ENTRY_NORMAL } from '../../raft/core/index.js';
 import type { RegionLog } from '../../raft/log/region-log.js';
-import { decodeCommands, type NamedCommand } from '../region/entry.js';
-import type { RegionRow } from '../region/metadata.js';
+import { decodeCommands, type RequestRecord } from '../region/entry.js';
+import type { RegionMeta } from '../region/metadata.js';
 
 /** At startup, the table is rebuilt from at most this much of the log. */
 const LOG_BYTES_MAX = 64 * MIB;
 /** The number of request ids that each region keeps. */
-export const KNOWN_COMMANDS_MAX = 200_000;
+export const REQUEST_IDS_MAX = 200_000;
 
-export class KnownCommands {
+export class DeduplicationTable {
   readonly #max: number;
   /** The results by client id, and then by the client's sequence number. */
   readonly #results: Map<number, Map<number, number>>;
   /** The request ids in log order. Those before `#first` are evicted. */
-  #order: NamedCommand[];
+  #order: RequestRecord[];
   /** For each element of `#order`, the monotonic time at which it was applied. */
   #times: number[];
   #first: number;
   /** A request that was first sent up to this monotonic time may have been evicted. */
-  forgottenMs: number;
+  evictedMs: number;
 
   /** `forgottenMs` is the current time if earlier request ids are missing from the table, and otherwise -Infinity. */
-  constructor(forgottenMs: number, max = KNOWN_COMMANDS_MAX) {
+  constructor(forgottenMs: number, max = REQUEST_IDS_MAX) {
     this.#max = max;
     this.#results = new Map();
     this.#order = [];
     this.#times = [];
     this.#first = 0;
-    this.forgottenMs = forgottenMs;
+    this.evictedMs = forgottenMs;
   }
 
   /** Copies the table for the new region of a split, to which a client may send its retry. */
-  copy(): KnownCommands {
-    const copy = new KnownCommands(this.forgottenMs, this.#max);
+  copy(): DeduplicationTable {
+    const copy = new DeduplicationTable(this.evictedMs, this.#max);
     for (let i = this.#first; i < this.#order.length; i++) {
-      copy.add(this.#order[i] as NamedCommand, this.#times[i] as number);
+      copy.add(this.#order[i] as RequestRecord, this.#times[i] as number);
     }
     return copy;
   }
 
   /** Adds the table of a merged region, interleaved in the order in which this store applied the requests. */
-  takeIn(other: KnownCommands): void {
+  absorb(other: DeduplicationTable): void {
     const [order, times] = [this.#order, this.#times];
     let [i, j] = [this.#first, other.#first];
     this.#results.clear();
     [this.#order, this.#times, this.#first] = [[], [], 0];
-    this.forgottenMs = Math.max(this.forgottenMs, other.forgottenMs);
+    this.evictedMs = Math.max(this.evictedMs, other.evictedMs);
     while (i < order.length || j < other.#order.length) {
       const [atMs, otherMs] = [times[i] ?? Infinity, other.#times[j] ?? Infinity];
-      if (atMs <= otherMs) this.add(order[i++] as NamedCommand, atMs);
-      else this.add(other.#order[j++] as NamedCommand, otherMs);
+      if (atMs <= otherMs) this.add(order[i++] as RequestRecord, atMs);
+      else this.add(other.#order[j++] as RequestRecord, otherMs);
     }
   }
 
@@ -68,7 +68,7 @@ export class KnownCommands {
     return this.#results.get(client)?.get(number);
   }
 
-  add(command: NamedCommand, nowMs: number): void {
+  add(command: RequestRecord, nowMs: number): void {
     const { client, number, unmet } = command;
     let results = this.#results.get(client);
     if (results === undefined) this.#results.set(client, (results = new Map<number, number>()));
@@ -79,8 +79,8 @@ export class KnownCommands {
   }
 
   #evictOldest(): void {
-    const { client, number } = this.#order[this.#first] as NamedCommand;
-    this.forgottenMs = Math.max(this.forgottenMs, this.#times[this.#first] as number);
+    const { client, number } = this.#order[this.#first] as RequestRecord;
+    this.evictedMs = Math.max(this.evictedMs, this.#times[this.#first] as number);
     const results = this.#results.get(client);
     results?.delete(number);
     if (results?.size === 0) this.#results.delete(client);
@@ -96,17 +96,17 @@ export class KnownCommands {
  * Rebuilds the table from the Raft log at startup. Request ids in truncated entries or in the log of a parent region count as
  * evicted now.
  */
-export function knownFrom(
+export function loadDeduplicationTable(
   log: RegionLog,
-  { applied, parents }: RegionRow,
+  { applied, parents }: RegionMeta,
   { clock, simulation }: Pick<Env, 'clock' | 'simulation'>,
-): KnownCommands {
+): DeduplicationTable {
   const nowMs = clock.monotonicMs();
   const skipped = Math.max(0, log.dataBytes - LOG_BYTES_MAX);
   const first = Math.max(log.firstIndex(), log.indexWithin(skipped) + 1);
-  const known = new KnownCommands(
+  const known = new DeduplicationTable(
     first > 2 || parents.length > 0 ? nowMs : Number.NEGATIVE_INFINITY,
-    simulation?.knob('deduplicatedWritesMax', KNOWN_COMMANDS_MAX),
+    simulation?.knob('deduplicatedWritesMax', REQUEST_IDS_MAX),
   );
   for (let index = first; index <= applied; index++) {
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];

@@ -8,12 +8,12 @@
 import type { BatchOperation } from '../../engine/batch.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import type { Entries } from '../../raft/core/index.js';
-import type { NamedCommand, RegionEntry } from '../region/entry.js';
+import type { RequestRecord, RegionEntry } from '../region/entry.js';
 import type { Reply } from '../responses.js';
 import type { TransactionChanges } from '../txn/lock-table.js';
 import { rowName } from '../row-name.js';
 
-export interface Waiter extends NamedCommand {
+export interface Waiter extends RequestRecord {
   /** The deadline of the request on the monotonic clock. */
   readonly untilMs: number;
   /** The response to send when the entry is applied. */

@@ -11,7 +11,7 @@
  * therefore refuses all timestamps from the first one that PD may have issued during the outage up to the first one that the
  * leader receives afterwards. This interval is replicated with the entries.
  */
-import { NONE_REFUSED, type RefusedTimestamps, type RegionRow } from '../region/metadata.js';
+import { NONE_REFUSED, type RefusedTimestamps, type RegionMeta } from '../region/metadata.js';
 import { timestampOf, wallMsOf } from '../region/timestamp.js';
 import type { RegionClock } from '../time/region-clock.js';
 
@@ -20,12 +20,12 @@ export function isRefused({ from, to }: RefusedTimestamps, timestamp: number): b
   return from > 0 && timestamp >= from && (to === 0 || timestamp < to);
 }
 
-export class RegionOrder {
+export class TimestampAssigner {
   readonly #clock: RegionClock;
   /** The highest timestamp that this leader has observed, from PD or in a request. */
   #observed: number;
   /** True once this leader has received a timestamp from PD that is not below the region's versions. */
-  isFresh: boolean;
+  isSyncedWithPd: boolean;
   /** The refused interval, including changes that are not applied yet. */
   refused: RefusedTimestamps;
   /** The version and the time of the last entry that this peer proposed. */
@@ -35,7 +35,7 @@ export class RegionOrder {
   constructor(clock: RegionClock) {
     this.#clock = clock;
     this.#observed = 0;
-    this.isFresh = false;
+    this.isSyncedWithPd = false;
     this.refused = NONE_REFUSED;
     this.#lastVersion = 0;
     this.#lastMs = 0;
@@ -45,22 +45,22 @@ export class RegionOrder {
    * Resets the state at the start of a term and after a merge, because this leader does not know which timestamps other leaders
    * observed.
    */
-  begin({ refused, maxVersion }: RegionRow): void {
+  reset({ refused, maxVersion }: RegionMeta): void {
     this.#observed = 0;
-    this.isFresh = false;
+    this.isSyncedWithPd = false;
     this.refused = refused;
     // Until PD answers, new versions may lie below timestamps at which those leaders have served reads.
-    if (this.isAlone)
+    if (this.isLocalOrder)
       this.refused = { from: Math.min(refused.from, Math.max(1, maxVersion)), to: 0 };
   }
 
   /** The highest version or timestamp that this leader knows. It asks PD for timestamps above this one. */
-  highest({ maxVersion }: RegionRow): number {
+  highest({ maxVersion }: RegionMeta): number {
     return Math.max(maxVersion, this.#lastVersion, this.#observed);
   }
 
   /** The highest version that is applied or proposed. Every new entry gets a higher one. */
-  lastOf({ maxVersion }: RegionRow): number {
+  lastVersion({ maxVersion }: RegionMeta): number {
     return Math.max(maxVersion, this.#lastVersion);
   }
 
@@ -68,40 +68,40 @@ export class RegionOrder {
    * Takes a timestamp that PD has issued to this leader, which also ends a period of local order. Returns false if the region's
    * versions have passed the timestamp in the meantime, so that the caller has to request another one.
    */
-  hear(timestamp: number, row: RegionRow): boolean {
-    const highest = this.lastOf(row);
-    this.meet(timestamp);
-    if (this.isAlone) {
+  acceptFromPd(timestamp: number, region: RegionMeta): boolean {
+    const highest = this.lastVersion(region);
+    this.observe(timestamp);
+    if (this.isLocalOrder) {
       if (timestamp <= highest) return false;
       this.refused = { from: this.refused.from, to: timestamp };
     }
     // Versions must not run ahead of PD's timestamps, or a transaction that begins later would miss those writes.
     if (this.#observed < highest) return false;
-    this.isFresh = true;
+    this.isSyncedWithPd = true;
     return true;
   }
 
   /** True while the region writes in local order because PD does not answer. */
-  get isAlone(): boolean {
+  get isLocalOrder(): boolean {
     const { from, to } = this.refused;
     return from > 0 && to === 0;
   }
 
   /** Records that a transaction reads or commits at this timestamp, so that all later writes get higher versions. */
-  meet(timestamp: number): void {
+  observe(timestamp: number): void {
     if (timestamp <= this.#observed) return;
     this.#observed = timestamp;
-    this.#clock.hear(wallMsOf(timestamp));
+    this.#clock.advanceTo(wallMsOf(timestamp));
   }
 
   /** Switches to local order after PD has failed to answer, and opens the refused interval. */
-  goOnAlone(row: RegionRow): void {
-    if (this.isAlone) return;
+  switchToLocalOrder(region: RegionMeta): void {
+    if (this.isLocalOrder) return;
     const { from, to } = this.refused;
-    const first = this.isFresh ? this.#observed + 1 : Math.max(1, row.maxVersion);
-    const isRecent = from > 0 && to > row.safePoint;
+    const first = this.isSyncedWithPd ? this.#observed + 1 : Math.max(1, region.maxVersion);
+    const isRecent = from > 0 && to > region.safePoint;
     this.refused = { from: isRecent ? Math.min(from, first) : first, to: 0 };
-    this.isFresh = false;
+    this.isSyncedWithPd = false;
   }
 
   /** True if a transaction must not read or write in this region at the timestamp. */
@@ -110,15 +110,23 @@ export class RegionOrder {
   }
 
   /** True if every future write of this leader gets a version above the timestamp. */
-  isPast(timestamp: number, { maxVersion }: RegionRow): boolean {
+  isPast(timestamp: number, { maxVersion }: RegionMeta): boolean {
     return timestamp <= Math.max(this.#observed, maxVersion);
   }
 
   /** Returns the version and the time of the next entry. `follows` is true if the region's versions follow the timestamps of PD. */
-  next(row: RegionRow, follows: boolean): { readonly version: number; readonly timeMs: number } {
-    const timeMs = Math.max(this.#clock.nowMs(), row.nowMs, this.#lastMs);
-    const least = follows && this.isFresh ? 0 : timestampOf(timeMs);
-    const version = Math.max(least, row.maxVersion + 1, this.#lastVersion + 1, this.#observed + 1);
+  next(
+    region: RegionMeta,
+    follows: boolean,
+  ): { readonly version: number; readonly timeMs: number } {
+    const timeMs = Math.max(this.#clock.nowMs(), region.nowMs, this.#lastMs);
+    const least = follows && this.isSyncedWithPd ? 0 : timestampOf(timeMs);
+    const version = Math.max(
+      least,
+      region.maxVersion + 1,
+      this.#lastVersion + 1,
+      this.#observed + 1,
+    );
     return { version, timeMs };
   }
 

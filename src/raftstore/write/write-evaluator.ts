@@ -14,22 +14,20 @@ import {
   CLEAR_REFUSED,
   CLEAR_ROWS_MAX,
   type Condition,
-  type LockCall,
   type PutOperation,
-  type RowKey,
   type RowOperation,
   type RowRange,
-  type TransactionId,
   type Unchanged,
   UNCHANGED_BYTES_MAX,
   UNCHANGED_MAX,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
   type WriteCall,
-} from '../../rpc/messages/calls.js';
+} from '../../rpc/messages/kv.js';
+import type { PrewriteCall, RowKey, TransactionId } from '../../rpc/messages/txn.js';
 import { FRAME_BYTES_MAX_CALL } from '../../rpc/format.js';
-import type { NamedCommand } from '../region/entry.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RequestRecord } from '../region/entry.js';
+import type { RegionMeta } from '../region/metadata.js';
 import { keyLocked, type LockView } from '../txn/lock-view.js';
 import type { Proposals } from './proposals.js';
 import { type HeldLock, TransactionChanges } from '../txn/lock-table.js';
@@ -88,9 +86,9 @@ export function checkWrite(call: Write): number {
 }
 
 /** The primary key becomes the key of a commit record, and startTs its version. @throws NokvError NOKV_INVALID */
-export function checkTransaction({ start, primary }: TransactionId): void {
+export function checkTransaction({ startTs, primary }: TransactionId): void {
   checkKey(primary.family, primary.key);
-  if (start === 0) throw invalid('a transaction without a start timestamp');
+  if (startTs === 0) throw invalid('a transaction without a start timestamp');
 }
 
 /**
@@ -98,7 +96,7 @@ export function checkTransaction({ start, primary }: TransactionId): void {
  * @throws NokvError NOKV_INVALID when the followers could not receive one of them
  */
 function checkLockBytes(
-  { transaction, clears = [] }: LockCall,
+  { transaction, clears = [] }: PrewriteCall,
   operations: readonly RowOperation[],
 ): void {
   const primaryBytes = transaction.primary.key.length;
@@ -141,7 +139,7 @@ function invalid(reason: string): NokvError {
 export class EntryDraft {
   readonly version: number;
   readonly timeMs: number;
-  readonly commands: NamedCommand[];
+  readonly commands: RequestRecord[];
   readonly operations: BatchOperation[];
   readonly changes: TransactionChanges;
   /** The encoded locks that this entry sets, by the `rowName` of the locked key. */
@@ -164,7 +162,7 @@ export class EntryDraft {
   }
 }
 
-export class WriteDecider {
+export class WriteEvaluator {
   readonly #reader: RegionReader;
   readonly #proposals: Proposals;
   readonly #locks: LockView;
@@ -180,11 +178,11 @@ export class WriteDecider {
    * condition.
    * @throws NokvError NOKV_INVALID if the write clears too many rows, or NOKV_KEY_LOCKED; the draft is then unchanged
    */
-  decide(call: Write, draft: EntryDraft, row: RegionRow): number {
+  evaluate(call: Write, draft: EntryDraft, region: RegionMeta): number {
     this.checkLocks(call, draft, 0);
-    const unmet = this.firstUnmet(call, draft, row);
+    const unmet = this.firstUnmet(call, draft, region);
     if (unmet >= 0) return unmet;
-    for (const operation of this.operationsOf(call, draft, row)) {
+    for (const operation of this.operationsOf(call, draft, region)) {
       draft.add(changeOf(operation, draft));
     }
     return -1;
@@ -215,11 +213,13 @@ export class WriteDecider {
   }
 
   /** Returns the index of the first condition that fails, or -1. The reads of the read set are numbered after the conditions. */
-  firstUnmet({ conditions, unchanged = [] }: Write, draft: EntryDraft, row: RegionRow): number {
-    const unmet = conditions.findIndex((condition) => !this.#holds(condition, draft, row));
+  firstUnmet({ conditions, unchanged = [] }: Write, draft: EntryDraft, region: RegionMeta): number {
+    const unmet = conditions.findIndex((condition) => !this.#holds(condition, draft, region));
     if (unmet >= 0) return unmet;
     const inFlight = new RowIndex(() => this.#inFlight(draft));
-    const changed = unchanged.findIndex((read) => !this.#isUnchanged(read, draft, row, inFlight));
+    const changed = unchanged.findIndex(
+      (read) => !this.#isUnchanged(read, draft, region, inFlight),
+    );
     return changed < 0 ? -1 : conditions.length + changed;
   }
 
@@ -227,12 +227,16 @@ export class WriteDecider {
    * Returns a delete for each row that the write clears, followed by its operations. @throws NokvError NOKV_INVALID if they
    * exceed an entry
    */
-  operationsOf(call: Write | LockCall, draft: EntryDraft, row: RegionRow): readonly RowOperation[] {
+  operationsOf(
+    call: Write | PrewriteCall,
+    draft: EntryDraft,
+    region: RegionMeta,
+  ): readonly RowOperation[] {
     const { clears = [] } = call;
     const operations =
       clears.length === 0
         ? call.operations
-        : [...this.#cleared(clears, draft, row), ...call.operations];
+        : [...this.#cleared(clears, draft, region), ...call.operations];
     if ('transaction' in call) checkLockBytes(call, operations);
     return operations;
   }
@@ -241,14 +245,14 @@ export class WriteDecider {
    * Returns a delete for each row in the ranges, including rows that are still in flight. The limits apply to all ranges
    * together.
    */
-  #cleared(ranges: readonly RowRange[], draft: EntryDraft, row: RegionRow): RowOperation[] {
+  #cleared(ranges: readonly RowRange[], draft: EntryDraft, region: RegionMeta): RowOperation[] {
     const puts = this.#inFlight(draft).filter(({ kind }) => kind === KIND_PUT);
     const index = new RowIndex(() => [...puts]);
     const deletes: RowOperation[] = [];
     let bytes = 0;
     for (const range of ranges) {
       const { family } = range;
-      const stored = this.#reader.keysIn(range, row);
+      const stored = this.#reader.keysIn(range, region);
       if (stored === undefined) throw tooManyToClear();
       const pending =
         index.find(range) === undefined ? [] : puts.filter((put) => covers(range, put));
@@ -271,8 +275,8 @@ export class WriteDecider {
     return this.#proposals.operations().concat(draft.operations) as (BatchOperation & RowKey)[];
   }
 
-  #holds({ family, key, value }: Condition, draft: EntryDraft, row: RegionRow): boolean {
-    const found = this.#find(family, key, draft, row);
+  #holds({ family, key, value }: Condition, draft: EntryDraft, region: RegionMeta): boolean {
+    const found = this.#find(family, key, draft, region);
     if (found === undefined || value === undefined) return found === value;
     return found.length === value.length && equalBytes(found, 0, value, 0, value.length);
   }
@@ -284,7 +288,7 @@ export class WriteDecider {
   #isUnchanged(
     read: Unchanged,
     draft: EntryDraft,
-    { safePoint }: RegionRow,
+    { safePoint }: RegionMeta,
     inFlight: RowIndex<RowKey>,
   ): boolean {
     const { family, rows, since, expiresAt } = read;
@@ -305,7 +309,7 @@ export class WriteDecider {
     family: number,
     key: Uint8Array,
     draft: EntryDraft,
-    row: RegionRow,
+    region: RegionMeta,
   ): Uint8Array | undefined {
     for (let i = draft.operations.length - 1; i >= 0; i--) {
       const operation = draft.operations[i] as BatchOperation;
@@ -319,7 +323,7 @@ export class WriteDecider {
       return isLive(pending.expiresAt, draft.timeMs) ? pending.value : undefined;
     }
     // The entry carries the draft's time, so a row that has expired by then is gone for every replica.
-    const times = { regionMs: row.nowMs, leaderMs: draft.timeMs };
+    const times = { regionMs: region.nowMs, leaderMs: draft.timeMs };
     const stored = this.#reader.value(family, key, times);
     return stored === TIME_UNKNOWN ? undefined : stored?.value;
   }

@@ -17,10 +17,11 @@ import { assert, AssertionError } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { Call, LockCall, Request, Result, SettleCall } from '../../rpc/messages/calls.js';
+import type { Call, Request, Result } from '../../rpc/messages/calls.js';
+import type { PrewriteCall, ResolveCall } from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
 import type { RegionEntry } from '../region/entry.js';
-import type { RegionRow } from '../region/metadata.js';
+import type { RegionMeta } from '../region/metadata.js';
 import {
   FORGOTTEN,
   found,
@@ -31,17 +32,22 @@ import {
   type Reply,
   written,
 } from '../responses.js';
-import type { KnownCommands } from './deduplication.js';
+import type { DeduplicationTable } from './deduplication.js';
 import type { Proposal, Proposals, Waiter } from './proposals.js';
-import { isTied, mustHold, mustHoldKey, mustHoldUnchanged } from '../region-checks.js';
-import type { RegionOrder } from './timestamp-assignment.js';
+import {
+  mergingError,
+  checkRangeInRegion,
+  checkKeyInRegion,
+  checkReadSetInRegion,
+} from '../region-checks.js';
+import type { TimestampAssigner } from './timestamp-assignment.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 import type { TrafficMeter } from '../status/traffic-meter.js';
 import { checkTxnStatus } from '../txn/check-txn-status.js';
 import { commit } from '../txn/commit.js';
 import { heartbeat } from '../txn/heartbeat.js';
 import type { LockView } from '../txn/lock-view.js';
-import { prewrite, tooLate } from '../txn/prewrite.js';
+import { prewrite, timestampRefused } from '../txn/prewrite.js';
 import type { TxnContext } from '../txn/resolve-lock.js';
 import { rollback } from '../txn/rollback.js';
 import {
@@ -49,7 +55,7 @@ import {
   checkWrite,
   EntryDraft,
   type Write,
-  type WriteDecider,
+  type WriteEvaluator,
 } from './write-evaluator.js';
 
 /** A request whose client is waiting for the response. */
@@ -75,17 +81,17 @@ interface TimestampBatch {
   timestamp: number;
 }
 
-export interface RegionWritesHost {
-  readonly row: RegionRow;
+export interface WriteQueueHost {
+  readonly row: RegionMeta;
   /** The source of timestamps from PD. It is undefined if the region assigns its own versions. */
   readonly timestamps: StoreTimestamps | undefined;
   /** The term in which this peer leads, or 0 if it is not the leader. */
   readonly term: number;
   readonly proposals: Proposals;
-  readonly known: KnownCommands;
+  readonly deduplication: DeduplicationTable;
   readonly traffic: TrafficMeter;
-  readonly order: RegionOrder;
-  readonly writes: WriteDecider;
+  readonly order: TimestampAssigner;
+  readonly writes: WriteEvaluator;
   readonly locks: LockView;
   readonly db: ClusterDb;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
@@ -120,8 +126,8 @@ export const PENDING_REQUESTS_MAX = 100_000;
 /** The limit on timestamp requests in flight. */
 const TIMESTAMP_REQUESTS_MAX = 16;
 
-export class RegionWrites implements AdminProposer {
-  readonly #host: RegionWritesHost;
+export class WriteQueue implements AdminProposer {
+  readonly #host: WriteQueueHost;
   #waiting: PendingWrite[];
   /** The size of all writes in `#waiting` and `#batches`. */
   #bytes: number;
@@ -134,7 +140,7 @@ export class RegionWrites implements AdminProposer {
   /** True during `afterPdCatchesUp`. */
   #isPaused: boolean;
 
-  constructor(host: RegionWritesHost) {
+  constructor(host: WriteQueueHost) {
     this.#host = host;
     this.#waiting = [];
     this.#bytes = 0;
@@ -184,7 +190,7 @@ export class RegionWrites implements AdminProposer {
   }
 
   get lastVersion(): number {
-    return this.#host.order.lastOf(this.#host.row);
+    return this.#host.order.lastVersion(this.#host.row);
   }
 
   proposeRangeChange(change: RangeChange): void {
@@ -192,9 +198,9 @@ export class RegionWrites implements AdminProposer {
   }
 
   async afterPdCatchesUp(pd: StoreTimestamps, propose: () => void): Promise<void> {
-    const { order, row, wake, term } = this.#host;
+    const { order, row: region, wake, term } = this.#host;
     this.#isPaused = true;
-    const timestamp = await pd.next(1, order.highest(row));
+    const timestamp = await pd.next(1, order.highest(region));
     this.#isPaused = false;
     if (timestamp > 0 && this.#host.term === term) propose();
     wake();
@@ -204,7 +210,7 @@ export class RegionWrites implements AdminProposer {
    * Discards the timestamps of all batches after a merge. They may be lower than timestamps at which the source region has served
    * reads.
    */
-  beginAnew(): void {
+  discardTimestamps(): void {
     this.#waiting = [...this.#all()];
     this.#batches = [];
   }
@@ -212,9 +218,9 @@ export class RegionWrites implements AdminProposer {
   /** Requests timestamps, and proposes the writes that have one. Requires a leader that has applied an entry of its own term. */
   propose(): void {
     if (this.isBlocked) return;
-    const { timestamps, order, row } = this.#host;
-    if (row.tie !== undefined) {
-      this.refuseAll(refusedFor(isTied(row.tie)));
+    const { timestamps, order, row: region } = this.#host;
+    if (region.dependsOn !== undefined) {
+      this.refuseAll(refusedFor(mergingError(region.dependsOn)));
       return;
     }
     if (timestamps === undefined) {
@@ -235,8 +241,8 @@ export class RegionWrites implements AdminProposer {
     for (;;) {
       const [next] = this.#batches;
       if (next?.isAnswered !== true) return;
-      if (next.timestamp === 0) order.goOnAlone(row);
-      else if (!order.hear(next.timestamp, row)) {
+      if (next.timestamp === 0) order.switchToLocalOrder(region);
+      else if (!order.acceptFromPd(next.timestamp, region)) {
         this.#requestTimestamps(next);
         return;
       }
@@ -256,13 +262,13 @@ export class RegionWrites implements AdminProposer {
    */
   #proposeTxnSteps(): void {
     const { order, timestamps } = this.#host;
-    if (!order.isFresh || order.isAlone) return;
+    if (!order.isSyncedWithPd || order.isLocalOrder) return;
     const steps = this.#waiting.filter(isTxnStep);
     if (steps.length === 0) return;
     this.#waiting = this.#waiting.filter((write) => !isTxnStep(write));
     for (const { request } of steps) {
       for (const timestamp of timestampsOf(request.call)) {
-        if (timestamps?.isPlausible(timestamp, order.nowMs()) === true) order.meet(timestamp);
+        if (timestamps?.isPlausible(timestamp, order.nowMs()) === true) order.observe(timestamp);
       }
     }
     this.#proposeAll(steps, Infinity);
@@ -274,12 +280,12 @@ export class RegionWrites implements AdminProposer {
   }
 
   #requestTimestamps(batch: TimestampBatch): void {
-    const { timestamps, order, row, wake } = this.#host;
+    const { timestamps, order, row: region, wake } = this.#host;
     batch.isAnswered = false;
     const bytes = batch.writes.reduce((sum, write) => sum + write.bytes, 0);
     // Each entry needs its own timestamp, and this is an upper estimate of the number of entries.
     batch.count = 1 + 2 * Math.ceil(bytes / ENTRY_BYTES);
-    void timestamps?.next(batch.count, order.highest(row)).then((timestamp) => {
+    void timestamps?.next(batch.count, order.highest(region)).then((timestamp) => {
       batch.timestamp = timestamp;
       batch.isAnswered = true;
       wake();
@@ -311,7 +317,7 @@ export class RegionWrites implements AdminProposer {
           this.#proposeEntry(draft, waiters);
           if (++entries >= entriesMax) return writes.slice(i);
         }
-        order.meet(floor);
+        order.observe(floor);
         [draft, waiters] = [this.newDraft(), []];
       }
       this.#bytes -= write.bytes;
@@ -332,8 +338,9 @@ export class RegionWrites implements AdminProposer {
     const { order, timestamps } = this.#host;
     try {
       for (const timestamp of timestampsOf(call)) {
-        if (call.kind !== 'settle' && order.refuses(timestamp)) throw tooLate(timestamp);
-        if (timestamps?.isGiven(timestamp, order.nowMs()) === false) throw tooLate(timestamp);
+        if (call.kind !== 'settle' && order.refuses(timestamp)) throw timestampRefused(timestamp);
+        if (timestamps?.isIssued(timestamp, order.nowMs()) === false)
+          throw timestampRefused(timestamp);
       }
       return false;
     } catch (error) {
@@ -347,20 +354,20 @@ export class RegionWrites implements AdminProposer {
    * unchanged
    */
   #evaluate(write: PendingWrite, draft: EntryDraft): Waiter {
-    const { row, db, locks, writes, proposals } = this.#host;
+    const { row: region, db, locks, writes, proposals } = this.#host;
     const { untilMs, resolve, request } = write;
-    const { call, command } = request;
-    if (call.kind !== 'settle') mustHoldAll(row, call as Write);
+    const { call, requestId } = request;
+    if (call.kind !== 'settle') mustHoldAll(region, call as Write);
     if (call.kind === 'lock' || call.kind === 'settle') {
-      const result = evaluateTxnStep({ db, locks, writes, region: row, draft }, call);
+      const result = evaluateTxnStep({ db, locks, writes, region, draft }, call);
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };
     }
     if (call.kind !== 'write')
       throw new NokvError('NOKV_INVALID', 'Cannot write: the request is not a write');
-    this.#host.traffic.keys.note(call.operations[0]?.key);
-    const unmet = writes.decide(call, draft, row);
-    const [client, number] = [command?.client ?? 0, command?.number ?? 0];
-    if (command !== undefined) draft.commands.push({ client, number, unmet });
+    this.#host.traffic.keys.record(call.operations[0]?.key);
+    const unmet = writes.evaluate(call, draft, region);
+    const [client, number] = [requestId?.client ?? 0, requestId?.number ?? 0];
+    if (requestId !== undefined) draft.commands.push({ client, number, unmet });
     const waiter = { client, number, unmet, untilMs, reply: written(unmet), resolve };
     proposals.remember(waiter);
     return waiter;
@@ -368,11 +375,11 @@ export class RegionWrites implements AdminProposer {
 
   /** Handles a write that may have been sent before. Returns false if the write is certainly new and has to be evaluated. */
   #deduplicate(write: PendingWrite): boolean {
-    const { command } = write.request;
-    if (command === undefined) return false;
-    const { known, proposals } = this.#host;
-    const { client, number } = command;
-    const unmet = known.find(client, number);
+    const { requestId } = write.request;
+    if (requestId === undefined) return false;
+    const { deduplication, proposals } = this.#host;
+    const { client, number } = requestId;
+    const unmet = deduplication.find(client, number);
     if (unmet !== undefined) {
       write.resolve(written(unmet));
       return true;
@@ -387,24 +394,24 @@ export class RegionWrites implements AdminProposer {
       };
       return true;
     }
-    if (command.sentMs > known.forgottenMs) return false;
+    if (requestId.sentMs > deduplication.evictedMs) return false;
     write.resolve(FORGOTTEN);
     return true;
   }
 
   /** Starts an empty entry with the next version and the current region time. */
   newDraft(): EntryDraft {
-    const { order, row, timestamps } = this.#host;
-    const { version, timeMs } = order.next(row, timestamps !== undefined);
+    const { order, row: region, timestamps } = this.#host;
+    const { version, timeMs } = order.next(region, timestamps !== undefined);
     return new EntryDraft(version, timeMs);
   }
 
   /** Closes all versions up to now, so that followers can serve stale reads of the recent past. */
-  closePast(): void {
-    const { order, row, timestamps } = this.#host;
+  closeUpToNow(): void {
+    const { order, row: region, timestamps } = this.#host;
     if (timestamps !== undefined) {
-      if (!order.isFresh || order.isPast(timestamps.latest, row)) return;
-      order.meet(timestamps.latest);
+      if (!order.isSyncedWithPd || order.isPast(timestamps.latest, region)) return;
+      order.observe(timestamps.latest);
     }
     const draft = this.newDraft();
     this.#proposeEntry(draft, [], { closed: timestamps?.latest ?? draft.version });
@@ -412,11 +419,11 @@ export class RegionWrites implements AdminProposer {
 
   /** Advances the version of an idle region to the latest timestamp from PD, so that a read gets a recent snapshot. */
   catchUp(): void {
-    const { order, row, timestamps, proposals } = this.#host;
-    if (timestamps === undefined || !order.isFresh || proposals.count > 0) return;
-    order.meet(timestamps.latest);
-    const closed = order.highest(row);
-    if (closed > row.maxVersion) this.#proposeEntry(this.newDraft(), [], { closed });
+    const { order, row: region, timestamps, proposals } = this.#host;
+    if (timestamps === undefined || !order.isSyncedWithPd || proposals.count > 0) return;
+    order.observe(timestamps.latest);
+    const closed = order.highest(region);
+    if (closed > region.maxVersion) this.#proposeEntry(this.newDraft(), [], { closed });
   }
 
   /**
@@ -424,9 +431,9 @@ export class RegionWrites implements AdminProposer {
    * call again.
    */
   closeUpTo(version: number): void {
-    const { order, row, timestamps, wake } = this.#host;
-    if (version <= order.lastOf(row)) return;
-    if (timestamps === undefined || order.isFresh || order.isAlone) {
+    const { order, row: region, timestamps, wake } = this.#host;
+    if (version <= order.lastVersion(region)) return;
+    if (timestamps === undefined || order.isSyncedWithPd || order.isLocalOrder) {
       this.#proposeEntry(this.newDraft(), [], { closed: version });
       return;
     }
@@ -439,7 +446,7 @@ export class RegionWrites implements AdminProposer {
    * all replicas may truncate. A value of 0 changes nothing. The entry also closes the safe point, so that no later write lands
    * below it.
    */
-  proposeNews(safePoint: number, keepFrom: number): void {
+  proposeSafePoint(safePoint: number, keepFrom: number): void {
     this.#proposeEntry(this.newDraft(), [], { safePoint, keepFrom, closed: safePoint });
   }
 
@@ -448,14 +455,15 @@ export class RegionWrites implements AdminProposer {
     waiters: readonly Waiter[],
     more: Partial<Pick<RegionEntry, 'safePoint' | 'keepFrom' | 'closed' | 'split' | 'merge'>> = {},
   ): void {
-    const { proposals, order, row } = this.#host;
+    const { proposals, order, row: region } = this.#host;
     // An entry after a range change has no effect, and a prepared merge source takes only the entries of its merge.
-    if (this.isChangingRange || (row.tie !== undefined && more.merge === undefined)) return;
+    if (this.isChangingRange || (region.dependsOn !== undefined && more.merge === undefined))
+      return;
     const { version, timeMs, commands, operations, changes } = draft;
     const { from, to } = order.refused;
-    const isNew = from !== row.refused.from || to !== row.refused.to;
+    const isNew = from !== region.refused.from || to !== region.refused.to;
     const entry: RegionEntry = {
-      rangeVersion: row.rangeVersion,
+      rangeVersion: region.rangeVersion,
       version,
       timeMs,
       safePoint: 0,
@@ -473,7 +481,7 @@ export class RegionWrites implements AdminProposer {
       }
       return;
     }
-    assert(version > order.lastOf(row), 'write-queue: assigned timestamps only grow');
+    assert(version > order.lastVersion(region), 'write-queue: assigned timestamps only grow');
     const proposal = { data, entry, waiters, changes, index: 0, term: 0 };
     proposals.add(proposal);
     this.#host.traffic.addWrites(operations.length, draft.bytes);
@@ -495,9 +503,9 @@ export class RegionWrites implements AdminProposer {
    * Responds to the requests whose fate is known now that `entries` are applied. `rangeVersion` is the epoch version before these
    * entries.
    */
-  settle(
+  onApplied(
     entries: readonly Entry[],
-    { applied, appliedTerm }: RegionRow,
+    { applied, appliedTerm }: RegionMeta,
     rangeVersion: number,
   ): void {
     const first = (entries[0] as Entry).index;
@@ -531,7 +539,7 @@ export class RegionWrites implements AdminProposer {
   }
 
   /** Removes and returns the queued writes for which `isOver` is true. */
-  takeOut(isOver: (write: PendingRequest) => boolean): PendingRequest[] {
+  removeIf(isOver: (write: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#all()].filter(isOver);
     if (over.length === 0) return over;
     this.#waiting = this.#waiting.filter((write) => !isOver(write));
@@ -543,9 +551,9 @@ export class RegionWrites implements AdminProposer {
   }
 }
 
-function evaluateTxnStep(context: TxnContext, call: LockCall | SettleCall): Result {
+function evaluateTxnStep(context: TxnContext, call: PrewriteCall | ResolveCall): Result {
   if (call.kind === 'lock') return prewrite(context, call);
-  mustHoldKey(context.region, call.key);
+  checkKeyInRegion(context.region, call.key);
   switch (call.step) {
     case 'commit':
       return commit(context, call);
@@ -562,7 +570,7 @@ function evaluateTxnStep(context: TxnContext, call: LockCall | SettleCall): Resu
 function checkCommand(call: Call): number {
   if (call.kind === 'lock' || call.kind === 'settle') checkTransaction(call.transaction);
   if (call.kind === 'write' || call.kind === 'lock') return checkWrite(call);
-  const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.version > 0;
+  const isBad = call.kind === 'settle' && (call.step === 'commit') !== call.commitTs > 0;
   if (isBad)
     throw new NokvError(
       'NOKV_INVALID',
@@ -573,11 +581,11 @@ function checkCommand(call: Call): number {
 
 /** The timestamp at which the transaction of a write has read, or 0 for a blind write. */
 const readTsOf = (call: Call): number =>
-  call.kind === 'write' || call.kind === 'lock' ? (call.start ?? 0) : 0;
+  call.kind === 'write' || call.kind === 'lock' ? (call.startTs ?? 0) : 0;
 
 function timestampsOf(call: Call): readonly number[] {
   const all =
-    call.kind === 'lock' ? [call.transaction.start, readTsOf(call)] : [versionFloorOf(call)];
+    call.kind === 'lock' ? [call.transaction.startTs, readTsOf(call)] : [versionFloorOf(call)];
   return all.filter((timestamp) => timestamp > 0);
 }
 
@@ -586,14 +594,14 @@ const isTxnStep = ({ request: { call } }: PendingWrite): boolean =>
 
 /** The timestamp that the version of the request's entry must exceed: commitTs for a commit, and otherwise the read timestamp. */
 const versionFloorOf = (call: Call): number =>
-  call.kind === 'settle' ? call.version : readTsOf(call);
+  call.kind === 'settle' ? call.commitTs : readTsOf(call);
 
 /** @throws NokvError NOKV_EPOCH unless all rows of a write lie in the region */
-function mustHoldAll(row: RegionRow, write: Write): void {
-  if (row.start === undefined && row.end === undefined) return;
-  for (const { key } of [...write.conditions, ...write.operations]) mustHoldKey(row, key);
-  mustHoldUnchanged(row, write.unchanged ?? []);
-  for (const range of write.clears ?? []) mustHold(row, range);
+function mustHoldAll(region: RegionMeta, write: Write): void {
+  if (region.start === undefined && region.end === undefined) return;
+  for (const { key } of [...write.conditions, ...write.operations]) checkKeyInRegion(region, key);
+  checkReadSetInRegion(region, write.unchanged ?? []);
+  for (const range of write.clears ?? []) checkRangeInRegion(region, range);
 }
 
 function isFull({ bytes, operations }: EntryDraft, call: Call): boolean {

@@ -6,20 +6,20 @@ import { runSoon } from '../../base/microtask.js';
 import type { CommitSignal, CommitWaiter } from '../backend.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
-import type { LineServer, ServingHost } from './line-server.js';
+import type { WaitQueueServer, ServingHost } from './wait-queue-server.js';
 import { ServeAtOnce } from './serve-at-once.js';
 import { ServeInPasses } from './serve-in-passes.js';
-import type { WaitLine } from './wait-lines.js';
+import type { WaitQueue } from './wait-queues.js';
 import type { Waiter, WaitingClient } from './waiter.js';
 
 interface Wait {
   readonly waiter: Waiter;
-  readonly lines: readonly WaitLine[];
+  readonly lines: readonly WaitQueue[];
 }
 
 export class BlockedClients implements CommitWaiter {
   readonly #host: ServingHost;
-  readonly #server: LineServer;
+  readonly #server: WaitQueueServer;
   readonly #waits: Map<WaitingClient, Wait>;
   /** The newest commit that waiting clients depend on. */
   #signal: CommitSignal | undefined;
@@ -64,7 +64,7 @@ export class BlockedClients implements CommitWaiter {
   }
 
   /** See WaitQueueServer.serve. It does nothing during CLIENT PAUSE, so `serveAll` must be called when the pause ends. */
-  serve(lines: Iterable<WaitLine>): Promise<void> | undefined {
+  serve(lines: Iterable<WaitQueue>): Promise<void> | undefined {
     return this.#host.pause.mode === 'none' ? this.#server.serve(lines) : undefined;
   }
 

@@ -7,7 +7,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { Reply } from '../protocol/reply.js';
 import { NotServed, type Waiter } from './waiter.js';
 
-export type TryBody = (keyspace: Keyspace) => Reply | NotServed;
+export type AttemptClosure = (keyspace: Keyspace) => Reply | NotServed;
 
 export class PassOrder {
   /** For each class of competing waiters (Waiter.rivalry), the position of the first one whose latest run found nothing. */
@@ -15,7 +15,7 @@ export class PassOrder {
   #count = 0;
 
   /** Returns the closure for the next waiter. The closures must run, and rerun, in the order of these calls. */
-  next(waiter: Waiter, key: Buffer): TryBody {
+  next(waiter: Waiter, key: Buffer): AttemptClosure {
     const { rivalry } = waiter;
     const position = this.#count++;
     return (keyspace) => {

@@ -1,14 +1,14 @@
 /** Serves blocked clients on the embedded backend, directly after the closure that changed their key and before any other command. */
 import type { Reply } from '../protocol/reply.js';
-import type { FinishWait, LineServer, ServingHost } from './line-server.js';
-import type { WaitLine } from './wait-lines.js';
+import type { FinishWait, WaitQueueServer, ServingHost } from './wait-queue-server.js';
+import type { WaitQueue } from './wait-queues.js';
 import { NotServed, type Waiter } from './waiter.js';
 
-export class ServeAtOnce implements LineServer {
+export class ServeAtOnce implements WaitQueueServer {
   readonly #host: ServingHost;
   readonly #finish: FinishWait;
   /** The wait queues that remain to be served. The set can grow while serving, because BLMOVE pushes to another key. */
-  readonly #ready: Set<WaitLine>;
+  readonly #ready: Set<WaitQueue>;
   #isServing: boolean;
 
   constructor(host: ServingHost, finish: FinishWait) {
@@ -18,7 +18,7 @@ export class ServeAtOnce implements LineServer {
     this.#isServing = false;
   }
 
-  serve(lines: Iterable<WaitLine>): undefined {
+  serve(lines: Iterable<WaitQueue>): undefined {
     for (const line of lines) this.#ready.add(line);
     if (this.#isServing) return;
     this.#isServing = true;
@@ -34,7 +34,7 @@ export class ServeAtOnce implements LineServer {
     }
   }
 
-  #serveLine(line: WaitLine): void {
+  #serveLine(line: WaitQueue): void {
     const exhausted = new Set<string | undefined>();
     for (const waiter of line.waiters) {
       if (exhausted.has(waiter.rivalry)) continue;
@@ -45,7 +45,7 @@ export class ServeAtOnce implements LineServer {
     }
   }
 
-  #try(waiter: Waiter, { key }: WaitLine): Reply | NotServed {
+  #try(waiter: Waiter, { key }: WaitQueue): Reply | NotServed {
     try {
       return this.#host.bodies.runAtOnce(waiter.client, (keyspace) => waiter.tryKey(keyspace, key));
     } catch (error) {

@@ -7,9 +7,9 @@ import { NO_EXPIRY } from '../backend.js';
 import { keysOf } from '../key-positions.js';
 import { setLongTimer } from '../long-timer.js';
 import type { Reply } from '../protocol/reply.js';
-import type { FinishWait, LineServer, ServingHost } from './line-server.js';
-import { PassOrder, type TryBody } from './pass-order.js';
-import type { WaitLine } from './wait-lines.js';
+import type { FinishWait, WaitQueueServer, ServingHost } from './wait-queue-server.js';
+import { PassOrder, type AttemptClosure } from './pass-order.js';
+import type { WaitQueue } from './wait-queues.js';
 import { NotServed, type Waiter } from './waiter.js';
 
 const PORTION_FIRST = 16;
@@ -22,11 +22,11 @@ const EXPIRY_MS_MIN = 100;
 /** Resolves when the pass has finished, with the passes that its writes have triggered. */
 type Pass = Promise<{ readonly caused: readonly Pass[] }>;
 
-export class ServeInPasses implements LineServer {
+export class ServeInPasses implements WaitQueueServer {
   readonly #host: ServingHost;
   readonly #finish: FinishWait;
-  readonly #running: Map<WaitLine, Pass>;
-  readonly #next: Map<WaitLine, Pass>;
+  readonly #running: Map<WaitQueue, Pass>;
+  readonly #next: Map<WaitQueue, Pass>;
 
   constructor(host: ServingHost, finish: FinishWait) {
     this.#host = host;
@@ -35,14 +35,14 @@ export class ServeInPasses implements LineServer {
     this.#next = new Map();
   }
 
-  async serve(lines: Iterable<WaitLine>): Promise<void> {
+  async serve(lines: Iterable<WaitQueue>): Promise<void> {
     let passes = Array.from(lines, (line) => this.#nextPass(line));
     for (let link = 0; link < CHAIN_LINKS_MAX && passes.length > 0; link++) {
       passes = (await Promise.all(new Set(passes))).flatMap(({ caused }) => caused);
     }
   }
 
-  #nextPass(line: WaitLine): Pass {
+  #nextPass(line: WaitQueue): Pass {
     const planned = this.#next.get(line);
     if (planned !== undefined) return planned;
     const pass: Pass = Promise.resolve(this.#running.get(line)).then(async () => {
@@ -57,7 +57,7 @@ export class ServeInPasses implements LineServer {
     return pass;
   }
 
-  async #serveLine(line: WaitLine, caused: Pass[]): Promise<void> {
+  async #serveLine(line: WaitQueue, caused: Pass[]): Promise<void> {
     const order = new PassOrder();
     let tries: Promise<NotServed | undefined>[] = [];
     let portion = PORTION_FIRST;
@@ -78,7 +78,7 @@ export class ServeInPasses implements LineServer {
     await this.#isMoreToServe(line, tries);
   }
 
-  async #isMoreToServe(line: WaitLine, tries: Promise<NotServed | undefined>[]): Promise<boolean> {
+  async #isMoreToServe(line: WaitQueue, tries: Promise<NotServed | undefined>[]): Promise<boolean> {
     const last = (await Promise.all(tries)).findLast((result) => result !== undefined);
     if (last === undefined) return true;
     this.#awaitExpiry(line, last.expiresAt);
@@ -86,7 +86,7 @@ export class ServeInPasses implements LineServer {
   }
 
   /** Schedules a pass for the key's expiry. Expiry is not a write, so no watch reports it. */
-  #awaitExpiry(line: WaitLine, expiresAt: number): void {
+  #awaitExpiry(line: WaitQueue, expiresAt: number): void {
     const { clock } = this.#host;
     line.expiry?.cancel();
     if (expiresAt === NO_EXPIRY || line.needingKey === 0) return;
@@ -110,8 +110,8 @@ export class ServeInPasses implements LineServer {
 
   async #run(
     waiter: Waiter,
-    work: TryBody,
-    line: WaitLine,
+    work: AttemptClosure,
+    line: WaitQueue,
     caused: Pass[],
   ): Promise<Reply | NotServed> {
     const { backend, bodies } = this.#host;

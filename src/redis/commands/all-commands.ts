@@ -9,7 +9,7 @@ import { COMMAND_COMMANDS } from './command-info.js';
 import { CONFIG_COMMANDS } from './config.js';
 import { CONNECTION_COMMANDS } from './connection.js';
 import { INFO_COMMANDS } from './info.js';
-import type { MemoryFigures } from './memory-stats.js';
+import type { MemoryMetrics } from './memory-stats.js';
 import { objectCommands } from './object.js';
 import { PUBSUB_COMMANDS } from './pubsub.js';
 import { PARTLY, reasonOf, redisCommands } from './redis-commands.js';
@@ -20,7 +20,7 @@ import { TRANSACTION_COMMANDS } from './transactions.js';
 export function commandTable(
   dataCommands: readonly DataCommand[],
   scripts?: Scripts,
-  memory = (): MemoryFigures => ({ rss: 0, heapUsed: 0, heapTotal: 0 }),
+  memory = (): MemoryMetrics => ({ rss: 0, heapUsed: 0, heapTotal: 0 }),
 ): CommandTable<Command> {
   return new CommandTable<Command>([
     ...dataCommands,

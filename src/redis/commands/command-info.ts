@@ -1,5 +1,5 @@
 /** COMMAND: the table of commands, as clients read it. */
-import type { Asker, SessionCommand } from '../session/client.js';
+import type { CommandCaller, SessionCommand } from '../session/client.js';
 import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { SYNTAX_ERROR } from '../protocol/error-text.js';
@@ -9,7 +9,7 @@ import { helpReply, type Subcommands, subcommand, word } from './arguments.js';
 import { keySpecsOf, keysWithFlags, type KeySpec } from './key-access.js';
 import { scriptableCommand } from './session-command.js';
 
-type Run = (client: Asker, args: readonly Buffer[]) => Reply;
+type Run = (client: CommandCaller, args: readonly Buffer[]) => Reply;
 
 /** The ten fields of Redis 7. */
 function infoOf({ command }: TableEntry): Reply {
@@ -73,17 +73,17 @@ function simple(text: string): SimpleString {
   return new SimpleString(text);
 }
 
-function named(client: Asker, args: readonly Buffer[]): (TableEntry | undefined)[] {
+function named(client: CommandCaller, args: readonly Buffer[]): (TableEntry | undefined)[] {
   return args.length === 2
     ? [...client.server.table.entries]
     : args.slice(2).map((name) => client.server.table.find(name));
 }
 
-function info(client: Asker, args: readonly Buffer[]): Reply {
+function info(client: CommandCaller, args: readonly Buffer[]): Reply {
   return named(client, args).map((entry) => (entry === undefined ? null : infoOf(entry)));
 }
 
-function docs(client: Asker, args: readonly Buffer[]): Reply {
+function docs(client: CommandCaller, args: readonly Buffer[]): Reply {
   const known = named(client, args).filter((entry) => entry !== undefined);
   return new ReplyMap(
     known.map(({ command: { name, summary, since, group } }) => [
@@ -102,7 +102,7 @@ function namesOf({ name, subcommands = {} }: CommandSpec): string[] {
   return [name, ...Object.keys(subcommands).map((sub) => `${name}|${sub.toLowerCase()}`)];
 }
 
-function list(client: Asker, args: readonly Buffer[]): Reply {
+function list(client: CommandCaller, args: readonly Buffer[]): Reply {
   // A subcommand counts in the categories of its command.
   let entries = client.server.table.entries.flatMap(({ command }) =>
     namesOf(command).map((name) => ({ name, command })),
@@ -129,7 +129,10 @@ function list(client: Asker, args: readonly Buffer[]): Reply {
 }
 
 /** @throws RedisError unless the arguments are a call of a command with keys */
-function keysOfCall(client: Asker, args: readonly Buffer[]): ReturnType<typeof keysWithFlags> {
+function keysOfCall(
+  client: CommandCaller,
+  args: readonly Buffer[],
+): ReturnType<typeof keysWithFlags> {
   const call = args.slice(2);
   const entry = client.server.table.find(call[0] as Buffer);
   if (entry === undefined) throw new RedisError('ERR Invalid command specified');
@@ -142,11 +145,11 @@ function keysOfCall(client: Asker, args: readonly Buffer[]): ReturnType<typeof k
   return keysWithFlags(entry.command, call);
 }
 
-function getKeys(client: Asker, args: readonly Buffer[]): Reply {
+function getKeys(client: CommandCaller, args: readonly Buffer[]): Reply {
   return keysOfCall(client, args).map(([key]) => key);
 }
 
-function getKeysAndFlags(client: Asker, args: readonly Buffer[]): Reply {
+function getKeysAndFlags(client: CommandCaller, args: readonly Buffer[]): Reply {
   return keysOfCall(client, args).map(([key, flags]) => [key, new ReplySet(flags.map(simple))]);
 }
 

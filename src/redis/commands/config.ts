@@ -27,7 +27,7 @@ function resetStatistics({ server }: Client): Reply {
   server.counters.reset();
   const { lookups } = server.backend;
   if (lookups !== undefined) lookups.hits = lookups.misses = 0;
-  for (const entry of server.table.entries) entry.resetFigures();
+  for (const entry of server.table.entries) entry.resetMetrics();
   return OK;
 }
 

@@ -2,14 +2,14 @@
  * MEMORY STATS, with the fields of Redis 7.0. Keys live on disk, so all memory of the process is overhead. The allocator is
  * the heap of V8. What does not exist here, or is not measured, is 0.
  */
-import type { ProcessFigures } from '../session/client.js';
+import type { ProcessMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { DATABASES } from '../keyspace/row-keys.js';
 import { Double, type Reply, ReplyMap } from '../protocol/reply.js';
 
 type Field = readonly [name: string, value: Reply];
 
-export type MemoryFigures = Pick<ProcessFigures, 'rss' | 'heapUsed' | 'heapTotal'>;
+export type MemoryMetrics = Pick<ProcessMetrics, 'rss' | 'heapUsed' | 'heapTotal'>;
 
 const NO_TABLES = new ReplyMap(
   zeros('overhead.hashtable.main overhead.hashtable.expires overhead.hashtable.slot-to-keys'),
@@ -17,7 +17,7 @@ const NO_TABLES = new ReplyMap(
 
 export function memoryStats(
   { view }: Keyspace,
-  { rss, heapUsed, heapTotal }: MemoryFigures,
+  { rss, heapUsed, heapTotal }: MemoryMetrics,
 ): Reply {
   const sizes = Array.from({ length: DATABASES }, (_, db) => view.size(db));
   const keys = sizes.reduce((sum, size) => sum + size);

@@ -6,7 +6,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import { OK, RedisError, type Reply, VerbatimText } from '../protocol/reply.js';
 import { kindOf } from '../types/kinds.js';
 import { helpReply, integer, type Subcommands, subcommand, word } from './arguments.js';
-import { type MemoryFigures, memoryStats } from './memory-stats.js';
+import { type MemoryMetrics, memoryStats } from './memory-stats.js';
 
 type Value = Uint8Array | Collection;
 type Run = (keyspace: Keyspace, args: readonly Buffer[]) => Reply;
@@ -103,7 +103,7 @@ const MEMORY: Subcommands<Run> = {
   ],
 };
 
-export function objectCommands(figures: () => MemoryFigures): KeyCommand[] {
+export function objectCommands(figures: () => MemoryMetrics): KeyCommand[] {
   const memory: Subcommands<Run> = {
     ...MEMORY,
     STATS: [2, (keyspace) => memoryStats(keyspace, figures())],

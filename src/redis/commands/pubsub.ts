@@ -1,5 +1,5 @@
 /** The SUBSCRIBE family, PUBSUB and MONITOR. PUBLISH is a data command, see publish.ts. */
-import type { Asker, Client, SessionCommand } from '../session/client.js';
+import type { CommandCaller, Client, SessionCommand } from '../session/client.js';
 import { shown } from '../protocol/error-text.js';
 import { matchesGlob } from '../protocol/glob-pattern.js';
 import type { TopicKind } from '../push/channels.js';
@@ -8,7 +8,7 @@ import { helpReply, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
-type Question = (asker: Asker, args: readonly Buffer[]) => Reply;
+type Question = (asker: CommandCaller, args: readonly Buffer[]) => Reply;
 type Run = (client: Client, args: readonly Buffer[]) => Reply;
 
 /** Returns the client's subscription count for a reply. Shard channels are counted separately. */

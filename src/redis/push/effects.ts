@@ -1,6 +1,6 @@
-/** Collects the side effects of one run of a command closure. None of them happens until bodies.ts releases them. */
+/** Collects the side effects of one run of a command closure. None of them happens until closure-runner.ts releases them. */
 import { GIB, MIB } from '../../base/limits.js';
-import type { WaitLine, WaitLines } from '../blocking/wait-lines.js';
+import type { WaitQueue, WaitQueues } from '../blocking/wait-queues.js';
 import type { KeyspaceListener, NamedCommand } from '../keyspace/events.js';
 import type { ValueType } from '../keyspace/head.js';
 import type { Message } from '../relay.js';
@@ -18,7 +18,7 @@ const LINE_BYTES = 64;
 export interface EffectsHost {
   readonly broker: Broker;
   readonly monitors: Monitors;
-  readonly waitLines: WaitLines;
+  readonly waitLines: WaitQueues;
 }
 
 export class Effects implements KeyspaceListener {
@@ -26,7 +26,7 @@ export class Effects implements KeyspaceListener {
   /** Published messages and events, in order. */
   messages: Message[] | undefined;
   /** The wait queues of the keys that have changed. */
-  ready: Set<WaitLine> | undefined;
+  ready: Set<WaitQueue> | undefined;
   /** The lines for MONITOR. */
   shown: string[] | undefined;
   readonly #host: EffectsHost;
@@ -88,7 +88,7 @@ export class Effects implements KeyspaceListener {
     for (const line of this.#host.waitLines.all()) if (line.db === db) this.#addReady(line);
   }
 
-  #addReady(line: WaitLine | undefined): void {
+  #addReady(line: WaitQueue | undefined): void {
     if (line === undefined) return;
     (this.ready ??= new Set()).add(line);
     this.isEmpty = false;

@@ -1,6 +1,6 @@
 /** The scripts of a gateway. As in Redis they are a cache in memory: a client that is told NOSCRIPT sends the text again. */
 import type { Log } from '../../base/env.js';
-import type { ScriptFigures } from '../session/client.js';
+import type { ScriptMetrics } from '../session/client.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { parseScript, type Script } from './script.js';
 import { ScriptCache } from './script-cache.js';
@@ -9,7 +9,7 @@ import type { ScriptServer } from './script-run.js';
 
 export const SHA_DIGITS = 40;
 
-export class Scripts implements ScriptFigures {
+export class Scripts implements ScriptMetrics {
   readonly engine: ScriptEngine;
   readonly #tools: ScriptTools;
   /** Two caches, so that a flood of EVALs does not evict what SCRIPT LOAD has loaded. */

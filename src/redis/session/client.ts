@@ -30,7 +30,7 @@ export interface SessionCommand extends CommandSpec {
    * The variant of `run` for scripts, which is synchronous and does not use the backend. If absent, scripts cannot call the
    * command.
    */
-  readonly runInScript?: (caller: Asker, args: readonly Buffer[]) => Reply;
+  readonly runInScript?: (caller: CommandCaller, args: readonly Buffer[]) => Reply;
   /** Returns an error if the command must not even be queued in MULTI, because the commands after it would do harm if it failed. */
   refuse?(client: Client, args: readonly Buffer[]): RedisError | undefined;
   /** Later commands of the same client wait for a promise, unless it is passable. Throws RedisError. */
@@ -38,7 +38,7 @@ export interface SessionCommand extends CommandSpec {
 }
 
 /** What a client and a script have in common. */
-export type Asker = Pick<Client, 'server' | 'isOnlyListening'>;
+export type CommandCaller = Pick<Client, 'server' | 'isOnlyListening'>;
 
 export type Command = DataCommand | SessionCommand;
 export type Entry = TableEntry<Command>;
@@ -92,7 +92,7 @@ export interface Client extends Subscriber, WaitingClient {
 }
 
 /** Resource usage of the process. Sizes are in bytes and times in seconds. */
-export interface ProcessFigures {
+export interface ProcessMetrics {
   readonly rss: number;
   readonly heapUsed: number;
   readonly heapTotal: number;
@@ -110,20 +110,20 @@ export interface ServerFacts {
   readonly workdir: string;
   readonly os: string;
   readonly nodeVersion: string;
-  process(): ProcessFigures;
+  process(): ProcessMetrics;
   /** Returns the backend's metrics for INFO, by name. */
   store(): ReadonlyMap<string, string | number>;
 }
 
 /** The cached scripts, and the memory of their interpreter. */
-export interface ScriptFigures {
+export interface ScriptMetrics {
   readonly count: number;
   readonly sourceBytes: number;
   readonly luaBytes: number;
 }
 
 export interface Server {
-  readonly scripts: ScriptFigures | undefined;
+  readonly scripts: ScriptMetrics | undefined;
   readonly backend: Backend;
   readonly clock: Clock;
   /** The counter for TIME. Scripts have their own, because on a cluster they use the leader's clock. */

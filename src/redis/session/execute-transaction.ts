@@ -3,7 +3,7 @@
  * They run after the update, provided that no watched key has changed, and their replies are inserted at their positions.
  */
 import { ALL_KEYS, type Backend, CHANGED } from '../backend.js';
-import type { Bodies } from '../bodies.js';
+import type { ClosureRunner } from '../closure-runner.js';
 import type { Client, Command, Entry } from './client.js';
 import { runData } from '../command.js';
 import { selectedDatabase } from '../commands/database-argument.js';
@@ -22,7 +22,7 @@ const REFUSALS: Readonly<Record<string, RedisError>> = {
 
 export interface TransactionHost {
   readonly backend: Backend;
-  readonly bodies: Bodies;
+  readonly bodies: ClosureRunner;
   readonly randomFraction: () => number;
   errorReply(error: unknown): RedisError;
   onQueuedExecuted(entry: Entry, reply: Reply): void;

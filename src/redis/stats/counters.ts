@@ -1,5 +1,5 @@
 /** What the gateway counts; INFO, the metrics server and `nokv stats --expvar` show it. */
-import type { DurationFigures } from '../../base/duration-histogram.js';
+import type { DurationMetrics } from '../../base/duration-histogram.js';
 import type { CommandTable } from '../command-table.js';
 
 /** The maximum number of distinct error codes that are counted, which bounds the size of the map. */
@@ -50,7 +50,7 @@ export function gatewayStats(
   expiredKeys: number,
 ): Readonly<Record<string, unknown>> {
   const perOperation: Record<string, number> = {};
-  const latency: Record<string, DurationFigures> = {};
+  const latency: Record<string, DurationMetrics> = {};
   for (const { name, calls, latency: times, totalMs } of table.entries) {
     if (calls === 0) continue;
     perOperation[name.replaceAll('-', '_')] = calls;

@@ -30,7 +30,7 @@ export interface TrackingHost {
   readonly config: { readonly trackedKeysMax: number };
 }
 
-export interface TrackedBody {
+export interface TrackedClosure {
   /** Wraps the view of each run of the closure. */
   record(view: View): View;
   /** Called when the last run has succeeded or has replied with a Redis error. */
@@ -86,11 +86,11 @@ export class Tracking {
   }
 
   /** Called before any client's closure is submitted to the backend. Returns undefined if no client tracks keys. */
-  begin(caller: Tracker | undefined): TrackedBody | undefined {
+  begin(caller: Tracker | undefined): TrackedClosure | undefined {
     return this.trackers.size === 0 ? undefined : this.#track(caller);
   }
 
-  #track(caller: Tracker | undefined): TrackedBody {
+  #track(caller: Tracker | undefined): TrackedClosure {
     const reader = caller?.tracksReads === true ? caller : undefined;
     if (reader !== undefined) this.#followCluster();
     const { seq } = this.#recent;

@@ -1,9 +1,9 @@
 /** The wire format of admin calls and results (docs/internals/formats/rpc.md). */
 import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
-import type { AdminCall, AdminResult, DigestTotals, MembersCall } from './admin.js';
+import type { AdminCall, AdminResult, DigestTotals, ChangePeerCall } from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
-import { readMoment, writeMoment, writeRange } from './kv-codec.js';
+import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
 import { readStatus, withNodeClock, writeStatus } from './status-codec.js';
 import {
   CALL_DIGEST,
@@ -79,7 +79,7 @@ export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {
       writeRange(writer, call);
       writer.varint(call.rowsMax);
       writer.varint(call.applied);
-      writeMoment(writer, call.at);
+      writeSnapshot(writer, call.at);
       return;
     case 'record':
       writer.u8(CALL_RECORD);
@@ -124,7 +124,7 @@ export function readAdminCall(reader: FieldReader, tag: number): AdminCall | und
         end: reader.optional(),
         rowsMax: reader.read(),
         applied: reader.read(),
-        at: readMoment(reader),
+        at: readSnapshot(reader),
       };
     case CALL_DROP_HISTORY:
       return { kind: 'drop-history' };
@@ -177,7 +177,7 @@ export function readAdminResult(reader: FieldReader, tag: number): AdminResult |
   }
 }
 
-function readMembers(reader: FieldReader): MembersCall {
+function readMembers(reader: FieldReader): ChangePeerCall {
   const how = reader.u8();
   if (how > REPLACES) reader.ok = false;
   const call = {

@@ -3,7 +3,7 @@
  * store. A region applies a change some time after that response, or not at all, so the caller polls the status to learn the outcome.
  */
 import type { RecordCall, RecordResult } from './cluster-record.js';
-import type { ReadMoment } from './kv.js';
+import type { ReadSnapshot } from './kv.js';
 import type { NodeStatus } from './status.js';
 
 /**
@@ -20,13 +20,13 @@ export interface StatusResult {
 }
 
 /** Asks the leader to transfer the leadership of the region to the peer on another store. */
-export interface LeadCall {
+export interface TransferLeaderCall {
   readonly kind: 'lead';
   readonly storeId: number;
 }
 
 /** Asks the leader to add or remove a peer. A new peer starts as a learner, and becomes a voter when it has caught up. */
-export interface MembersCall {
+export interface ChangePeerCall {
   readonly kind: 'members';
   readonly isAdded: boolean;
   readonly storeId: number;
@@ -63,11 +63,17 @@ export interface DropHistoryCall {
   readonly kind: 'drop-history';
 }
 
-/** Creates an uninitialized peer on the store, or tells an empty store which cluster it joins. The response follows when that is durable. */
+/**
+ * Creates an uninitialized peer on the store, or tells an empty store which cluster it joins. The response follows when that is
+ * durable.
+ */
 export interface JoinCall {
   readonly kind: 'join';
   readonly clusterId: string;
-  /** For a split: the parent region and its epoch version. The store destroys the peer if the parent passes that version without the split. */
+  /**
+   * For a split: the parent region and its epoch version. The store destroys the peer if the parent passes that version without
+   * the split.
+   */
   readonly from?: { readonly regionId: number; readonly rangeVersion: number } | undefined;
 }
 
@@ -88,7 +94,7 @@ export interface DigestCall {
   readonly rowsMax: number;
   /** The call fails with NOKV_BUSY until the replica has applied the log up to this index. */
   readonly applied: number;
-  readonly at: ReadMoment;
+  readonly at: ReadSnapshot;
 }
 
 /** The digest of a set of rows, as engine/digest/row-digest.ts computes it. */
@@ -114,8 +120,8 @@ export interface RealignTimeCall {
 
 export type AdminCall =
   | StatusCall
-  | LeadCall
-  | MembersCall
+  | TransferLeaderCall
+  | ChangePeerCall
   | SplitCall
   | MergeCall
   | DropHistoryCall

@@ -14,23 +14,20 @@ import type { KvCall, KvResult } from './kv.js';
 import type { PdCall, PdResult } from './pd.js';
 import type { TxnCall, TxnResult } from './txn.js';
 
-export * from './admin.js';
-export * from './kv.js';
-export * from './pd.js';
-export * from './status.js';
-export * from './txn.js';
-
 export type Call = KvCall | TxnCall | ChangesCall | AdminCall | PdCall;
 
 export type Result = KvResult | TxnResult | ChangesResult | AdminResult | PdResult;
 
 /** The request id of a write. It stays the same when the write is resent, and is never used for another write. */
-export interface CommandId {
+export interface RequestId {
   /** The id of the client: a random number below 2^53. */
   readonly client: number;
   /** The sequence number of the write within that client. */
   readonly number: number;
-  /** A lower bound for when the write was first sent, on the receiving store's monotonic clock (`clockMs` of its responses). May be negative. */
+  /**
+   * A lower bound for when the write was first sent, on the receiving store's monotonic clock (`clockMs` of its responses). May
+   * be negative.
+   */
   readonly sentMs: number;
   /**
    * True if an earlier attempt got no response and may still arrive. The region must then record its decision in the Raft log even if
@@ -49,7 +46,7 @@ export interface Request {
   /** The term of the leader that the request is meant for. In another term the request is refused without effect. 0 accepts any term. */
   readonly term: number;
   /** The request id, if the call is a write. */
-  readonly command: CommandId | undefined;
+  readonly requestId: RequestId | undefined;
   readonly call: Call;
 }
 
@@ -66,7 +63,7 @@ export interface Failure {
  * The response to a request. If the failure is retryable, the caller may try again: after `none` with a new request id, and after
  * `unknown` only with the same one. Only `done` says anything about earlier attempts with that id.
  */
-export interface Answer {
+export interface RpcResponse {
   /**
    * `done`: the call has a result, which for a write may be a condition that did not hold. `none`: this attempt had no effect and never
    * will. `unknown`: the write may have been applied, or may still be.

@@ -1,5 +1,5 @@
 /** The wire format of change feed calls and results (docs/internals/formats/rpc.md). */
-import type { ChangedRow, ChangePlace, ChangesCall, ChangesResult } from './changes.js';
+import type { ChangedRow, ChangePosition, ChangesCall, ChangesResult } from './changes.js';
 import type { FieldReader } from './field-reader.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 
@@ -54,11 +54,11 @@ export function readChanges(reader: FieldReader): ChangesResult {
   return { kind: 'changes', rows, to, closed };
 }
 
-function writePlace(writer: FrameWriter, { version, key }: ChangePlace): void {
+function writePlace(writer: FrameWriter, { version, key }: ChangePosition): void {
   writer.varint(version);
   writer.optional(key);
 }
 
-const readPlace = (reader: FieldReader): ChangePlace => {
+const readPlace = (reader: FieldReader): ChangePosition => {
   return { version: reader.read(), key: reader.optional() };
 };

@@ -7,7 +7,7 @@
  * A position in the feed: after all changes of earlier versions, and after those of `version` up to `key`, or all of them if
  * `key` is undefined.
  */
-export interface ChangePlace {
+export interface ChangePosition {
   readonly version: number;
   readonly key: Uint8Array | undefined;
 }
@@ -21,7 +21,7 @@ export interface ChangesCall {
   /** Exclusive. */
   readonly end: Uint8Array | undefined;
   /** The position to continue from. If it is undefined, the call only asks for the position that corresponds to `sinceMs`. */
-  readonly after: ChangePlace | undefined;
+  readonly after: ChangePosition | undefined;
   /** A lower bound for when the watch began, on the receiving store's monotonic clock (`clockMs` of its responses). */
   readonly sinceMs: number;
   /** Requests all changes up to this version. The region then accepts no more writes at or below it. 0 requests whatever exists. */
@@ -45,7 +45,7 @@ export interface ChangesResult {
   readonly kind: 'changes';
   readonly rows: readonly ChangedRow[];
   /** The position up to which the feed has been delivered. */
-  readonly to: ChangePlace;
+  readonly to: ChangePosition;
   /**
    * The resolved timestamp: the range gets no more writes at or below this version. If it is beyond `to`, more changes are waiting.
    *

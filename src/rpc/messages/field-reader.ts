@@ -1,6 +1,6 @@
 /** Reads the fields of a message. It adds the field types of the wire protocol to ByteReader. A malformed field clears `ok`. */
 import { ByteReader } from '../../base/byte-reader.js';
-import { nonsense } from '../format.js';
+import { protocolViolation } from '../format.js';
 
 /** An item may take one byte on the wire and a hundred in memory. No valid message has a list of this length. */
 const LIST_ITEMS_MAX = 2 ** 21;
@@ -16,7 +16,7 @@ export class FieldReader extends ByteReader {
 
   /** Checks that all fields were valid and no bytes are left. Call it before using the fields. @throws NokvError NOKV_REFUSED */
   finish(): void {
-    if (!this.isDone) throw nonsense('a message with malformed fields');
+    if (!this.isDone) throw protocolViolation('a message with malformed fields');
   }
 
   bool(): boolean {

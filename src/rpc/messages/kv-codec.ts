@@ -7,7 +7,7 @@ import type {
   FoundValue,
   KvCall,
   KvResult,
-  ReadMoment,
+  ReadSnapshot,
   RowOperation,
   RowRange,
   ScanCall,
@@ -67,7 +67,7 @@ export function readKvCall(reader: FieldReader, tag: number): KvCall | undefined
         kind: 'get',
         family: reader.u8(),
         bytesMax: reader.read(),
-        at: reader.bool() ? readMoment(reader) : undefined,
+        at: reader.bool() ? readSnapshot(reader) : undefined,
         keys: reader.list((from) => from.sized()),
       };
     case CALL_SCAN:
@@ -92,7 +92,7 @@ export function writeKvResult(writer: FrameWriter, result: KvResult): void {
       return;
     case 'get':
       writer.u8(RESULT_GET);
-      writeMoment(writer, result.at);
+      writeSnapshot(writer, result.at);
       writer.varint(result.nowMs);
       writer.varint(result.values.length);
       for (const found of result.values) {
@@ -102,7 +102,7 @@ export function writeKvResult(writer: FrameWriter, result: KvResult): void {
       return;
     case 'scan':
       writer.u8(RESULT_SCAN);
-      writeMoment(writer, result.at);
+      writeSnapshot(writer, result.at);
       writer.varint(result.nowMs);
       writer.bool(result.isEnd);
       writer.varint(result.rows.length);
@@ -127,14 +127,14 @@ export function readKvResult(reader: FieldReader, tag: number): KvResult | undef
     case RESULT_GET:
       return {
         kind: 'get',
-        at: readMoment(reader),
+        at: readSnapshot(reader),
         nowMs: reader.read(),
         values: reader.list((from) => (from.bool() ? readFound(from) : undefined)),
       };
     case RESULT_SCAN:
       return {
         kind: 'scan',
-        at: readMoment(reader),
+        at: readSnapshot(reader),
         nowMs: reader.read(),
         isEnd: reader.bool(),
         rows: reader.list(readRow),
@@ -153,7 +153,7 @@ export function readKvResult(reader: FieldReader, tag: number): KvResult | undef
 
 export function writeWrite(
   writer: FrameWriter,
-  { conditions, unchanged = [], clears = [], operations, start = 0 }: Omit<WriteCall, 'kind'>,
+  { conditions, unchanged = [], clears = [], operations, startTs = 0 }: Omit<WriteCall, 'kind'>,
 ): void {
   writer.varint(conditions.length);
   for (const { family, key, value } of conditions) {
@@ -161,7 +161,7 @@ export function writeWrite(
     writer.sized(key);
     writer.optional(value);
   }
-  writer.varint(start);
+  writer.varint(startTs);
   writeUnchanged(writer, unchanged);
   writer.varint(clears.length);
   for (const { family, start, end } of clears) {
@@ -183,13 +183,13 @@ export function writeWrite(
 
 export function readWrite(reader: FieldReader): WriteCall {
   const conditions = reader.list(readCondition);
-  const start = reader.read();
+  const startTs = reader.read();
   const unchanged = reader.list(readUnchanged);
   const clears = reader.list(readRange);
   const operations = reader.list(readOperation);
   const reads = unchanged.length > 0 ? { unchanged } : {};
   const cleared = clears.length > 0 ? { clears } : {};
-  const began = start > 0 ? { start } : {};
+  const began = startTs > 0 ? { startTs } : {};
   return { kind: 'write', conditions, ...reads, ...cleared, ...began, operations };
 }
 
@@ -253,22 +253,22 @@ function readScan(reader: FieldReader): ScanCall {
     isKeysOnly: reader.bool(),
     rowsMax: reader.read(),
     bytesMax: reader.read(),
-    at: reader.bool() ? readMoment(reader) : undefined,
+    at: reader.bool() ? readSnapshot(reader) : undefined,
   };
 }
 
-export function writeMoment(writer: FrameWriter, at: ReadMoment): void {
+export function writeSnapshot(writer: FrameWriter, at: ReadSnapshot): void {
   writer.varint(at.version);
   writer.varint(at.timeMs);
   writer.varint(at.regionId);
 }
 
-function writeOptionalMoment(writer: FrameWriter, at: ReadMoment | undefined): void {
+function writeOptionalMoment(writer: FrameWriter, at: ReadSnapshot | undefined): void {
   writer.bool(at !== undefined);
-  if (at !== undefined) writeMoment(writer, at);
+  if (at !== undefined) writeSnapshot(writer, at);
 }
 
-export function readMoment(reader: FieldReader): ReadMoment {
+export function readSnapshot(reader: FieldReader): ReadSnapshot {
   return { version: reader.read(), timeMs: reader.read(), regionId: reader.read() };
 }
 

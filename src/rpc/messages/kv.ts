@@ -48,7 +48,10 @@ export type KeyOrRange =
   | { readonly key: Uint8Array }
   | { readonly start: Uint8Array | undefined; readonly end: Uint8Array | undefined };
 
-/** An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was found has not expired. */
+/**
+ * An entry of a transaction's read set. It holds if no row in it has been written since the read, and a row that was found has
+ * not expired.
+ */
 export interface Unchanged {
   readonly family: number;
   readonly rows: KeyOrRange;
@@ -75,7 +78,7 @@ export interface WriteCall {
   readonly clears?: readonly RowRange[] | undefined;
   readonly operations: readonly RowOperation[];
   /** The startTs of the transaction, if it has read at a timestamp from PD. */
-  readonly start?: number | undefined;
+  readonly startTs?: number | undefined;
 }
 
 export interface WriteResult {
@@ -85,7 +88,7 @@ export interface WriteResult {
 }
 
 /** An MVCC snapshot: reads see the versions up to `version`, and `timeMs` decides which rows have expired. */
-export interface ReadMoment {
+export interface ReadSnapshot {
   /** 0 in a request asks for the state at the time `timeMs`. The response then names the version. */
   readonly version: number;
   readonly timeMs: number;
@@ -103,7 +106,7 @@ export interface GetCall {
   /** The response ends after the value that exceeds this size. The client requests the remaining keys at the same snapshot. */
   readonly bytesMax: number;
   /** The snapshot to read. Undefined reads the latest state. */
-  readonly at: ReadMoment | undefined;
+  readonly at: ReadSnapshot | undefined;
 }
 
 export interface FoundValue {
@@ -116,7 +119,7 @@ export interface GetResult {
   readonly kind: 'get';
   /** The values of the leading keys: of all keys if they fit, and of at least one. */
   readonly values: readonly (FoundValue | undefined)[];
-  readonly at: ReadMoment;
+  readonly at: ReadSnapshot;
   /** The leader's current time, from which the client computes remaining TTLs. */
   readonly nowMs: number;
 }
@@ -135,7 +138,7 @@ export interface ScanCall {
   readonly bytesMax: number;
   readonly isKeysOnly: boolean;
   /** The snapshot to read. Undefined reads the latest state. */
-  readonly at: ReadMoment | undefined;
+  readonly at: ReadSnapshot | undefined;
 }
 
 export interface FoundRow extends FoundValue {
@@ -147,7 +150,7 @@ export interface ScanResult {
   readonly rows: readonly FoundRow[];
   /** True if the requested range has no further rows. */
   readonly isEnd: boolean;
-  readonly at: ReadMoment;
+  readonly at: ReadSnapshot;
   /** The leader's current time, as in GetResult. */
   readonly nowMs: number;
 }

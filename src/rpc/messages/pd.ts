@@ -126,7 +126,10 @@ export type PdResult =
 
 /** PD as a store uses it. Every method rejects if PD does not respond in time. */
 export interface Pd {
-  /** Allocates `count` timestamps and returns the first. All are greater than `above`, and than any timestamp allocated before this call. */
+  /**
+   * Allocates `count` timestamps and returns the first. All are greater than `above`, and than any timestamp allocated before
+   * this call.
+   */
   timestamps(count: number, above: number): Promise<number>;
   /** Allocates `count` new ids and returns the first. */
   ids(count: number): Promise<number>;

@@ -9,16 +9,16 @@ import {
   Snapshot,
 } from '../../raft/core/index.js';
 import type {
-  FirstStartNote,
-  IdentityNote,
-  MergeNote,
-  MergeNoteState,
-  PeerNote,
-  PieceNote,
-  PieceState,
-  PullNote,
+  BootstrapMessage,
+  IdentityMessage,
+  MergeMessage,
+  MergeMessageState,
+  PeerMessage,
+  SnapshotChunk,
+  ChunkState,
+  SnapshotPull,
   RaftEnvelope,
-  RemovalNote,
+  RemovalMessage,
 } from './peer.js';
 import type { FieldReader } from './field-reader.js';
 import {
@@ -30,59 +30,59 @@ import {
   KIND_PULL,
   KIND_RAFT,
   KIND_REMOVAL,
-  KIND_REST,
+  KIND_HIBERNATE,
 } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 
 const FLAG_REJECT = 1;
 const FLAG_SNAPSHOT = 2;
 /** In these lists, the index is the value on the wire. */
-const PIECE_STATES: readonly PieceState[] = ['gone', 'waits', 'data'];
+const PIECE_STATES: readonly ChunkState[] = ['gone', 'waits', 'data'];
 const PIECE_STATE_NUMBERS = [0, 1, 2] as const;
-const MERGE_STATES: readonly MergeNoteState[] = ['ready', 'waiting', 'over', 'taken', 'free'];
+const MERGE_STATES: readonly MergeMessageState[] = ['ready', 'waiting', 'over', 'taken', 'free'];
 const ENTRY_TYPES: readonly EntryType[] = [0, 1, 2];
 const NO_ENTRIES: readonly Entry[] = [];
 
-export function writeNote(writer: FrameWriter, note: PeerNote): void {
-  switch (note.kind) {
+export function writePeerMessage(writer: FrameWriter, message: PeerMessage): void {
+  switch (message.kind) {
     case 'raft':
-      writeEnvelope(writer, note.envelope);
+      writeEnvelope(writer, message.envelope);
       return;
     case 'first-start':
-      writeFirstStart(writer, note.note);
+      writeFirstStart(writer, message.note);
       return;
     case 'pull':
-      writePull(writer, note.note);
+      writePull(writer, message.note);
       return;
     case 'piece':
-      writePiece(writer, note.note);
+      writePiece(writer, message.note);
       return;
     case 'removal':
-      writeRemoval(writer, note.note);
+      writeRemoval(writer, message.note);
       return;
     case 'rest':
-      writer.begin(KIND_REST);
-      writer.varint(note.note.regionId);
-      writer.varint(note.note.term);
-      writer.varint(note.note.index);
+      writer.begin(KIND_HIBERNATE);
+      writer.varint(message.note.regionId);
+      writer.varint(message.note.term);
+      writer.varint(message.note.index);
       writer.end();
       return;
     case 'identity':
-      writeIdentity(writer, note.note);
+      writeIdentity(writer, message.note);
       return;
     case 'clock':
       writer.begin(KIND_CLOCK);
-      writer.varint(note.note.wallMs);
-      writer.varint(note.note.offsetMs);
+      writer.varint(message.note.wallMs);
+      writer.varint(message.note.offsetMs);
       writer.end();
       return;
     case 'merge':
-      writeMerge(writer, note.note);
+      writeMerge(writer, message.note);
   }
 }
 
 /** Reads a peer message, or returns undefined if `kind` is another kind of message. */
-export function readNote(kind: number, reader: FieldReader): PeerNote | undefined {
+export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage | undefined {
   switch (kind) {
     case KIND_RAFT:
       return readEnvelope(reader);
@@ -100,7 +100,7 @@ export function readNote(kind: number, reader: FieldReader): PeerNote | undefine
       return readIdentity(reader);
     case KIND_CLOCK:
       return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
-    case KIND_REST: {
+    case KIND_HIBERNATE: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
       return { kind: 'rest', note: { regionId, term, index } };
     }
@@ -109,20 +109,20 @@ export function readNote(kind: number, reader: FieldReader): PeerNote | undefine
   }
 }
 
-function writeIdentity(writer: FrameWriter, note: IdentityNote): void {
+function writeIdentity(writer: FrameWriter, note: IdentityMessage): void {
   writer.begin(KIND_IDENTITY);
   for (const number of [note.regionId, note.from, note.to, note.identity]) writer.varint(number);
   writer.bool(note.isDecided);
   writer.end();
 }
 
-function readIdentity(reader: FieldReader): PeerNote {
+function readIdentity(reader: FieldReader): PeerMessage {
   const [regionId, from, to] = [reader.read(), reader.read(), reader.read()];
   const note = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
   return { kind: 'identity', note };
 }
 
-function writeRemoval(writer: FrameWriter, note: RemovalNote): void {
+function writeRemoval(writer: FrameWriter, note: RemovalMessage): void {
   writer.begin(KIND_REMOVAL);
   writer.varint(note.regionId);
   writer.varint(note.peerId);
@@ -131,19 +131,19 @@ function writeRemoval(writer: FrameWriter, note: RemovalNote): void {
   writer.end();
 }
 
-function readRemoval(reader: FieldReader): PeerNote {
+function readRemoval(reader: FieldReader): PeerMessage {
   const [regionId, peerId, memberVersion] = [reader.read(), reader.read(), reader.read()];
   return { kind: 'removal', note: { regionId, peerId, memberVersion, isRemoved: reader.bool() } };
 }
 
-function writeMerge(writer: FrameWriter, note: MergeNote): void {
+function writeMerge(writer: FrameWriter, note: MergeMessage): void {
   writer.begin(KIND_MERGE);
   for (const number of [note.regionId, note.into, note.version, note.index]) writer.varint(number);
   writer.u8(MERGE_STATES.indexOf(note.state));
   writer.end();
 }
 
-function readMerge(reader: FieldReader): PeerNote {
+function readMerge(reader: FieldReader): PeerMessage {
   const [regionId, into, version, index] = [
     reader.read(),
     reader.read(),
@@ -156,7 +156,7 @@ function readMerge(reader: FieldReader): PeerNote {
   };
 }
 
-function writePull(writer: FrameWriter, note: PullNote): void {
+function writePull(writer: FrameWriter, note: SnapshotPull): void {
   writer.begin(KIND_PULL);
   writer.varint(note.regionId);
   writer.varint(note.ticket);
@@ -166,12 +166,12 @@ function writePull(writer: FrameWriter, note: PullNote): void {
   writer.end();
 }
 
-function readPull(reader: FieldReader): PeerNote {
+function readPull(reader: FieldReader): PeerMessage {
   const [regionId, ticket, file, at] = [reader.read(), reader.read(), reader.read(), reader.read()];
   return { kind: 'pull', note: { regionId, ticket, file, at, isDone: reader.bool() } };
 }
 
-function writePiece(writer: FrameWriter, note: PieceNote): void {
+function writePiece(writer: FrameWriter, note: SnapshotChunk): void {
   writer.begin(KIND_PIECE);
   writer.varint(note.regionId);
   writer.varint(note.ticket);
@@ -184,9 +184,9 @@ function writePiece(writer: FrameWriter, note: PieceNote): void {
   writer.end();
 }
 
-function readPiece(reader: FieldReader): PeerNote {
+function readPiece(reader: FieldReader): PeerMessage {
   const [regionId, ticket] = [reader.read(), reader.read()];
-  const state = PIECE_STATES[reader.oneOf(PIECE_STATE_NUMBERS)] as PieceState;
+  const state = PIECE_STATES[reader.oneOf(PIECE_STATE_NUMBERS)] as ChunkState;
   const [files, file, fileBytes] = [reader.read(), reader.read(), reader.read()];
   const at = reader.read();
   const data = reader.sized();
@@ -238,7 +238,7 @@ function writeIds(writer: FrameWriter, ids: readonly number[]): void {
   for (const id of ids) writer.varint(id);
 }
 
-function writeFirstStart(writer: FrameWriter, note: FirstStartNote): void {
+function writeFirstStart(writer: FrameWriter, note: BootstrapMessage): void {
   writer.begin(KIND_FIRST_START);
   writer.varint(note.regionId);
   writer.varint(note.storeId);
@@ -255,7 +255,7 @@ function writeFirstStart(writer: FrameWriter, note: FirstStartNote): void {
   writer.end();
 }
 
-function readEnvelope(reader: FieldReader): PeerNote {
+function readEnvelope(reader: FieldReader): PeerMessage {
   const [regionId, rangeVersion, memberVersion] = [reader.read(), reader.read(), reader.read()];
   const to = reader.read();
   const from = reader.read();
@@ -298,7 +298,7 @@ function readSnapshot(reader: FieldReader): Snapshot {
   return new Snapshot(index, term, confState, reader.sized());
 }
 
-function readFirstStart(reader: FieldReader): PeerNote {
+function readFirstStart(reader: FieldReader): PeerMessage {
   const [regionId, storeId, peerId] = [reader.read(), reader.read(), reader.read()];
   const isStarted = reader.bool();
   const kept = reader.bool()

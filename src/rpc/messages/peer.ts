@@ -11,7 +11,7 @@ export interface RaftEnvelope {
 }
 
 /** Part of the bootstrap of a new region, in which its stores agree on each other's peer ids (raftstore/region/bootstrap-agreement.ts). */
-export interface FirstStartNote {
+export interface BootstrapMessage {
   readonly regionId: number;
   readonly storeId: number;
   readonly peerId: number;
@@ -25,7 +25,7 @@ export interface FirstStartNote {
  * A peer that hears from no leader asks the other stores whether it has been removed. A store replies if it has applied a later
  * configuration that lacks the peer. That reply is final, because peer ids are never reused.
  */
-export interface RemovalNote {
+export interface RemovalMessage {
   readonly regionId: number;
   /** The peer that may have been removed. */
   readonly peerId: number;
@@ -44,20 +44,20 @@ export interface RemovalNote {
  *   taken    a reply: the merge was committed
  *   free     a reply: the merge can never be committed, so the source may roll it back
  */
-export interface MergeNote {
+export interface MergeMessage {
   readonly regionId: number;
   readonly into: number;
   /** The epoch version of the target region that the merge expects. */
   readonly version: number;
   /** The log index of the source's prepare-merge entry. */
   readonly index: number;
-  readonly state: MergeNoteState;
+  readonly state: MergeMessageState;
 }
 
-export type MergeNoteState = 'ready' | 'waiting' | 'over' | 'taken' | 'free';
+export type MergeMessageState = 'ready' | 'waiting' | 'over' | 'taken' | 'free';
 
 /** Requests the next chunk of a Raft snapshot that the leader has offered (raftstore/snapshot/receive.ts). */
-export interface PullNote {
+export interface SnapshotPull {
   readonly regionId: number;
   /** The id of the snapshot, from the offer. */
   readonly ticket: number;
@@ -67,11 +67,11 @@ export interface PullNote {
   readonly isDone: boolean;
 }
 
-export interface PieceNote {
+export interface SnapshotChunk {
   readonly regionId: number;
   readonly ticket: number;
   /** `gone` means that the snapshot no longer exists, and `waits` that the sender is still generating it. */
-  readonly state: PieceState;
+  readonly state: ChunkState;
   /** The number of files in the snapshot. */
   readonly files: number;
   readonly file: number;
@@ -80,13 +80,13 @@ export interface PieceNote {
   readonly data: Uint8Array;
 }
 
-export type PieceState = 'gone' | 'waits' | 'data';
+export type ChunkState = 'gone' | 'waits' | 'data';
 
 /**
  * The leader tells its followers that the idle region hibernates until the next request or message
  * (raftstore/lifecycle/hibernate.ts).
  */
-export interface RestNote {
+export interface HibernateMessage {
   /** With 0, the message is only a heartbeat of the sending store. */
   readonly regionId: number;
   readonly term: number;
@@ -98,7 +98,7 @@ export interface RestNote {
  * A store without a cluster identity requests it from another peer of a region, or gets the reply
  * (raftstore/cluster/identity-search.ts).
  */
-export interface IdentityNote {
+export interface IdentityMessage {
   readonly regionId: number;
   /** The peer ids of the sender and the receiver. Only a store of the same cluster knows both. */
   readonly from: number;
@@ -109,19 +109,19 @@ export interface IdentityNote {
 }
 
 /** The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts). */
-export interface ClockNote {
+export interface ClockMessage {
   readonly wallMs: number;
   readonly offsetMs: number;
 }
 
 /** A one-way message between stores. It may be lost. */
-export type PeerNote =
+export type PeerMessage =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
-  | { readonly kind: 'first-start'; readonly note: FirstStartNote }
-  | { readonly kind: 'removal'; readonly note: RemovalNote }
-  | { readonly kind: 'merge'; readonly note: MergeNote }
-  | { readonly kind: 'rest'; readonly note: RestNote }
-  | { readonly kind: 'identity'; readonly note: IdentityNote }
-  | { readonly kind: 'clock'; readonly note: ClockNote }
-  | { readonly kind: 'pull'; readonly note: PullNote }
-  | { readonly kind: 'piece'; readonly note: PieceNote };
+  | { readonly kind: 'first-start'; readonly note: BootstrapMessage }
+  | { readonly kind: 'removal'; readonly note: RemovalMessage }
+  | { readonly kind: 'merge'; readonly note: MergeMessage }
+  | { readonly kind: 'rest'; readonly note: HibernateMessage }
+  | { readonly kind: 'identity'; readonly note: IdentityMessage }
+  | { readonly kind: 'clock'; readonly note: ClockMessage }
+  | { readonly kind: 'pull'; readonly note: SnapshotPull }
+  | { readonly kind: 'piece'; readonly note: SnapshotChunk };

@@ -1,10 +1,10 @@
 /** The wire format of a request's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the call itself. */
 import { KIND_REQUEST, VERSION_MAX } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
-import type { FieldReader } from './field-reader.js';
 import { readAdminCall, writeAdminCall } from './admin-codec.js';
-import type { Call, CommandId, Request } from './calls.js';
+import type { Call, Request, RequestId } from './calls.js';
 import { readChangesCall, writeChangesCall } from './changes-codec.js';
+import type { FieldReader } from './field-reader.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
 import { writeNodeClock } from './status-codec.js';
@@ -24,13 +24,13 @@ export function writeRequest(
   writer.varint(request.regionId);
   writer.varint(request.rangeVersion);
   writer.varint(request.term);
-  const { command } = request;
-  writer.bool(command !== undefined);
-  if (command !== undefined) {
-    writer.varint(command.client);
-    writer.varint(command.number);
-    writer.clock(command.sentMs);
-    writer.bool(command.isRepeated);
+  const { requestId } = request;
+  writer.bool(requestId !== undefined);
+  if (requestId !== undefined) {
+    writer.varint(requestId.client);
+    writer.varint(requestId.number);
+    writer.clock(requestId.sentMs);
+    writer.bool(requestId.isRepeated);
   }
   writeCall(writer, request.call);
   if (request.call.kind === 'report') writeNodeClock(writer, request.call.status, protocol);
@@ -73,12 +73,12 @@ export function readRequest(reader: FieldReader): Request {
     regionId: reader.read(),
     rangeVersion: reader.read(),
     term: reader.read(),
-    command: reader.bool() ? readCommand(reader) : undefined,
+    requestId: reader.bool() ? readCommand(reader) : undefined,
     call: readCall(reader),
   };
 }
 
-function readCommand(reader: FieldReader): CommandId {
+function readCommand(reader: FieldReader): RequestId {
   return {
     client: reader.read(),
     number: reader.read(),

@@ -1,11 +1,11 @@
 /** The wire format of a response's envelope (docs/internals/formats/rpc.md). The codec of each group of calls encodes the result itself. */
 import type { Details, NokvErrorCode } from '../../base/errors.js';
-import { KIND_ANSWER, VERSION_MAX } from '../format.js';
+import { KIND_RESPONSE, VERSION_MAX } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
-import type { FieldReader } from './field-reader.js';
 import { readAdminResult, writeAdminResult } from './admin-codec.js';
-import type { Answer, Failure, Result } from './calls.js';
+import type { Failure, Result, RpcResponse } from './calls.js';
 import { readChanges, writeChanges } from './changes-codec.js';
+import type { FieldReader } from './field-reader.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import { readPdResult, writePdResult } from './pd-codec.js';
 import { writeNodeClock } from './status-codec.js';
@@ -24,21 +24,21 @@ const NO_FAILURE: Failure = {
 };
 
 /** `protocol` is the protocol version of the connection. */
-export function writeAnswer(
+export function writeResponse(
   writer: FrameWriter,
   id: number,
-  answer: Answer,
+  response: RpcResponse,
   protocol = VERSION_MAX,
 ): void {
-  writer.begin(KIND_ANSWER);
+  writer.begin(KIND_RESPONSE);
   writer.varint(id);
-  writer.u8(OUTCOMES.indexOf(answer.outcome));
-  writer.clock(answer.clockMs);
-  writer.varint(answer.leaderStore);
-  writer.varint(answer.term);
-  if (answer.result === undefined) writeFailure(writer, answer.failure ?? NO_FAILURE);
-  else writeResult(writer, answer.result);
-  if (answer.result?.kind === 'status') writeNodeClock(writer, answer.result.status, protocol);
+  writer.u8(OUTCOMES.indexOf(response.outcome));
+  writer.clock(response.clockMs);
+  writer.varint(response.leaderStore);
+  writer.varint(response.term);
+  if (response.result === undefined) writeFailure(writer, response.failure ?? NO_FAILURE);
+  else writeResult(writer, response.result);
+  if (response.result?.kind === 'status') writeNodeClock(writer, response.result.status, protocol);
   writer.end();
 }
 
@@ -79,7 +79,7 @@ function writeResult(writer: FrameWriter, result: Result): void {
 }
 
 /** Reads a response. The caller has already read its id. */
-export function readAnswer(reader: FieldReader): Answer {
+export function readResponse(reader: FieldReader): RpcResponse {
   const outcome = reader.oneOf(OUTCOMES);
   const clockMs = reader.clock();
   const leaderStore = reader.read();

@@ -3,10 +3,10 @@ import type { FrameWriter } from '../net/frame-writer.js';
 import type { FieldReader } from './field-reader.js';
 import { readUnchanged, readWrite, writeUnchanged, writeWrite } from './kv-codec.js';
 import { CALL_LOCK, CALL_SETTLE, CALL_VALIDATE, RESULT_LOCK, RESULT_SETTLE } from './tags.js';
-import type { SettleStep, TransactionId, TxnCall, TxnResult } from './txn.js';
+import type { ResolveStep, TransactionId, TxnCall, TxnResult } from './txn.js';
 
 /** In these lists, the index is the value on the wire. */
-const SETTLE_STEPS: readonly SettleStep[] = ['commit', 'roll-back', 'ask', 'extend'];
+const SETTLE_STEPS: readonly ResolveStep[] = ['commit', 'roll-back', 'ask', 'extend'];
 const TRANSACTION_STATES = ['open', 'committed', 'rolled-back'] as const;
 
 export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
@@ -21,13 +21,13 @@ export function writeTxnCall(writer: FrameWriter, call: TxnCall): void {
       writeTransaction(writer, call.transaction);
       writer.sized(call.key);
       writer.u8(SETTLE_STEPS.indexOf(call.step));
-      writer.varint(call.version);
-      writer.bool(call.isOverdue);
+      writer.varint(call.commitTs);
+      writer.bool(call.isExpired);
       return;
     case 'validate':
       writer.u8(CALL_VALIDATE);
-      writer.varint(call.start);
-      writer.varint(call.version);
+      writer.varint(call.startTs);
+      writer.varint(call.commitTs);
       writeUnchanged(writer, call.unchanged);
   }
 }
@@ -43,14 +43,14 @@ export function readTxnCall(reader: FieldReader, tag: number): TxnCall | undefin
         transaction: readTransaction(reader),
         key: reader.sized(),
         step: reader.oneOf(SETTLE_STEPS),
-        version: reader.read(),
-        isOverdue: reader.bool(),
+        commitTs: reader.read(),
+        isExpired: reader.bool(),
       };
     case CALL_VALIDATE:
       return {
         kind: 'validate',
-        start: reader.read(),
-        version: reader.read(),
+        startTs: reader.read(),
+        commitTs: reader.read(),
         unchanged: reader.list(readUnchanged),
       };
     default:
@@ -68,7 +68,7 @@ export function writeTxnResult(writer: FrameWriter, result: TxnResult): void {
     case 'settle':
       writer.u8(RESULT_SETTLE);
       writer.u8(TRANSACTION_STATES.indexOf(result.state));
-      writer.varint(result.version);
+      writer.varint(result.commitTs);
   }
 }
 
@@ -78,18 +78,18 @@ export function readTxnResult(reader: FieldReader, tag: number): TxnResult | und
     case RESULT_LOCK:
       return { kind: 'lock', unmet: reader.read() - 1, version: reader.read() };
     case RESULT_SETTLE:
-      return { kind: 'settle', state: reader.oneOf(TRANSACTION_STATES), version: reader.read() };
+      return { kind: 'settle', state: reader.oneOf(TRANSACTION_STATES), commitTs: reader.read() };
     default:
       return undefined;
   }
 }
 
-function writeTransaction(writer: FrameWriter, { start, primary }: TransactionId): void {
-  writer.varint(start);
+function writeTransaction(writer: FrameWriter, { startTs, primary }: TransactionId): void {
+  writer.varint(startTs);
   writer.u8(primary.family);
   writer.sized(primary.key);
 }
 
 function readTransaction(reader: FieldReader): TransactionId {
-  return { start: reader.read(), primary: { family: reader.u8(), key: reader.sized() } };
+  return { startTs: reader.read(), primary: { family: reader.u8(), key: reader.sized() } };
 }

@@ -13,7 +13,7 @@ export interface RowKey {
 /** Identifies a transaction. Each of its locks carries this id. */
 export interface TransactionId {
   /** The transaction's startTs, which is unique. */
-  readonly start: number;
+  readonly startTs: number;
   /** The primary row. The commit record in its region decides whether the transaction has committed. */
   readonly primary: RowKey;
 }
@@ -22,7 +22,7 @@ export interface TransactionId {
  * The first phase of a commit. The region checks the call like a write, and then locks the rows instead of changing them. Each lock holds
  * the new value, which stays invisible until the commit. The call is idempotent.
  */
-export interface LockCall extends Omit<WriteCall, 'kind'> {
+export interface PrewriteCall extends Omit<WriteCall, 'kind'> {
   readonly kind: 'lock';
   readonly transaction: TransactionId;
 }
@@ -43,19 +43,22 @@ export interface PrewriteResult {
  *   ask        checks the transaction status, and rolls back a transaction whose locks have expired; for the primary's region only
  *   extend     is the heartbeat that keeps the locks from expiring; for the primary's region only
  */
-export interface SettleCall {
+export interface ResolveCall {
   readonly kind: 'settle';
   readonly transaction: TransactionId;
   /** A key of the intended region. A region that no longer contains the key refuses the call, because it may lack some of the locks. */
   readonly key: Uint8Array;
-  readonly step: SettleStep;
+  readonly step: ResolveStep;
   /** For `commit`, the commitTs, which was allocated after all prewrites had succeeded. Otherwise 0. */
-  readonly version: number;
-  /** For `ask`: a secondary lock has expired. If the primary lock is missing, the region records a rollback, so that a late prewrite fails. */
-  readonly isOverdue: boolean;
+  readonly commitTs: number;
+  /**
+   * For `ask`: a secondary lock has expired. If the primary lock is missing, the region records a rollback, so that a late
+   * prewrite fails.
+   */
+  readonly isExpired: boolean;
 }
 
-export type SettleStep = 'commit' | 'roll-back' | 'ask' | 'extend';
+export type ResolveStep = 'commit' | 'roll-back' | 'ask' | 'extend';
 
 /** `open` means that the outcome has not been decided. */
 export type TransactionState = 'open' | 'committed' | 'rolled-back';
@@ -64,7 +67,7 @@ export interface TxnStatusResult {
   readonly kind: 'settle';
   readonly state: TransactionState;
   /** The commitTs of a committed transaction. Otherwise 0. */
-  readonly version: number;
+  readonly commitTs: number;
 }
 
 /** Checks at the commitTs that the read set of a serializable transaction is unchanged. The result is a WriteResult. */
@@ -72,10 +75,10 @@ export interface ValidateCall {
   readonly kind: 'validate';
   readonly unchanged: readonly Unchanged[];
   /** The transaction's startTs. Its own locks are not conflicts. */
-  readonly start: number;
+  readonly startTs: number;
   /** The transaction's commitTs. */
-  readonly version: number;
+  readonly commitTs: number;
 }
 
-export type TxnCall = LockCall | SettleCall | ValidateCall;
+export type TxnCall = PrewriteCall | ResolveCall | ValidateCall;
 export type TxnResult = PrewriteResult | TxnStatusResult;

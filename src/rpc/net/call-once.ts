@@ -2,7 +2,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { addressOf } from '../address.js';
-import type { Answer, Request } from '../messages/calls.js';
+import type { Request, RpcResponse } from '../messages/calls.js';
 import type { CallerIdentity } from './caller.js';
 import { ClientConnection } from './client-connection.js';
 import { TurnOutbox } from './turn-outbox.js';
@@ -13,7 +13,7 @@ export async function callOnce(
   address: string,
   identity: CallerIdentity,
   request: Request,
-): Promise<Answer> {
+): Promise<RpcResponse> {
   const outbox = new TurnOutbox(env.clock);
   const ignore = (): undefined => undefined;
   const connection = await ClientConnection.open(env, outbox, addressOf(address), identity, ignore);
@@ -26,8 +26,8 @@ export async function callOnce(
   try {
     if (!connection.isOpen)
       throw new NokvError('NOKV_IO', `Cannot reach ${address}: it closed the connection`);
-    return await new Promise<Answer>((answered, unanswered) => {
-      connection.ask({ request: () => request, answered, unanswered });
+    return await new Promise<RpcResponse>((onResponse, onConnectionLost) => {
+      connection.send({ request: () => request, onResponse, onConnectionLost });
     });
   } finally {
     timer.cancel();

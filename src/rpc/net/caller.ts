@@ -8,7 +8,7 @@ import { Channel, type ChannelHost } from './channel.js';
 import type { ClusterRecord, RecordHolder } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import {
-  FRAME_BYTES_MAX_ANSWER,
+  FRAME_BYTES_MAX_RESPONSE,
   KIND_PING,
   KIND_PONG,
   KIND_PROOF,
@@ -16,7 +16,7 @@ import {
   KIND_REFUSAL,
   KIND_WELCOME,
   NODE_SILENCE_MS_MAX,
-  nonsense,
+  protocolViolation,
   OPENING_MS_MAX,
   PING_IDLE_MS,
   PING_MS,
@@ -89,7 +89,7 @@ export async function openCaller(
     return caller.channel;
   });
   const caller = callers[0] as Caller;
-  await caller.greet();
+  await caller.handshake();
   return caller;
 }
 
@@ -151,12 +151,12 @@ export class Caller implements ChannelHost {
   }
 
   /** Records a reading of the node's clock from the input that has just arrived. */
-  hearClock(clockMs: number): void {
+  recordClock(clockMs: number): void {
     this.#nodeClockMs = clockMs;
-    this.#nodeClockHeardMs = this.channel.heardMs;
+    this.#nodeClockHeardMs = this.channel.receivedMs;
   }
 
-  greet(): Promise<void> {
+  handshake(): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.channel.isClosed) {
         reject(this.#lost());
@@ -174,8 +174,8 @@ export class Caller implements ChannelHost {
     this.channel.close(reason);
   }
 
-  speak(): void {
-    this.channel.speak();
+  scheduleFlush(): void {
+    this.channel.scheduleFlush();
   }
 
   receive(kind: number, fields: FieldReader): void {
@@ -194,7 +194,7 @@ export class Caller implements ChannelHost {
     fields.read();
     const clockMs = fields.clock();
     fields.finish();
-    this.hearClock(clockMs);
+    this.recordClock(clockMs);
   }
 
   received(): void {
@@ -205,12 +205,12 @@ export class Caller implements ChannelHost {
     if (kind === KIND_REFUSAL) throw readRefusal(fields);
     const { secret } = this.#identity;
     if (this.#welcome === undefined) {
-      if (kind !== KIND_WELCOME) throw nonsense('no greeting');
+      if (kind !== KIND_WELCOME) throw protocolViolation('no greeting');
       const said = fields.bytes.slice(fields.at - 5, fields.end);
       const welcome = readWelcome(fields);
       this.#check(welcome);
       this.#welcome = welcome;
-      this.hearClock(welcome.clockMs);
+      this.recordClock(welcome.clockMs);
       if (secret !== undefined) {
         this.#expectedProof = proofOf(secret, 'node', this.#hello, said);
         const proof = proofOf(secret, 'caller', this.#hello, said);
@@ -224,7 +224,7 @@ export class Caller implements ChannelHost {
       throw refused('the node does not know the secret', 'Check the address and the secret');
     }
     this.#exchangeRecords();
-    this.channel.allow(FRAME_BYTES_MAX_ANSWER);
+    this.channel.allow(FRAME_BYTES_MAX_RESPONSE);
     this.#isOpen = true;
     this.#timer?.cancel();
     this.#scheduleCheck();
@@ -237,14 +237,14 @@ export class Caller implements ChannelHost {
     const { records = NO_HOLDER, storeId: ownStoreId } = this.#identity;
     this.#records = new RecordExchange(records, { storeId, protocol, record }, ownStoreId !== 0);
     this.#records.check();
-    if (this.#records.isDue) this.speak();
+    if (this.#records.isDue) this.scheduleFlush();
   }
 
   /** The local record may have changed. Checks the node against it again, and sends it to the node. */
   #recheckRecords(): void {
     try {
       this.#records?.check();
-      if (this.#records?.isDue === true) this.speak();
+      if (this.#records?.isDue === true) this.scheduleFlush();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.close(error);
@@ -253,7 +253,8 @@ export class Caller implements ChannelHost {
 
   #check({ version, clusterId, storeId, needsProof }: Welcome): void {
     const { clusterId: wanted, wantedStoreId, secret } = this.#identity;
-    if (version < VERSION_MIN || version > VERSION_MAX) throw nonsense('an unknown version');
+    if (version < VERSION_MIN || version > VERSION_MAX)
+      throw protocolViolation('an unknown version');
     if (wanted !== '' && clusterId !== wanted) {
       throw refused(`the node belongs to cluster ${clusterId}`, 'Check the address');
     }
@@ -297,11 +298,11 @@ export class Caller implements ChannelHost {
       if (nowMs - this.#pingedMs >= NODE_SILENCE_MS_MAX) this.close(this.#silence());
       return;
     }
-    const silentMs = nowMs - this.channel.heardMs;
+    const silentMs = nowMs - this.channel.receivedMs;
     if (silentMs < (this.#host.isWaiting ? PING_MS : PING_IDLE_MS)) return;
     this.#pingedMs = nowMs;
     this.#hasPing = true;
-    this.speak();
+    this.scheduleFlush();
   }
 
   compose(writer: FrameWriter): void {

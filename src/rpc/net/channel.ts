@@ -9,12 +9,12 @@ import { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_BYTES_MAX_OPENING,
   MESSAGE_HEADER_BYTES,
-  nonsense,
+  protocolViolation,
   OPENING_MS_MAX,
 } from '../format.js';
 import { FrameReader } from './frame-reader.js';
 import type { FrameWriter } from './frame-writer.js';
-import type { Speaker, TurnOutbox } from './turn-outbox.js';
+import type { Sender, TurnOutbox } from './turn-outbox.js';
 
 export interface ChannelHost {
   /** Handles one message. The host calls `fields.finish()` before it acts on the fields. @throws NokvError to close the connection */
@@ -30,11 +30,11 @@ export interface ChannelHost {
 
 const NOTHING = new Uint8Array(0);
 
-export class Channel implements ConnectionHandler, Speaker {
+export class Channel implements ConnectionHandler, Sender {
   readonly connection: Connection;
   isSlow: boolean;
   /** When data last arrived, in monotonic milliseconds. */
-  heardMs: number;
+  receivedMs: number;
   readonly #clock: Clock;
   readonly #outbox: TurnOutbox;
   readonly #host: ChannelHost;
@@ -47,7 +47,7 @@ export class Channel implements ConnectionHandler, Speaker {
   constructor(connection: Connection, clock: Clock, outbox: TurnOutbox, host: ChannelHost) {
     this.connection = connection;
     this.isSlow = false;
-    this.heardMs = clock.monotonicMs();
+    this.receivedMs = clock.monotonicMs();
     this.#clock = clock;
     this.#outbox = outbox;
     this.#host = host;
@@ -68,7 +68,7 @@ export class Channel implements ConnectionHandler, Speaker {
   }
 
   /** Schedules a call of the host's `compose` for the end of this turn. */
-  speak(): void {
+  scheduleFlush(): void {
     if (this.#isFlushScheduled || this.#isClosed) return;
     this.#isFlushScheduled = true;
     this.#outbox.add(this);
@@ -81,7 +81,7 @@ export class Channel implements ConnectionHandler, Speaker {
 
   onData(bytes: Buffer): void {
     if (this.#isClosed) return;
-    this.heardMs = this.#clock.monotonicMs();
+    this.receivedMs = this.#clock.monotonicMs();
     try {
       this.#frames.add(bytes);
       while (!this.#isClosed && this.#frames.next()) this.#readMessages();
@@ -96,10 +96,10 @@ export class Channel implements ConnectionHandler, Speaker {
   #readMessages(): void {
     const { bytes, start, end } = this.#frames;
     for (let at = start; at < end && !this.#isClosed;) {
-      if (end - at < MESSAGE_HEADER_BYTES) throw nonsense('a truncated message header');
+      if (end - at < MESSAGE_HEADER_BYTES) throw protocolViolation('a truncated message header');
       const next = at + 4 + readU32(bytes, at);
       if (next > end || next < at + MESSAGE_HEADER_BYTES)
-        throw nonsense('a message with an invalid length');
+        throw protocolViolation('a message with an invalid length');
       this.#fields.reset(bytes, at + MESSAGE_HEADER_BYTES, next);
       this.#host.receive(bytes[at + 4] as number, this.#fields);
       at = next;

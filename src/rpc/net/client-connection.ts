@@ -1,27 +1,27 @@
 /** A client's connection to one node. It multiplexes requests by id, and responses may arrive in any order. */
 import type { Clock, Env, ListenAddress } from '../../base/env.js';
-import { readAnswer } from '../messages/response-codec.js';
-import type { Answer, Request } from '../messages/calls.js';
-import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
+import type { Request, RpcResponse } from '../messages/calls.js';
 import type { FieldReader } from '../messages/field-reader.js';
-import { KIND_ANSWER, KIND_CANCEL, nonsense } from '../format.js';
-import type { FrameWriter } from './frame-writer.js';
 import { writeRequest } from '../messages/request-codec.js';
+import { readResponse } from '../messages/response-codec.js';
+import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
+import { KIND_RESPONSE, KIND_CANCEL, protocolViolation } from '../format.js';
+import type { FrameWriter } from './frame-writer.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
 /** A pending request. Unless it is cancelled, exactly one of the two callbacks is called, once. */
-export interface Asker {
+export interface PendingRequest {
   /** Builds the request at the time when it is sent, so that its timeout and clock fields are current. */
   request(caller: Caller): Request;
-  answered(answer: Answer): void;
+  onResponse(answer: RpcResponse): void;
   /** The connection was lost. The node may have executed the request, or may still execute it. */
-  unanswered(reason: Error): void;
+  onConnectionLost(reason: Error): void;
 }
 
 export class ClientConnection implements CallerHost {
   #caller: Caller | undefined;
   /** The pending requests by id. A cancelled request keeps its id, with the value undefined, until its response arrives. */
-  readonly #pending: Map<number, Asker | undefined>;
+  readonly #pending: Map<number, PendingRequest | undefined>;
   #unsent: number[];
   #cancelled: number[];
   #lastId: number;
@@ -68,16 +68,16 @@ export class ClientConnection implements CallerHost {
   /** Returns how long requests have been pending without any data from the node, or 0 if none is pending. */
   silenceMs(nowMs: number): number {
     if (!this.isWaiting) return 0;
-    return nowMs - Math.max(this.caller.channel.heardMs, this.#waitingSinceMs);
+    return nowMs - Math.max(this.caller.channel.receivedMs, this.#waitingSinceMs);
   }
 
   /** Queues a request, and returns its id for `cancel`. Requires an open connection. */
-  ask(pending: Asker): number {
+  send(pending: PendingRequest): number {
     if (this.#pending.size === 0) this.#waitingSinceMs = this.#clock.monotonicMs();
     const id = ++this.#lastId;
     this.#pending.set(id, pending);
     this.#unsent.push(id);
-    this.caller.speak();
+    this.caller.scheduleFlush();
     return id;
   }
 
@@ -86,7 +86,7 @@ export class ClientConnection implements CallerHost {
     if (this.#pending.get(id) === undefined || !this.isOpen) return;
     this.#pending.set(id, undefined);
     this.#cancelled.push(id);
-    this.caller.speak();
+    this.caller.scheduleFlush();
   }
 
   compose(writer: FrameWriter): void {
@@ -106,21 +106,21 @@ export class ClientConnection implements CallerHost {
   }
 
   receive(kind: number, fields: FieldReader): void {
-    if (kind !== KIND_ANSWER) throw nonsense('a message of an unknown kind');
+    if (kind !== KIND_RESPONSE) throw protocolViolation('a message of an unknown kind');
     const id = fields.read();
-    const answer = readAnswer(fields);
+    const response = readResponse(fields);
     fields.finish();
-    if (!this.#pending.has(id)) throw nonsense('a response to an unknown request');
-    this.caller.hearClock(answer.clockMs);
+    if (!this.#pending.has(id)) throw protocolViolation('a response to an unknown request');
+    this.caller.recordClock(response.clockMs);
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
-    pending?.answered(answer);
+    pending?.onResponse(response);
   }
 
   onClosed(reason: Error): void {
     const requests = [...this.#pending.values()];
     this.#pending.clear();
-    for (const pending of requests) pending?.unanswered(reason);
+    for (const pending of requests) pending?.onConnectionLost(reason);
     this.#onGone(this, reason);
   }
 }

@@ -9,7 +9,7 @@
 import { readU32 } from '../../base/codec.js';
 import { crc32 } from '../../base/crc32.js';
 import { KIB } from '../../base/limits.js';
-import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, nonsense } from '../format.js';
+import { FRAME_HEADER_BYTES, MESSAGE_HEADER_BYTES, protocolViolation } from '../format.js';
 
 const FIRST_BYTES = 256 * KIB;
 const NOTHING = new Uint8Array(0);
@@ -103,8 +103,8 @@ export class FrameReader {
 
   #totalOf(bytes: Uint8Array, at: number): number {
     const length = readU32(bytes, at);
-    if (length < MESSAGE_HEADER_BYTES) throw nonsense('a frame without a message');
-    if (length > this.bytesMax) throw nonsense('a frame that is too long');
+    if (length < MESSAGE_HEADER_BYTES) throw protocolViolation('a frame without a message');
+    if (length > this.bytesMax) throw protocolViolation('a frame that is too long');
     return FRAME_HEADER_BYTES + length;
   }
 
@@ -113,6 +113,6 @@ export class FrameReader {
     this.start = at + FRAME_HEADER_BYTES;
     this.end = at + total;
     const sum = crc32(bytes, this.start, this.end - this.start);
-    if (sum !== readU32(bytes, at + 4)) throw nonsense('a frame with a wrong checksum');
+    if (sum !== readU32(bytes, at + 4)) throw protocolViolation('a frame with a wrong checksum');
   }
 }

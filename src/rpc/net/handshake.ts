@@ -20,7 +20,7 @@ import {
   KIND_WELCOME,
   MAGIC,
   NONCE_BYTES,
-  nonsense,
+  protocolViolation,
   PROOF_BYTES,
   VERSION_MAX,
   VERSION_MIN,
@@ -87,7 +87,8 @@ export function helloFrame(hello: Omit<Hello, 'versionMin' | 'versionMax'>, rand
 
 export function readHello(fields: FieldReader): Hello {
   const magic = fields.raw(MAGIC.length);
-  if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length)) throw nonsense('no greeting');
+  if (!fields.ok || !equalBytes(magic, 0, MAGIC, 0, MAGIC.length))
+    throw protocolViolation('no greeting');
   const hello = {
     versionMin: fields.read(),
     versionMax: fields.read(),

@@ -5,15 +5,15 @@
  */
 import type { Clock, Env, ListenAddress } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
-import type { StoreAddress } from '../messages/calls.js';
-import type { Transport } from '../services.js';
-import type { PeerNote } from '../messages/peer.js';
-import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
 import type { RecordHolder } from '../messages/cluster-record.js';
-import { nonsense } from '../format.js';
+import type { PeerMessage } from '../messages/peer.js';
+import { writePeerMessage } from '../messages/peer-codec.js';
+import type { StoreAddress } from '../messages/status.js';
+import type { Transport } from '../services.js';
+import { type Caller, type CallerHost, type CallerIdentity, openCaller } from './caller.js';
+import { protocolViolation } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
-import { addressOf, isEverywhere } from '../address.js';
-import { writeNote } from '../messages/peer-codec.js';
+import { addressOf, isWildcard } from '../address.js';
 import { TurnOutbox } from './turn-outbox.js';
 
 export interface PeerTransportOptions extends Omit<
@@ -48,10 +48,10 @@ export class PeerTransport implements Transport {
     this.#options = options;
     this.#links = new Map();
     this.#isClosed = false;
-    for (const { storeId, address } of options.stores) this.reach(storeId, address);
+    for (const { storeId, address } of options.stores) this.setAddress(storeId, address);
   }
 
-  reach(toStore: number, address: string): void {
+  setAddress(toStore: number, address: string): void {
     if (toStore === this.#options.storeId || this.#isClosed) return;
     const link = this.#links.get(toStore);
     if (link !== undefined) link.moveTo(addressOf(address));
@@ -61,7 +61,7 @@ export class PeerTransport implements Transport {
   #linkTo(wantedStoreId: number, address: ListenAddress): PeerLink {
     const { storeId, tls, secret, stores } = this.#options;
     const own = stores.find((store) => store.storeId === storeId)?.address ?? '';
-    const isReached = own !== '' && !isEverywhere(own);
+    const isReached = own !== '' && !isWildcard(own);
     const identity = (): CallerIdentity => ({
       clusterId: this.clusterId,
       storeId,
@@ -73,8 +73,8 @@ export class PeerTransport implements Transport {
     return new PeerLink(this.#env, this.#outbox, address, identity, this.#options.records);
   }
 
-  send(toStore: number, note: PeerNote): void {
-    this.#links.get(toStore)?.send(note);
+  send(toStore: number, message: PeerMessage): void {
+    this.#links.get(toStore)?.send(message);
   }
 
   isConnected(toStore: number): boolean {
@@ -105,7 +105,7 @@ class PeerLink implements CallerHost {
   readonly #identity: () => CallerIdentity;
   readonly #records: Promise<RecordHolder> | undefined;
   #caller: Caller | undefined;
-  #notes: PeerNote[];
+  #notes: PeerMessage[];
   #backoffMs: number;
   /** The last failure that was logged. The same failure is not logged again. */
   #loggedReason: string;
@@ -145,10 +145,10 @@ class PeerLink implements CallerHost {
     this.#backoffMs = BACKOFF_MS_MIN;
   }
 
-  send(note: PeerNote): void {
+  send(message: PeerMessage): void {
     if (this.#caller === undefined) return;
-    this.#notes.push(note);
-    this.#caller.speak();
+    this.#notes.push(message);
+    this.#caller.scheduleFlush();
   }
 
   compose(writer: FrameWriter): void {
@@ -156,11 +156,11 @@ class PeerLink implements CallerHost {
     this.#notes = [];
     const waiting = this.#caller?.channel.connection.bufferedBytes ?? 0;
     if (waiting > WAITING_BYTES_MAX) return;
-    for (const note of notes) writeNote(writer, note);
+    for (const message of notes) writePeerMessage(writer, message);
   }
 
   receive(): void {
-    throw nonsense('an unexpected message on a one-way connection');
+    throw protocolViolation('an unexpected message on a one-way connection');
   }
 
   async #connect(): Promise<void> {

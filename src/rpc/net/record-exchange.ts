@@ -8,7 +8,7 @@ import {
   writeRecord,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
-import { KIND_RECORD, nonsense, VERSION_OF_CLUSTER_RECORD } from '../format.js';
+import { KIND_RECORD, protocolViolation, VERSION_OF_CLUSTER_RECORD } from '../format.js';
 import type { FrameWriter } from './frame-writer.js';
 
 /** The holder of an end that keeps no record and accepts every cluster. */
@@ -46,7 +46,7 @@ export class RecordExchange {
   /** Reads a record message. @throws NokvError NOKV_REFUSED to close the connection */
   receive(fields: FieldReader): void {
     if (this.remote.protocol < VERSION_OF_CLUSTER_RECORD) {
-      throw nonsense('a message of an unknown kind');
+      throw protocolViolation('a message of an unknown kind');
     }
     const record = readRecord(fields);
     fields.finish();

@@ -1,13 +1,13 @@
 /** The request metrics of a node: latency by kind of call, and failures by error code. */
-import { type DurationFigures, DurationHistogram } from '../../base/duration-histogram.js';
-import type { Answer, Call } from '../messages/calls.js';
+import { type DurationMetrics, DurationHistogram } from '../../base/duration-histogram.js';
+import type { Call, RpcResponse } from '../messages/calls.js';
 
 export class RequestTimes {
   readonly #byKind = new Map<Call['kind'], DurationHistogram>();
   readonly #failures = new Map<string, number>();
 
   /** Records a request. `ms` is the time from its arrival to its response. */
-  record(kind: Call['kind'], ms: number, { failure }: Answer): void {
+  record(kind: Call['kind'], ms: number, { failure }: RpcResponse): void {
     let times = this.#byKind.get(kind);
     if (times === undefined) this.#byKind.set(kind, (times = new DurationHistogram()));
     times.record(ms);
@@ -15,7 +15,7 @@ export class RequestTimes {
     this.#failures.set(failure.code, (this.#failures.get(failure.code) ?? 0) + 1);
   }
 
-  latency(): Readonly<Record<string, DurationFigures>> {
+  latency(): Readonly<Record<string, DurationMetrics>> {
     return Object.fromEntries([...this.#byKind].map(([kind, times]) => [kind, times.figures()]));
   }
 

@@ -5,11 +5,7 @@
 import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import { writeAnswer } from '../messages/response-codec.js';
-import type { Answer, Call, Failure, Request } from '../messages/calls.js';
-import type { StoreService } from '../services.js';
-import type { PeerNote } from '../messages/peer.js';
-import { Channel, type ChannelHost } from './channel.js';
+import type { Call, Failure, Request, RpcResponse } from '../messages/calls.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -18,6 +14,12 @@ import {
   type Remote,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
+import type { PeerMessage } from '../messages/peer.js';
+import { readPeerMessage } from '../messages/peer-codec.js';
+import { readRequest } from '../messages/request-codec.js';
+import { writeResponse } from '../messages/response-codec.js';
+import type { StoreService } from '../services.js';
+import { Channel, type ChannelHost } from './channel.js';
 import {
   CALLER_SILENCE_MS_MAX,
   FRAME_BYTES_MAX_CALL,
@@ -28,7 +30,7 @@ import {
   KIND_PROOF,
   KIND_RECORD,
   KIND_REQUEST,
-  nonsense,
+  protocolViolation,
   OPENING_MS_MAX,
   VERSION_MAX,
   VERSION_MIN,
@@ -45,9 +47,7 @@ import {
   refusalFrame,
   welcomeFrame,
 } from './handshake.js';
-import { readNote } from '../messages/peer-codec.js';
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
-import { readRequest } from '../messages/request-codec.js';
 import type { RequestTimes } from './request-times.js';
 import type { TurnOutbox } from './turn-outbox.js';
 
@@ -87,7 +87,7 @@ class Served {
   readonly beganMs: number;
   kind: Call['kind'];
   isGone: boolean;
-  answer: Answer | undefined;
+  answer: RpcResponse | undefined;
 
   constructor(id: number, bytes: number, beganMs: number) {
     this.id = id;
@@ -115,7 +115,7 @@ export class ServedConnection implements ChannelHost {
   readonly #requests: Map<number, Served>;
   #answered: Served[];
   #pings: number[];
-  #notes: PeerNote[];
+  #notes: PeerMessage[];
   /** When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that time. */
   #unreadMs: number;
   #unreadBytes: number;
@@ -147,12 +147,12 @@ export class ServedConnection implements ChannelHost {
       this.#admit(this.#caller);
       return;
     }
-    if (!this.#isAdmitted) throw nonsense('a message of a node before its cluster record');
-    const note = readNote(kind, fields);
-    if (note !== undefined) {
-      if (this.#caller.storeId === 0) throw nonsense('a peer message from a client');
+    if (!this.#isAdmitted) throw protocolViolation('a message of a node before its cluster record');
+    const message = readPeerMessage(kind, fields);
+    if (message !== undefined) {
+      if (this.#caller.storeId === 0) throw protocolViolation('a peer message from a client');
       fields.finish();
-      this.#notes.push(note);
+      this.#notes.push(message);
       return;
     }
     switch (kind) {
@@ -168,10 +168,10 @@ export class ServedConnection implements ChannelHost {
       case KIND_PING:
         this.#pings.push(fields.read());
         fields.finish();
-        this.channel.speak();
+        this.channel.scheduleFlush();
         return;
       default:
-        throw nonsense('a message of an unknown kind');
+        throw protocolViolation('a message of an unknown kind');
     }
   }
 
@@ -184,7 +184,7 @@ export class ServedConnection implements ChannelHost {
 
   #open(kind: number, fields: FieldReader): void {
     if (this.#expected !== undefined) {
-      if (kind !== KIND_PROOF) throw nonsense('a message before the connection is open');
+      if (kind !== KIND_PROOF) throw protocolViolation('a message before the connection is open');
       if (!readProof(fields, this.#expected.proof)) {
         this.#refuse('NOKV_REFUSED', 'another secret', 'Give both sides the same secret');
         return;
@@ -193,7 +193,7 @@ export class ServedConnection implements ChannelHost {
       this.#enter(this.#expected.hello);
       return;
     }
-    if (kind !== KIND_HELLO) throw nonsense('a message before the connection is open');
+    if (kind !== KIND_HELLO) throw protocolViolation('a message before the connection is open');
     const helloMessage = fields.bytes.slice(fields.at - 5, fields.end);
     const hello = readHello(fields);
     if (this.#isRefused(hello)) return;
@@ -279,14 +279,15 @@ export class ServedConnection implements ChannelHost {
 
   #admit({ storeId, address }: Hello): void {
     this.#isAdmitted = true;
-    if (storeId !== 0) this.#state.service.greeted(storeId, address, this.#records?.remote);
+    if (storeId !== 0)
+      this.#state.service.onStoreConnected(storeId, address, this.#records?.remote);
   }
 
   /** The local record may have changed. Checks the caller against it again, and sends it to the caller. */
   #recheckRecords(): void {
     try {
       if (this.#isAdmitted) this.#records?.check();
-      if (this.#records?.isDue === true) this.channel.speak();
+      if (this.#records?.isDue === true) this.channel.scheduleFlush();
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       this.channel.close(error);
@@ -298,7 +299,7 @@ export class ServedConnection implements ChannelHost {
     const bytes = fields.end - fields.at;
     const request = new Served(fields.read(), bytes, state.env.clock.monotonicMs());
     if (this.#requests.has(request.id))
-      throw nonsense('a request with an id that is already in use');
+      throw protocolViolation('a request with an id that is already in use');
     const decoded = readRequest(fields);
     fields.finish();
     request.kind = decoded.call.kind;
@@ -311,7 +312,7 @@ export class ServedConnection implements ChannelHost {
     state.service
       .handle(withinLimits(decoded), () => request.isGone, this.#records?.remote)
       .then(
-        (answer) => this.#respond(request, answer),
+        (response) => this.#respond(request, response),
         (error: unknown) => {
           state.env.log.write('error', 'a request failed', { message: String(error) });
           this.#respond(request, this.#failed('unknown', INTERNAL_ERROR));
@@ -319,19 +320,19 @@ export class ServedConnection implements ChannelHost {
       );
   }
 
-  #failed(outcome: 'none' | 'unknown', failure: Failure): Answer {
+  #failed(outcome: 'none' | 'unknown', failure: Failure): RpcResponse {
     const clockMs = this.#state.env.clock.monotonicMs();
     return { outcome, clockMs, leaderStore: 0, term: 0, result: undefined, failure };
   }
 
-  #respond(request: Served, answer: Answer): void {
+  #respond(request: Served, response: RpcResponse): void {
     const { env, times } = this.#state;
     this.#state.requestBytes -= request.bytes;
-    times.record(request.kind, env.clock.monotonicMs() - request.beganMs, answer);
+    times.record(request.kind, env.clock.monotonicMs() - request.beganMs, response);
     if (this.channel.isClosed) return;
-    request.answer = answer;
+    request.answer = response;
     this.#answered.push(request);
-    this.channel.speak();
+    this.channel.scheduleFlush();
   }
 
   compose(writer: FrameWriter): void {
@@ -345,9 +346,9 @@ export class ServedConnection implements ChannelHost {
     }
     const answered = this.#answered;
     this.#answered = [];
-    for (const { id, answer } of answered) {
+    for (const { id, answer: response } of answered) {
       this.#requests.delete(id);
-      writeAnswer(writer, id, answer as Answer, this.#records?.remote.protocol);
+      writeResponse(writer, id, response as RpcResponse, this.#records?.remote.protocol);
     }
   }
 
@@ -361,9 +362,9 @@ export class ServedConnection implements ChannelHost {
    * The periodic check. It closes a connection that is stuck in the handshake, is silent or does not read, and applies
    * backpressure.
    */
-  look(nowMs: number): void {
+  checkLiveness(nowMs: number): void {
     const { channel } = this;
-    const silentMs = nowMs - channel.heardMs;
+    const silentMs = nowMs - channel.receivedMs;
     const { bufferedBytes } = channel.connection;
     if (this.#caller === undefined) {
       if (nowMs - this.#openedMs > OPENING_MS_MAX) this.close();

@@ -154,7 +154,7 @@ class Server implements RpcServer {
     this.#state.env.clock.setTimer(CHECK_MS, () => {
       if (this.#isClosed) return;
       const nowMs = this.#state.env.clock.monotonicMs();
-      for (const connection of [...this.#connections]) connection.look(nowMs);
+      for (const connection of [...this.#connections]) connection.checkLiveness(nowMs);
       this.#scheduleCheck();
     });
   }

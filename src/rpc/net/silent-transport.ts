@@ -3,7 +3,7 @@ import type { Transport } from '../services.js';
 
 export const silentTransport = (): Transport => ({
   clusterId: '',
-  reach: () => undefined,
+  setAddress: () => undefined,
   send: () => undefined,
   isConnected: () => false,
 });

@@ -5,7 +5,7 @@
 import type { Clock, Connection } from '../../base/env.js';
 import { FrameWriter } from './frame-writer.js';
 
-export interface Speaker {
+export interface Sender {
   readonly connection: Connection;
   /** True if the socket did not accept the previous write at once. The next write is then copied out of the shared buffer. */
   isSlow: boolean;
@@ -16,7 +16,7 @@ export interface Speaker {
 export class TurnOutbox {
   readonly #clock: Clock;
   readonly #writer: FrameWriter;
-  #senders: Speaker[];
+  #senders: Sender[];
   readonly #flush = (): void => this.#flushAll();
 
   constructor(clock: Clock) {
@@ -26,7 +26,7 @@ export class TurnOutbox {
   }
 
   /** Schedules a connection for the next flush. Call it at most once per connection and turn. */
-  add(sender: Speaker): void {
+  add(sender: Sender): void {
     this.#senders.push(sender);
     if (this.#senders.length === 1) void this.#clock.nextTurn().then(this.#flush);
   }
@@ -41,7 +41,7 @@ export class TurnOutbox {
     this.#writer.shrink();
   }
 
-  #send(sender: Speaker): void {
+  #send(sender: Sender): void {
     const { connection } = sender;
     const own = this.#writer.bytes.buffer;
     const pieces = this.#writer.take();

@@ -9,7 +9,7 @@ import { DATABASES } from '../../redis/keyspace/row-keys.js';
 import { RedisError } from '../../redis/protocol/reply.js';
 import { ClusterBackend } from '../../redis/backend/cluster/cluster-backend.js';
 import {
-  type Answer,
+  type RespReply,
   RedisConnection,
   type RedisServer,
 } from '../../tools/redis-import/redis-connection.js';
@@ -105,7 +105,7 @@ class Session {
   }
 
   /** Sends a command whose words are separated by spaces. @throws Refusal; Violation for any other error reply */
-  async call(command: string): Promise<Answer> {
+  async call(command: string): Promise<RespReply> {
     const answer = await this.#connection.call(command.split(' '));
     if (!(answer instanceof RedisError)) return answer;
     if (/^UNKNOWN |^MISCONF .*may be stored/.test(answer.text)) throw new Refusal('unknown');
@@ -114,7 +114,7 @@ class Session {
   }
 
   /** Runs commands between MULTI and EXEC. Returns null if a watched key has changed. @throws as `call` */
-  async exec(commands: readonly string[]): Promise<Answer> {
+  async exec(commands: readonly string[]): Promise<RespReply> {
     for (const command of ['MULTI', ...commands]) await this.call(command);
     return this.call('EXEC');
   }
@@ -131,7 +131,7 @@ class Session {
   }
 }
 
-const numbersOf = (answer: Answer): number[] =>
+const numbersOf = (answer: RespReply): number[] =>
   (Array.isArray(answer) ? answer : [answer]).map((one) =>
     Number(Buffer.isBuffer(one) ? one.toString() : one),
   );
@@ -183,7 +183,7 @@ async function flushOnce(stage: Stage, { random }: Actor, session: Session, riva
   const hasRival = isWatched && random.chance(1, 3);
   if (isWatched) await session.call('WATCH total');
   if (hasRival) await rival.call(pick(random, 'SET total 2', 'INCR total'));
-  const exec: { answer: Answer } = { answer: null };
+  const exec: { answer: RespReply } = { answer: null };
   const outcome = await session.attempt(async () => {
     exec.answer = await session.exec(['GET total', 'FLUSHDB', 'SET total 3']);
     return exec.answer !== null;

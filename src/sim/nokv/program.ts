@@ -6,7 +6,7 @@ import type { Env, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { connectWithEnv } from '../../client/index.js';
 import { startJob } from '../../engine/jobs.js';
-import type { FirstRegion } from '../../raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { addressOf } from '../../rpc/address.js';
 import { startNode } from '../../node/store/node.js';
 import { startPdMember } from '../../node/pd/member.js';
@@ -24,11 +24,11 @@ import type {
   StoreStart,
 } from '../program.js';
 
-const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, restTicks: 15 };
+const TIMES = { tickMs: 30, electionTicks: 6, heartbeatTicks: 2, hibernateTicks: 15 };
 /** The scheduling timeouts are short, because simulated outages last only seconds. */
 const SCHEDULE = { deadMs: 4_000, mergeMs: 6_000, regionsMin: 2 };
 /** Longer Raft timeouts for clusters with several regions, so that one lost packet does not depose all leaders. */
-const PATIENT_TIMES = { tickMs: 30, electionTicks: 20, heartbeatTicks: 4, restTicks: 60 };
+const PATIENT_TIMES = { tickMs: 30, electionTicks: 20, heartbeatTicks: 4, hibernateTicks: 60 };
 
 export const NOKV_PROGRAM: ClusterProgram = {
   startJob,
@@ -69,7 +69,7 @@ async function runStore(start: StoreStart, onLeader: OnLeader): Promise<never> {
   return failure;
 }
 
-function firstRegion({ regionId, start, end, members }: SimRegion): FirstRegion {
+function firstRegion({ regionId, start, end, members }: SimRegion): InitialRegion {
   const bytes = (key: string | undefined) => (key === undefined ? undefined : Buffer.from(key));
   return { regionId, start: bytes(start), end: bytes(end), members };
 }

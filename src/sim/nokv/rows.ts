@@ -10,11 +10,11 @@ import type { FamilyName, OpenOptions } from '../../engine/options.js';
 import type { Snapshot } from '../../engine/read/snapshot.js';
 import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';
-import { decodeRegionRow, type RegionRow } from '../../raftstore/region/metadata.js';
+import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import { decodeLock } from '../../raftstore/region/transaction-rows.js';
-import { holdsKey } from '../../raftstore/region/contains.js';
+import { containsKey } from '../../raftstore/region/contains.js';
 import type { Value } from '../check/register.js';
 import { isTransactional } from '../workloads/keys.js';
 import type { KeptRow, Replica, WrittenRow } from '../program.js';
@@ -87,28 +87,28 @@ export async function readWorkdir(env: Env, workdir: string): Promise<ReadWorkdi
   }
 }
 
-function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionRow[] {
+function liveRegions({ reader }: ClusterDb, workdir: string): readonly RegionMeta[] {
   const store = reader.get(FAMILY_SYSTEM, STORE_KEY, 1);
   const ids = store === undefined ? [] : decodeStoreRow(store, workdir).regions;
   return ids.flatMap((id) => {
     const bytes = reader.get(FAMILY_SYSTEM, regionKey(id), 1);
-    const row = bytes === undefined ? undefined : decodeRegionRow(bytes, workdir);
+    const row = bytes === undefined ? undefined : decodeRegionMeta(bytes, workdir);
     return row?.state === 'live' ? [row] : [];
   });
 }
 
-function replicasOf(opened: ClusterDb, live: readonly RegionRow[]): readonly Replica[] {
+function replicasOf(opened: ClusterDb, live: readonly RegionMeta[]): readonly Replica[] {
   const entries = live.length === 0 ? [] : [...opened.db.storedEntries()];
   return live.map((row) => replicaOf(opened, row, entries));
 }
 
 /** Extracts one replica from `entries`, which are all entries on the disk. */
-function replicaOf(opened: ClusterDb, row: RegionRow, entries: readonly StoredEntry[]): Replica {
+function replicaOf(opened: ClusterDb, row: RegionMeta, entries: readonly StoredEntry[]): Replica {
   const versions = new Map<string, number>();
   const locked = new Map<string, string>();
   const written: WrittenRow[] = [];
   for (const { family, key, version, kind, value } of entries) {
-    if (!holdsKey(row, key)) continue;
+    if (!containsKey(row, key)) continue;
     const name = new TextDecoder().decode(key);
     // The newest one comes first.
     if (LOCKS.includes(family) && !locked.has(`${family} ${name}`)) {

@@ -4,7 +4,7 @@ import type { RegionProblem } from '../../client/admin/replica-health.js';
 import type { ReportedRegion } from './region-report.js';
 
 /** The filters. One that is undefined matches all regions. */
-export interface WantedRegions {
+export interface RegionFilter {
   readonly id?: number | undefined;
   /** Matches the regions that have any of these problems. */
   readonly problems?: readonly RegionProblem[] | undefined;
@@ -28,13 +28,13 @@ const MEASURES: Readonly<Record<RegionMeasure, (region: ReportedRegion) => numbe
 
 export function chooseRegions(
   regions: readonly ReportedRegion[],
-  { id, problems, key, top }: WantedRegions,
+  { id, problems, key, top }: RegionFilter,
 ): readonly ReportedRegion[] {
   const found = regions.filter(
     (region) =>
       (id === undefined || region.id === id) &&
       (problems?.some((problem) => region.problems.includes(problem)) ?? true) &&
-      (key === undefined || (region.members.length > 0 && holds(region, key))),
+      (key === undefined || (region.members.length > 0 && containsKey(region, key))),
   );
   if (top === undefined) return found;
   const measure = MEASURES[top];
@@ -42,7 +42,7 @@ export function chooseRegions(
 }
 
 /** True if the range contains the key. An undefined bound is open. */
-export function holds({ start, end }: KeyGap, key: Uint8Array): boolean {
+export function containsKey({ start, end }: KeyGap, key: Uint8Array): boolean {
   if (start !== undefined && compareArrays(key, start) < 0) return false;
   return end === undefined || compareArrays(key, end) < 0;
 }

@@ -8,22 +8,26 @@ import type {
   StoreSurvey,
 } from '../../base/survey.js';
 import { reserveFor } from '../../engine/write/disk-room.js';
-import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
+import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import type { RegionStatus } from '../../rpc/messages/calls.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
+import type { RegionStatus } from '../../rpc/messages/status.js';
 import { REGION_BYTES } from '../../raftstore/admin/split.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';
-import { COPIES_WANTED } from './explain-replicas.js';
+import { REPLICAS_WANTED } from './explain-replicas.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import {
   addressesOf,
   answeringStores,
-  memberStates,
+  replicaHealthOf,
   problemsOf,
 } from '../../client/admin/replica-health.js';
 import { leads } from '../playground/playground-health.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
+import {
+  type ObservedRegion,
+  observedRegions,
+  type Statuses,
+} from '../../client/admin/cluster-status.js';
 import { compareStarts } from '../../config/topology.js';
 
 /** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
@@ -38,7 +42,7 @@ export function clusterSurvey(
   const nowMs = wallMs + timeOffsetOf(statuses);
   const report = answer instanceof Error ? undefined : answer;
   const operators = report?.operators ?? [];
-  const regions = seenRegions(statuses).filter(({ replicas }) =>
+  const regions = observedRegions(statuses).filter(({ replicas }) =>
     replicas.some(({ status }) => isInUse(status)),
   );
   const stores = storeSurveys(statuses, regions, report);
@@ -68,11 +72,11 @@ export function clusterSurvey(
 
 /** False for a replica that was removed, and for an uninitialized peer that waits for a split or to be added. */
 const isInUse = ({ role, problem }: RegionStatus): boolean =>
-  role !== 'removed' && problem !== LATE;
+  role !== 'removed' && problem !== WAITS_TO_BE_ADDED;
 
 function storeSurveys(
   statuses: Statuses,
-  regions: readonly SeenRegion[],
+  regions: readonly ObservedRegion[],
   report: StoresReport | undefined,
 ): StoreSurvey[] {
   const reported = new Map(report?.stores.map((store) => [store.storeId, store]));
@@ -110,18 +114,18 @@ function storeSurveys(
 
 function regionSurveys(
   statuses: Statuses,
-  regions: readonly SeenRegion[],
+  regions: readonly ObservedRegion[],
   nowMs: number,
 ): RegionSurvey[] {
   const [addresses, answering] = [addressesOf(statuses), answeringStores(statuses)];
   return regions.map((region) => {
     const { status, storeId } = region.best;
     const { start, bytes, traffic, oldestLock } = status;
-    const members = memberStates(region, addresses, answering);
+    const members = replicaHealthOf(region, addresses, answering);
     const isLed = leads(status);
     // Replica problems are omitted for a region without a leader, because they cannot be fixed until it has one.
     const troubles: RegionTrouble[] = [...problemsOf(isLed, isLed ? members : [])];
-    if (isLed && members.length < Math.min(COPIES_WANTED, answering.size))
+    if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
       troubles.push('few-replicas');
     if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
       troubles.push('old-lock');
@@ -141,7 +145,7 @@ function regionSurveys(
  * Describes the key ranges that no region covers. `regions` are sorted by start key, and may overlap if a replica has missed a
  * split.
  */
-function gapsOf(regions: readonly SeenRegion[]): string[] {
+function gapsOf(regions: readonly ObservedRegion[]): string[] {
   const gaps: string[] = [];
   let covered: Uint8Array | undefined;
   const from = (): string => (covered === undefined ? 'the first key' : readableKey(covered));

@@ -6,7 +6,7 @@ import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import type { ClusterSurvey, ControlPlaneMember } from '../../base/survey.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { type ClusterPlace, credentialsOf, nodesOf } from '../../client/connect-to.js';
+import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../../client/admin/stores.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
@@ -21,9 +21,9 @@ export class ClusterSurveyor {
   #addresses: readonly string[];
 
   /** @throws as nodesOf and credentialsOf */
-  constructor(place: ClusterPlace, env: Env = createNodeEnv()) {
+  constructor(place: ClusterFlags, env: Env = createNodeEnv()) {
     this.#env = env;
-    this.#addresses = nodesOf(place);
+    this.#addresses = seedAddressesOf(place);
     this.#options = { env: this.#env, ...credentialsOf(place) };
   }
 

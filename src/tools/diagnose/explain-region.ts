@@ -1,13 +1,17 @@
 /** Explains the state of one region in sentences, and suggests commands that fix its problems. Pure. */
 import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
-import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
+import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
-import { explainLeader, explainMembers } from './explain-replicas.js';
-import { addressesOf, answeringStores, memberStates } from '../../client/admin/replica-health.js';
-import { explainPlans } from './explain-scheduling.js';
-import type { Asked, Finding, RegionCase } from './region-case.js';
-import { seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
+import { explainLeader, explainReplicas } from './explain-replicas.js';
+import {
+  addressesOf,
+  answeringStores,
+  replicaHealthOf,
+} from '../../client/admin/replica-health.js';
+import { explainScheduling } from './explain-scheduling.js';
+import type { ExplainRequest, Finding, RegionCase } from './region-case.js';
+import { observedRegions, type Statuses } from '../../client/admin/cluster-status.js';
 
 export interface Explanation {
   readonly region: number;
@@ -22,35 +26,38 @@ export const OLD_LOCK_MS = 60_000;
 const KEY_LENGTH_MAX = 60;
 
 /** Returns undefined if no node that answers has the region. */
-export function explainRegion(statuses: Statuses, asked: Asked): Explanation | undefined {
-  const region = seenRegions(statuses).find(({ regionId }) => regionId === asked.regionId);
+export function explainRegion(
+  statuses: Statuses,
+  request: ExplainRequest,
+): Explanation | undefined {
+  const region = observedRegions(statuses).find(({ regionId }) => regionId === request.regionId);
   if (region === undefined) return undefined;
   const addresses = addressesOf(statuses);
   const answering = answeringStores(statuses);
   const hosts = new Map(
     [...statuses.values()].flatMap((status) => (status ? [[status.storeId, status.host]] : [])),
   );
-  const members = memberStates(region, addresses, answering);
-  const found: RegionCase = { asked, region, members, addresses, answering, hosts };
-  if (members.length === 0) return { ...explainUninitialized(found), region: asked.regionId };
+  const members = replicaHealthOf(region, addresses, answering);
+  const found: RegionCase = { request, region, members, addresses, answering, hosts };
+  if (members.length === 0) return { ...explainUninitialized(found), region: request.regionId };
   const findings = [
     ...explainLeader(found),
-    ...explainMembers(found),
+    ...explainReplicas(found),
     ...explainMerge(found),
-    ...explainPlans(found),
+    ...explainScheduling(found),
     ...explainLocks(found),
     ...explainSize(found),
     ...explainHistory(found),
   ];
   const isTrouble = ({ kind }: Finding): number => Number(kind === 'trouble');
   findings.sort((a, b) => isTrouble(b) - isTrouble(a));
-  return { region: asked.regionId, summary: summaryOf(found), findings };
+  return { region: request.regionId, summary: summaryOf(found), findings };
 }
 
 /** Explains a region that has only uninitialized peers. */
 function explainUninitialized({ region }: RegionCase): Omit<Explanation, 'region'> {
   const stores = region.replicas.map(({ storeId }) => storeId).join(', ');
-  const isLate = region.replicas.every(({ status }) => status.problem === LATE);
+  const isLate = region.replicas.every(({ status }) => status.problem === WAITS_TO_BE_ADDED);
   const text = isLate
     ? 'It has no keys: it was drawn for a split that was not taken, or for members that have not been added yet.'
     : `It has not begun yet: ${region.best.status.problem}. At its first start every member has to run.`;
@@ -92,9 +99,9 @@ function explainMerge({ region, members }: RegionCase): readonly Finding[] {
   return [{ kind: isWhole ? 'note' : 'trouble', text, run: '' }];
 }
 
-function explainLocks({ region, asked }: RegionCase): readonly Finding[] {
+function explainLocks({ region, request }: RegionCase): readonly Finding[] {
   const { oldestLock } = region.best.status;
-  const minutes = Math.floor((asked.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
+  const minutes = Math.floor((request.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
   if (oldestLock === 0 || minutes < 1) return [];
   const text =
     `A transaction that began ${minutes} min ago still has locks here: who needs these rows waits, and old versions stay. ` +
@@ -102,20 +109,20 @@ function explainLocks({ region, asked }: RegionCase): readonly Finding[] {
   return [{ kind: 'note', text, run: '' }];
 }
 
-function explainSize({ region, members, asked }: RegionCase): readonly Finding[] {
+function explainSize({ region, members, request }: RegionCase): readonly Finding[] {
   const bytes = bytesOf(region);
-  if (bytes <= 1.5 * asked.regionBytes) return [];
+  if (bytes <= 1.5 * request.regionBytes) return [];
   const isWhole = members.every(({ condition }) => condition !== 'silent');
   const why = isWhole
     ? 'It is split by itself within seconds, where there is a control plane.'
     : 'It is not split before all of its members answer.';
-  const text = `It is larger than ${sizeOf(asked.regionBytes)}, where stores split a region unless --region-size says otherwise. ${why}`;
+  const text = `It is larger than ${sizeOf(request.regionBytes)}, where stores split a region unless --region-size says otherwise. ${why}`;
   return [{ kind: 'note', text, run: '' }];
 }
 
-function explainHistory({ region, asked }: RegionCase): readonly Finding[] {
+function explainHistory({ region, request }: RegionCase): readonly Finding[] {
   if (!region.best.status.keepsHistory) return [];
   const text = 'It keeps all versions that an application wrote before the migration.';
-  const run = `nokv regions drop-history --region ${asked.regionId} --cluster ${asked.cluster}`;
+  const run = `nokv regions drop-history --region ${request.regionId} --cluster ${request.cluster}`;
   return [{ kind: 'note', text, run }];
 }

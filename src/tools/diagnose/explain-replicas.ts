@@ -1,23 +1,23 @@
 /** Explains why a region has no leader, and what is wrong with its replicas and their placement. Pure. */
-import type { MemberState } from '../../client/admin/replica-health.js';
+import type { ReplicaHealth } from '../../client/admin/replica-health.js';
 import type { Finding, RegionCase } from './region-case.js';
 
-export const COPIES_WANTED = 3;
+export const REPLICAS_WANTED = 3;
 
 const trouble = (text: string, run = ''): Finding => ({ kind: 'trouble', text, run });
 const note = (text: string, run = ''): Finding => ({ kind: 'note', text, run });
 
-const storeText = ({ storeId, address }: MemberState): string =>
+const storeText = ({ storeId, address }: ReplicaHealth): string =>
   `store ${storeId}${address === '' ? '' : ` at ${address}`}`;
 
-const majorityOf = (voters: readonly MemberState[]): number => Math.floor(voters.length / 2) + 1;
+const majorityOf = (voters: readonly ReplicaHealth[]): number => Math.floor(voters.length / 2) + 1;
 
 /** True if the replica can take part in an election. */
-const canVote = ({ condition }: MemberState): boolean =>
+const canVote = ({ condition }: ReplicaHealth): boolean =>
   condition === 'well' || condition === 'behind';
 
 export function explainLeader(found: RegionCase): readonly Finding[] {
-  const { region, members, asked } = found;
+  const { region, members, request } = found;
   const voters = members.filter(({ isVoter }) => isVoter);
   const needed = majorityOf(voters);
   const { role, progress } = region.best.status;
@@ -32,7 +32,9 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
     const text =
       'It has no leader at the moment, and enough members to choose one: that takes a second or two. If it stays so, they do not reach ' +
       `each other: ${voters.map(storeText).join(', ')}.`;
-    return [trouble(text, `nokv regions --region ${asked.regionId} --cluster ${asked.cluster}`)];
+    return [
+      trouble(text, `nokv regions --region ${request.regionId} --cluster ${request.cluster}`),
+    ];
   }
   const reasons = away.map((voter) => `${storeText(voter)} ${CONDITION_TEXTS[voter.condition]}`);
   const text =
@@ -43,7 +45,7 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   return [trouble(`${text}${advice}`)];
 }
 
-const CONDITION_TEXTS: Readonly<Record<MemberState['condition'], string>> = {
+const CONDITION_TEXTS: Readonly<Record<ReplicaHealth['condition'], string>> = {
   silent: 'does not answer',
   absent: 'has lost its replica',
   failed: 'has failed',
@@ -52,7 +54,7 @@ const CONDITION_TEXTS: Readonly<Record<MemberState['condition'], string>> = {
   well: 'is there',
 };
 
-export function explainMembers(found: RegionCase): readonly Finding[] {
+export function explainReplicas(found: RegionCase): readonly Finding[] {
   const { region, members } = found;
   const isLed = region.best.status.role === 'leader';
   return [
@@ -61,8 +63,12 @@ export function explainMembers(found: RegionCase): readonly Finding[] {
   ];
 }
 
-function explainMember(found: RegionCase, member: MemberState, isLed: boolean): readonly Finding[] {
-  const { regionId, cluster } = found.asked;
+function explainMember(
+  found: RegionCase,
+  member: ReplicaHealth,
+  isLed: boolean,
+): readonly Finding[] {
+  const { regionId, cluster } = found.request;
   const { storeId, behind, problem } = member;
   const name = storeText(member).replace('store', 'Store');
   const place = `--region ${regionId} --store ${storeId}`;
@@ -113,24 +119,24 @@ function freeStores({ members, answering, hosts }: RegionCase): readonly number[
 }
 
 /** Returns the command that moves a replica to another store, or '' if no store is available. */
-function replacement(found: RegionCase, { storeId }: MemberState): string {
-  const { regionId, cluster } = found.asked;
+function replacement(found: RegionCase, { storeId }: ReplicaHealth): string {
+  const { regionId, cluster } = found.request;
   const [next] = freeStores(found);
   if (next === undefined) return '';
   return `nokv regions replace-peer --region ${regionId} --store ${storeId} --new-store ${next} --cluster ${cluster}`;
 }
 
 function explainCopies(found: RegionCase): readonly Finding[] {
-  const { members, hosts, asked } = found;
+  const { members, hosts, request } = found;
   const [next] = freeStores(found);
   if (next === undefined) return [];
-  if (members.length < COPIES_WANTED) {
+  if (members.length < REPLICAS_WANTED) {
     const some = members.length === 1 ? 'one replica' : 'two replicas';
     const text = `It has ${some} only: the loss of one store stops it. Another store could have a third.`;
-    const run = `nokv regions add-peer --region ${asked.regionId} --store ${next} --cluster ${asked.cluster}`;
+    const run = `nokv regions add-peer --region ${request.regionId} --store ${next} --cluster ${request.cluster}`;
     return [note(text, run)];
   }
-  const isSame = (member: MemberState, other: MemberState): boolean => {
+  const isSame = (member: ReplicaHealth, other: ReplicaHealth): boolean => {
     const host = hosts.get(member.storeId) ?? '';
     return member !== other && host !== '' && host === hosts.get(other.storeId);
   };

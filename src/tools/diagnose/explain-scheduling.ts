@@ -18,9 +18,9 @@ const WHO: Readonly<Record<OperatorState, string>> = {
   done: '',
 };
 
-export function explainPlans({ asked }: RegionCase): readonly Finding[] {
-  const own = asked.operators.filter(({ regionId, state }) => {
-    return regionId === asked.regionId && state !== 'done';
+export function explainScheduling({ request }: RegionCase): readonly Finding[] {
+  const own = request.operators.filter(({ regionId, state }) => {
+    return regionId === request.regionId && state !== 'done';
   });
   return own.map((operator): Finding => {
     const { state, kind, reason, problem } = operator;

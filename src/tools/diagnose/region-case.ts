@@ -1,9 +1,9 @@
 /** The input and output types that the explain-*.ts files share. */
 import type { ReportedOperator } from '../../rpc/messages/pd.js';
-import type { MemberState } from '../../client/admin/replica-health.js';
-import type { SeenRegion } from '../../client/admin/cluster-status.js';
+import type { ReplicaHealth } from '../../client/admin/replica-health.js';
+import type { ObservedRegion } from '../../client/admin/cluster-status.js';
 
-export interface Asked {
+export interface ExplainRequest {
   readonly regionId: number;
   /** The current wall time. */
   readonly nowMs: number;
@@ -17,9 +17,9 @@ export interface Asked {
 
 /** Everything that is known about the region to explain. */
 export interface RegionCase {
-  readonly asked: Asked;
-  readonly region: SeenRegion;
-  readonly members: readonly MemberState[];
+  readonly request: ExplainRequest;
+  readonly region: ObservedRegion;
+  readonly members: readonly ReplicaHealth[];
   /** The addresses of all known stores, by store id. */
   readonly addresses: ReadonlyMap<number, string>;
   /** Ids of the stores that answer. */

@@ -1,13 +1,17 @@
 /** Builds the output of `nokv regions --cluster`: each region, with the state of each of its replicas. Pure. */
-import type { RegionStatus, Traffic } from '../../rpc/messages/calls.js';
+import type { RegionStatus, Traffic } from '../../rpc/messages/status.js';
 import {
   addressesOf,
   answeringStores,
-  memberStates,
+  replicaHealthOf,
   problemsOf,
   type RegionProblem,
 } from '../../client/admin/replica-health.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
+import {
+  type ObservedRegion,
+  observedRegions,
+  type Statuses,
+} from '../../client/admin/cluster-status.js';
 
 export interface ReportedReplica {
   readonly region: number;
@@ -42,7 +46,7 @@ export interface ReportedRegion {
 
 /** Returns the regions in key order. */
 export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
-  const seen = seenRegions(statuses);
+  const seen = observedRegions(statuses);
   const silent = silentNodes(statuses, seen);
   const order = [...statuses.keys()];
   const [addresses, storeIds] = [addressesOf(statuses), answeringStores(statuses)];
@@ -66,7 +70,7 @@ export function reportRegions(statuses: Statuses): readonly ReportedRegion[] {
       replicas: replicas.sort((a, b) => order.indexOf(a.node) - order.indexOf(b.node)),
       bytes: Math.max(...region.replicas.map(({ status }) => status.bytes)),
       traffic,
-      problems: problemsOf(leader !== undefined, memberStates(region, addresses, storeIds)),
+      problems: problemsOf(leader !== undefined, replicaHealthOf(region, addresses, storeIds)),
     };
   });
 }
@@ -78,7 +82,7 @@ interface SilentNode {
   readonly isMember: boolean;
 }
 
-function silentNodes(statuses: Statuses, seen: readonly SeenRegion[]): readonly SilentNode[] {
+function silentNodes(statuses: Statuses, seen: readonly ObservedRegion[]): readonly SilentNode[] {
   const stores = [...statuses.values()].flatMap((status) => status?.stores ?? []);
   const members = new Set(
     seen.flatMap(({ best }) => best.status.members.map((one) => one.storeId)),
@@ -96,7 +100,7 @@ function silentReplica(region: number, { node, storeId }: SilentNode): ReportedR
   return { region, node, store_id: storeId, role: 'silent', ...nothing, problem };
 }
 
-function answering({ regionId: region, replicas }: SeenRegion): readonly ReportedReplica[] {
+function answering({ regionId: region, replicas }: ObservedRegion): readonly ReportedReplica[] {
   const rows = replicas.map(({ node, storeId, status }) => ({
     region,
     node,

@@ -7,17 +7,17 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { KIND_DELETE } from '../../engine/entry.js';
 import type { KeyFinder } from '../../engine/inspect/key-history.js';
-import { familyName, locksOf, outcomesOf, ROW_FAMILIES } from '../../engine/key.js';
+import { familyName, locksOf, commitRecordsOf, ROW_FAMILIES } from '../../engine/key.js';
 import { RAFT_DIRECTORY, segmentName } from '../../log/raft-log-files.js';
 import { type Entry, ENTRY_NORMAL } from '../../raft/core/index.js';
 import { replayRaftLog } from '../../raft/log/log-replay.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
 import {
   decodeLock,
-  decodeOutcome,
-  type LockRow,
+  decodeCommitRecord,
+  type LockRecord,
 } from '../../raftstore/region/transaction-rows.js';
-import { holds } from '../diagnose/choose-regions.js';
+import { containsKey } from '../diagnose/choose-regions.js';
 import { readRegions, type StoredRegion } from './stored-regions.js';
 
 export interface KeyInCluster {
@@ -71,7 +71,7 @@ export async function keyInCluster(
 ): Promise<KeyInCluster> {
   const { clusterId, storeId, regions } = await withRetries(() => readRegions(workdir));
   const regionOf = (some: Uint8Array): StoredRegion | undefined =>
-    regions.find(({ row }) => row.state === 'live' && holds(row, some));
+    regions.find(({ row }) => row.state === 'live' && containsKey(row, some));
   const region = regionOf(key);
   const locks = families.flatMap((family) => {
     const [newest] = finder.values(locksOf(family), key);
@@ -91,15 +91,15 @@ export async function keyInCluster(
   };
 }
 
-const regionJson = ({ row }: StoredRegion): KeyInCluster['region'] => ({
-  id: row.regionId,
-  applied_index: row.applied,
+const regionJson = ({ row: region }: StoredRegion): KeyInCluster['region'] => ({
+  id: region.regionId,
+  applied_index: region.applied,
 });
 
-function lockJson(family: number, lock: LockRow, outcome: KeyLock['outcome']): KeyLock {
+function lockJson(family: number, lock: LockRecord, outcome: KeyLock['outcome']): KeyLock {
   return {
     family: familyName(family),
-    start: lock.start,
+    start: lock.startTs,
     kind: lock.value === undefined ? 'delete' : 'put',
     primary_family: familyName(lock.primaryFamily),
     primary_key: lock.primaryKey.slice(),
@@ -108,19 +108,19 @@ function lockJson(family: number, lock: LockRow, outcome: KeyLock['outcome']): K
   };
 }
 
-function outcomeOf(finder: KeyFinder, lock: LockRow, workdir: string): KeyLock['outcome'] {
-  const { start, primaryFamily, primaryKey } = lock;
-  const rows = finder.values(outcomesOf(primaryFamily), primaryKey);
-  const found = rows.find(({ version }) => version === start)?.value;
+function outcomeOf(finder: KeyFinder, lock: LockRecord, workdir: string): KeyLock['outcome'] {
+  const { startTs, primaryFamily, primaryKey } = lock;
+  const rows = finder.values(commitRecordsOf(primaryFamily), primaryKey);
+  const found = rows.find(({ version }) => version === startTs)?.value;
   if (found === undefined) return 'undecided';
-  return decodeOutcome(found, workdir).version === 0 ? 'rolled back' : 'committed';
+  return decodeCommitRecord(found, workdir).commitTs === 0 ? 'rolled back' : 'committed';
 }
 
 /** Returns the changes to the key in the entries that the region's Raft log still holds. */
 function loggedChanges(
   env: Env,
   workdir: string,
-  { row }: StoredRegion,
+  { row: region }: StoredRegion,
   key: Uint8Array,
 ): LoggedChange[] {
   // A later record with the same index replaces the earlier entry.
@@ -131,10 +131,10 @@ function loggedChanges(
     onRecord: (segment, offset, parts) => {
       const file = `${RAFT_DIRECTORY}/${segmentName(segment)}`;
       for (const { regionId, entries } of parts) {
-        if (regionId !== row.regionId) continue;
+        if (regionId !== region.regionId) continue;
         for (const { entry } of entries) {
           const { index, term } = entry;
-          const place = { index, term, file, offset, is_applied: index <= row.applied };
+          const place = { index, term, file, offset, is_applied: index <= region.applied };
           byIndex.set(
             index,
             changesIn(entry, key).map((change) => ({ ...change, ...place })),
@@ -143,7 +143,7 @@ function loggedChanges(
       }
     },
   });
-  const log = regions.find(({ regionId }) => regionId === row.regionId);
+  const log = regions.find(({ regionId }) => regionId === region.regionId);
   if (log === undefined) return [];
   const last = log.offset + log.slots.length;
   return [...byIndex]

@@ -5,11 +5,11 @@ import { FAMILY_SYSTEM } from '../../engine/key.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { RAFT_DIRECTORY } from '../../log/raft-log-files.js';
 import { type ReplayedRegion, replayRaftLog } from '../../raft/log/log-replay.js';
-import { decodeRegionRow, type RegionRow } from '../../raftstore/region/metadata.js';
+import { decodeRegionMeta, type RegionMeta } from '../../raftstore/region/metadata.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../raftstore/region/store-rows.js';
 
 export interface StoredRegion {
-  readonly row: RegionRow;
+  readonly row: RegionMeta;
   /** The region's Raft log, or undefined if the log has no record of the region. */
   readonly log: ReplayedRegion | undefined;
 }
@@ -41,8 +41,8 @@ export async function readRegions(workdir: string): Promise<StoredRegions> {
     const regions = store.regions.flatMap((regionId) => {
       const found = reader.get(FAMILY_SYSTEM, regionKey(regionId), 1);
       if (found === undefined) return [];
-      const row = decodeRegionRow(found, workdir);
-      return [{ row, log: log.regions.find((one) => one.regionId === regionId) }];
+      const region = decodeRegionMeta(found, workdir);
+      return [{ row: region, log: log.regions.find((one) => one.regionId === regionId) }];
     });
     return { clusterId: store.clusterId, storeId: store.storeId, regions };
   } finally {

@@ -18,7 +18,7 @@ const FIRST_PORTS = { ports: 20_170, metrics: 21_170, redis: 22_170, pd: 23_170,
 type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
 
 /** The requested shape of the cluster. An undefined field accepts the existing cluster's value, or the default for a new cluster. */
-export interface WantedPlayground {
+export interface PlaygroundSpec {
   readonly nodes?: number | undefined;
   /** The number of PD members. */
   readonly pd?: number | undefined;
@@ -29,7 +29,7 @@ export interface WantedPlayground {
   readonly regionBytes?: number | undefined;
 }
 
-export async function newLocalTopology(home: string, wanted: WantedPlayground): Promise<Topology> {
+export async function newLocalTopology(home: string, wanted: PlaygroundSpec): Promise<Topology> {
   const { nodes = NODES, pd = 1, regions, splitKeys, regionBytes } = wanted;
   const found = await choosePorts(nodes, pd, 0);
   const pdDir = fs.join(home, '{name}', 'data');
@@ -87,7 +87,7 @@ async function choosePorts(nodes: number, pd: number, offset: number): Promise<P
 }
 
 /** @throws NokvError NOKV_INVALID if the existing cluster differs from the requested one */
-export function mustMatch(home: string, topology: Topology, wanted: WantedPlayground): void {
+export function mustMatch(home: string, topology: Topology, wanted: PlaygroundSpec): void {
   const { nodes, pd, regions, splitKeys, regionBytes } = wanted;
   const { stores } = topology;
   const there = regionsOf(topology);

@@ -3,9 +3,13 @@
  * know. Pure.
  */
 import { isPdStore } from '../../rpc/pd-region.js';
-import { LATE } from '../../raftstore/region/bootstrap-agreement.js';
-import type { RegionStatus } from '../../rpc/messages/calls.js';
-import { type SeenRegion, seenRegions, type Statuses } from '../../client/admin/cluster-status.js';
+import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
+import type { RegionStatus } from '../../rpc/messages/status.js';
+import {
+  type ObservedRegion,
+  observedRegions,
+  type Statuses,
+} from '../../client/admin/cluster-status.js';
 
 /**
  * Returns the first problem, or '' if the playground is ready. `statuses` are keyed by node name. With `only`, just that node is
@@ -16,11 +20,13 @@ export function healthProblem(statuses: Statuses, only?: string): string {
     const isChecked = only === undefined || only === name;
     if (isChecked && status === undefined) return `${name} does not answer`;
   }
-  const regions = seenRegions(statuses);
+  const regions = observedRegions(statuses);
   const isSingleRegion = regions.filter((region) => !isOfPd(region)).length < 2;
   for (const region of regions) {
     // Such a region holds no keys: its peers were created for a split that was interrupted.
-    const isUninitialized = region.replicas.every(({ status }) => status.problem === LATE);
+    const isUninitialized = region.replicas.every(
+      ({ status }) => status.problem === WAITS_TO_BE_ADDED,
+    );
     if (isUninitialized && !isSingleRegion) continue;
     const problem = regionProblem(region, only);
     if (problem === '') continue;
@@ -32,12 +38,12 @@ export function healthProblem(statuses: Statuses, only?: string): string {
 
 const NO_LEADER = 'there is no leader';
 
-const isOfPd = ({ replicas }: SeenRegion): boolean =>
+const isOfPd = ({ replicas }: ObservedRegion): boolean =>
   replicas.some(({ storeId }) => isPdStore(storeId));
 
-function regionProblem({ best, replicas }: SeenRegion, only: string | undefined): string {
+function regionProblem({ best, replicas }: ObservedRegion, only: string | undefined): string {
   // Peers that wait to be added are ignored. Their stores run, and can do nothing more by themselves.
-  const members = replicas.filter(({ status }) => status.problem !== LATE);
+  const members = replicas.filter(({ status }) => status.problem !== WAITS_TO_BE_ADDED);
   const checked = members.filter(({ node }) => only === undefined || only === node);
   if (only !== undefined && checked.length === 0) return '';
   const bad = checked.find(({ status }) => status.problem !== '');

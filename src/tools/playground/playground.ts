@@ -31,7 +31,7 @@ import { HOME_LOCK_NAME, withHomeLock } from './home-lock.js';
 import {
   mustMatch,
   newLocalTopology,
-  type WantedPlayground,
+  type PlaygroundSpec,
   withOtherPorts,
 } from './local-topology.js';
 import { LogTail } from './log-tail.js';
@@ -90,7 +90,7 @@ export interface AdoptedWorkdir {
 }
 
 /** The result of `Playground.up`. */
-export interface Raised {
+export interface UpResult {
   readonly cluster: Playground;
   /** The names of the nodes that this call started. */
   readonly started: readonly string[];
@@ -132,10 +132,10 @@ export class Playground {
    */
   static up(
     home: string,
-    wanted: WantedPlayground,
+    wanted: PlaygroundSpec,
     waitMs: number,
     signal: AbortSignal,
-  ): Promise<Raised> {
+  ): Promise<UpResult> {
     const path = settledPath(fs, home);
     checkHome(path);
     return withHomeLock(path, async () => {
@@ -190,7 +190,7 @@ export class Playground {
   }
 
   /** The caller must hold the lock of the home folder. */
-  static async #openOrCreate(path: string, wanted: WantedPlayground): Promise<Playground> {
+  static async #openOrCreate(path: string, wanted: PlaygroundSpec): Promise<Playground> {
     checkHome(path);
     if (fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) {
       const there = Playground.open(path);

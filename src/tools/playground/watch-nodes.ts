@@ -10,7 +10,7 @@ const POLL_MS = 500;
  * Resolves when `signal` aborts, or when another command has stopped all nodes. `onDead` is called for each node that exits by
  * itself.
  */
-export async function attend(
+export async function watchNodes(
   cluster: Playground,
   signal: AbortSignal,
   onDead: (name: string) => void,

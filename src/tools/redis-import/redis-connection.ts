@@ -18,7 +18,7 @@ const BULK_BYTES_MAX = 4095 * MIB;
 const DEPTH_MAX = 2;
 const LINE_FEED = 0x0a;
 
-export type Answer = string | number | Buffer | null | RedisError | Answer[];
+export type RespReply = string | number | Buffer | null | RedisError | RespReply[];
 export type Call = readonly (string | Buffer)[];
 
 export interface RedisServer extends RedisUrl {
@@ -84,12 +84,12 @@ export class RedisConnection {
     this.#connection?.write(Buffer.concat(parts.map((part) => Buffer.from(part))));
   }
 
-  call(call: Call): Promise<Answer> {
+  call(call: Call): Promise<RespReply> {
     this.send([call]);
-    return this.answer();
+    return this.reply();
   }
 
-  async answer(depth = 0): Promise<Answer> {
+  async reply(depth = 0): Promise<RespReply> {
     const line = await this.line();
     if (line.startsWith('+')) return line.slice(1);
     if (line.startsWith('-')) return new RedisError(line.slice(1));
@@ -98,8 +98,8 @@ export class RedisConnection {
     if (line.startsWith(':')) return number;
     if (number < 0) return null;
     if (line.startsWith('$')) return this.#bulk(number);
-    const items: Answer[] = [];
-    while (items.length < number) items.push(await this.answer(depth + 1));
+    const items: RespReply[] = [];
+    while (items.length < number) items.push(await this.reply(depth + 1));
     return items;
   }
 

@@ -8,7 +8,7 @@ import { CHECKSUM_VERSION, OPCODE, VERSION_WRITTEN } from '../../redis/rdb/forma
 import { openPayload, type Payload } from '../../redis/rdb/payload.js';
 import { RdbOutput } from '../../redis/rdb/rdb-output.js';
 import { RedisError } from '../../redis/protocol/reply.js';
-import type { Answer, RedisConnection } from './redis-connection.js';
+import type { RespReply, RedisConnection } from './redis-connection.js';
 
 const SCAN_COUNT = '256';
 const CHUNK_BYTES = MIB;
@@ -99,8 +99,8 @@ async function* dumpAll(redis: RedisConnection): AsyncGenerator<DumpedKey> {
     cursor = String(next);
     redis.send(keys.flatMap((key) => ['DUMP', 'PTTL'].map((name) => [name, key])));
     for (const key of keys) {
-      const dump = granted(redis, await redis.answer());
-      const ttlMs = granted(redis, await redis.answer());
+      const dump = granted(redis, await redis.reply());
+      const ttlMs = granted(redis, await redis.reply());
       if (typeof ttlMs !== 'number') throw redis.notRedis();
       // The key has been deleted or has expired since the SCAN.
       if (dump === null || ttlMs < TTL_NONE) continue;
@@ -112,11 +112,11 @@ async function* dumpAll(redis: RedisConnection): AsyncGenerator<DumpedKey> {
   } while (cursor !== '0');
 }
 
-function isBulk(answer: Answer | undefined): answer is Buffer {
+function isBulk(answer: RespReply | undefined): answer is Buffer {
   return Buffer.isBuffer(answer);
 }
 
-function granted(redis: RedisConnection, answer: Answer): Answer {
+function granted(redis: RedisConnection, answer: RespReply): RespReply {
   if (!(answer instanceof RedisError)) return answer;
   throw redis.refusal(
     answer.text,

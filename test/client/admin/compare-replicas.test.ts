@@ -3,7 +3,7 @@ import { NokvError } from '../../../src/base/errors.js';
 import { KIND_DELETE, KIND_PUT } from '../../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import {
-  type AskPage,
+  type PageReader,
   compareReplicas,
   type KeySpan,
   type ReplicaDigest,
@@ -11,7 +11,7 @@ import {
 import { digestText } from '../../../src/engine/digest/row-digest.js';
 import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import type { ReadMoment } from '../../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import { IDS, StoreGroup } from '../../raftstore/store-group.js';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${1000 + i}`);
@@ -34,7 +34,7 @@ async function fill(group: StoreGroup, value: string): Promise<void> {
   }
 }
 
-async function momentOf(group: StoreGroup): Promise<ReadMoment> {
+async function momentOf(group: StoreGroup): Promise<ReadSnapshot> {
   const all = { family: FAMILY_DEFAULT, keys: [], bytesMax: 1, at: undefined };
   const { result } = await group.do({ kind: 'get', ...all });
   if (result?.kind !== 'get') throw new Error('no moment');
@@ -42,17 +42,17 @@ async function momentOf(group: StoreGroup): Promise<ReadMoment> {
 }
 
 const appliedOf = (group: StoreGroup, id: number): number =>
-  [...(group.stores.get(id)?.store.peers ?? [])][0]?.row.applied ?? 0;
+  [...(group.stores.get(id)?.store.peers ?? [])][0]?.region.applied ?? 0;
 
 /** All have applied the same. */
 async function level(group: StoreGroup): Promise<void> {
   await group.until(() => new Set(IDS.map((id) => appliedOf(group, id))).size === 1);
 }
 
-async function pagesOf(group: StoreGroup, ids: readonly number[]): Promise<AskPage[]> {
+async function pagesOf(group: StoreGroup, ids: readonly number[]): Promise<PageReader[]> {
   const at = await momentOf(group);
   await level(group);
-  return ids.map((id): AskPage => {
+  return ids.map((id): PageReader => {
     return async (family, { start, end }, rowsMax) => {
       const call = { kind: 'digest', family, start, end, rowsMax, applied: 0, at } as const;
       const { result } = await group.ask(group.stores.get(id) as OpenedStore, call);
@@ -134,7 +134,7 @@ describe('replicas that are compared', () => {
     await fill(group, 'x'.repeat(30_000));
     const whole = await compare(group);
     const pages = await pagesOf(group, IDS);
-    const [first] = pages as [AskPage];
+    const [first] = pages as [PageReader];
     let left = 3;
     pages[0] = (...call) => (left-- > 0 ? first(...call) : Promise.reject(failure('NOKV_IO')));
     const found = await compareReplicas(pages, () => Promise.resolve());

@@ -4,18 +4,18 @@ import type { Db } from '../../../src/engine/db.js';
 import { digestDatabase } from '../../../src/api/digest-database.js';
 import { type FamilyTotals, sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import { type DigestNodes, digestRegions } from '../../../src/client/admin/digest-regions.js';
-import type { Answer, Call } from '../../../src/rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { addressOf, IDS, StoreGroup } from '../../raftstore/store-group.js';
 
 const LONG = 'x'.repeat(30_000);
 
 /** `onDigest` comes before each call for a page. */
 function nodesOf(group: StoreGroup, onDigest: () => Promise<void>): DigestNodes {
-  const send = async (node: string, call: Call): Promise<Answer | undefined> => {
+  const send = async (node: string, call: Call): Promise<RpcResponse | undefined> => {
     if (call.kind === 'digest') await onDigest();
     const opened = group.stores.get(IDS.find((id) => addressOf(id) === node) ?? 0);
     if (opened === undefined) return undefined;
-    let answer: Answer | undefined;
+    let answer: RpcResponse | undefined;
     void group.ask(opened, call).then((given) => (answer = given));
     await group.until(() => answer !== undefined);
     return answer;

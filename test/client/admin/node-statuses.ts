@@ -1,5 +1,9 @@
 /** What nodes say of themselves, made by hand. */
-import { NO_TRAFFIC, type NodeStatus, type RegionStatus } from '../../../src/rpc/messages/calls.js';
+import {
+  NO_TRAFFIC,
+  type NodeStatus,
+  type RegionStatus,
+} from '../../../src/rpc/messages/status.js';
 
 const bytes = (text: string): Uint8Array | undefined =>
   text === '' ? undefined : new TextEncoder().encode(text);

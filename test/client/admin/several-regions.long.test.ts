@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
-import type { RegionStatus } from '../../../src/rpc/messages/calls.js';
+import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { type ClusterNode, startNode } from '../../../src/node/store/node.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { freePort, freePorts } from '../../ports.js';

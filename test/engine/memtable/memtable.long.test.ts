@@ -272,7 +272,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
   it('keeps its figures and lists range tombstones aside', () => {
     const fixture = new Fixture(kind);
     const { memtable } = fixture;
-    expect(memtable.figures()).toEqual({
+    expect(memtable.metrics()).toEqual({
       entries: 0,
       tombstones: 0,
       keys: 0,
@@ -287,7 +287,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     fixture.insert(key('c'), 8);
     const range = fixture.insert(key('a'), 9, 70, KIND_RANGE_DELETE);
     expect(memtable.rangeTombstones).toEqual([range]);
-    expect(memtable.figures()).toEqual({
+    expect(memtable.metrics()).toEqual({
       entries: 4,
       tombstones: 1,
       keys: 3,
@@ -308,7 +308,7 @@ describe.each(KINDS)('Memtable (%s)', (kind) => {
     // A structured clone is what a message to a worker carries; it shares the arenas.
     const attached = Memtable.attach(structuredClone(fixture.memtable.descriptor()));
     expect(attached.data.buffer).not.toBe(fixture.memtable.data.buffer);
-    expect(attached.figures()).toEqual(fixture.memtable.figures());
+    expect(attached.metrics()).toEqual(fixture.memtable.metrics());
     expect(attached.rangeTombstones).toEqual(fixture.memtable.rangeTombstones);
     for (const entry of fixture.model) {
       expect(find(attached, entry.key)).toBe(find(fixture.memtable, entry.key));
@@ -407,7 +407,7 @@ describe.each(KINDS)('Memtable.hasRoomFor (%s)', (kind) => {
       expect(fixture.memtable.indexBytesUsed()).toBeLessThanOrEqual(bytes);
     }
     expect(fixture.memtable.hasRoomFor(1)).toBe(false);
-    expect(fixture.memtable.figures().keys).toBeGreaterThanOrEqual(room);
+    expect(fixture.memtable.metrics().keys).toBeGreaterThanOrEqual(room);
   });
 
   it.each(SEEDS)('promises batches that then fit, whatever they hold (seed %i)', (seed) => {

@@ -6,7 +6,7 @@ import { PdWorld } from '../../pd/pd-world.js';
 const votersOf = (pd: PdWorld): number[] =>
   [...pd.members.values()].map(({ store }) => {
     const [peer] = [...store.peers].filter(({ regionId }) => regionId === PD_REGION);
-    return peer?.row.members.voters.length ?? 0;
+    return peer?.region.members.voters.length ?? 0;
   });
 
 it('a member that lost its disk takes part again, once it is told to', async () => {

@@ -8,7 +8,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { PdLink } from '../../../src/pd/link/pd-link.js';
-import type { RegionStatus } from '../../../src/rpc/messages/calls.js';
+import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { type MetricsServer, startMetricsServer } from '../../../src/metrics/metrics-server.js';
 import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
@@ -62,7 +62,7 @@ async function openPage(): Promise<void> {
     ))
   );
   const view = (name: string): Promise<string> => asking.view(name);
-  const site = new PdSite({ files: pageFiles(), secret: SECRET, isNear: true, view });
+  const site = new PdSite({ files: pageFiles(), secret: SECRET, isLocalOnly: true, view });
   http = await startMetricsServer({ stats: () => ({}), site });
   // Playwright's default flags already turn off Chromium's background networking and component updates.
   const args = ['--disable-gpu', '--disable-quic'];

@@ -16,7 +16,7 @@ async function statusOf(
 
 describe('the page of the control plane', () => {
   it('has its files and views, and nothing else', async () => {
-    const site = new PdSite({ files, secret: undefined, isNear: false, view });
+    const site = new PdSite({ files, secret: undefined, isLocalOnly: false, view });
     const found = async (path: string): Promise<unknown> => {
       const answer = await site.answer(path, {});
       return answer && [answer.status, answer.headers['content-type'], answer.body];
@@ -35,7 +35,7 @@ describe('the page of the control plane', () => {
 
   it('asks for the secret, on every path of its own', async () => {
     const secret = 'näh:er';
-    const site = new PdSite({ files, secret, isNear: true, view });
+    const site = new PdSite({ files, secret, isLocalOnly: true, view });
     for (const path of ['/', '/page.js', '/api/cluster']) {
       expect((await site.answer(path, {}))?.headers['www-authenticate']).toMatch(/^Basic /);
       expect(await statusOf(site, { authorization: basic('me:näh:er') }, path)).toBe(200);
@@ -53,8 +53,8 @@ describe('the page of the control plane', () => {
   });
 
   it('without a secret answers at a loopback address to names of this machine only', async () => {
-    const near = new PdSite({ files, secret: undefined, isNear: true, view });
-    const far = new PdSite({ files, secret: undefined, isNear: false, view });
+    const near = new PdSite({ files, secret: undefined, isLocalOnly: true, view });
+    const far = new PdSite({ files, secret: undefined, isLocalOnly: false, view });
     for (const host of ['localhost:2381', '127.0.0.1:2381', '[::1]:2381', 'localhost']) {
       expect(await statusOf(near, { host })).toBe(200);
     }

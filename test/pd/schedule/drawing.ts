@@ -12,18 +12,18 @@ import { MIB } from '../../../src/base/limits.js';
 import type { Operator, Refusal } from '../../../src/pd/schedule/operator.js';
 import { placeText } from '../../../src/pd/schedule/operator.js';
 import {
-  type Picture,
-  type PicturedRegion,
-  type PicturedStore,
+  type ClusterSnapshot,
+  type RegionInfo,
+  type StoreInfo,
   SILENT_MS,
 } from '../../../src/pd/schedule/snapshot.js';
 
 const LONG_MS = 3_600_000;
 const UNITS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000 };
 
-export function readDrawing(lines: readonly string[]): Picture {
-  const stores: PicturedStore[] = [];
-  const regions: PicturedRegion[] = [];
+export function readDrawing(lines: readonly string[]): ClusterSnapshot {
+  const stores: StoreInfo[] = [];
+  const regions: RegionInfo[] = [];
   const cutOff: number[][] = [];
   for (const line of lines) {
     const [what, id, ...words] = line.split(/\s+/);
@@ -35,7 +35,7 @@ export function readDrawing(lines: readonly string[]): Picture {
   }
   const isSilent = (id: number): boolean =>
     stores.some(({ storeId, silentMs }) => storeId === id && silentMs > SILENT_MS);
-  const heard = (region: PicturedRegion, i: number): PicturedRegion => ({
+  const heard = (region: RegionInfo, i: number): RegionInfo => ({
     ...region,
     isStale: region.isStale || isSilent(region.leader),
     ready: region.ready.filter((id) => !isSilent(id) || cutOff[i]?.includes(id)),
@@ -50,7 +50,7 @@ export function readMs(text: string): number {
   return Number.parseInt(text) * (UNITS[text.at(-1) ?? ''] as number);
 }
 
-function storeOf(storeId: number, words: readonly string[]): PicturedStore {
+function storeOf(storeId: number, words: readonly string[]): StoreInfo {
   const free = valueOf(words, 'free');
   const silentMs = readMs(valueOf(words, 'silent') ?? '0s');
   return {
@@ -63,7 +63,7 @@ function storeOf(storeId: number, words: readonly string[]): PicturedStore {
   };
 }
 
-function regionOf(regionId: number, [size, , ...words]: readonly string[]): PicturedRegion {
+function regionOf(regionId: number, [size, , ...words]: readonly string[]): RegionInfo {
   const members = words.filter((word) => /^\d/.test(word));
   const idOf = (word: string): number => Number.parseInt(word);
   return {

@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Operator } from '../../../src/pd/schedule/operator.js';
 import {
   DEFAULT_SCHEDULE,
-  type Picture,
-  type PicturedRegion,
+  type ClusterSnapshot,
+  type RegionInfo,
   weightOf,
 } from '../../../src/pd/schedule/snapshot.js';
 import { schedule } from '../../../src/pd/schedule/schedule.js';
@@ -74,7 +74,7 @@ describe('schedule', () => {
   });
 });
 
-const storeOf = (storeId: number): Picture['stores'][number] => ({
+const storeOf = (storeId: number): ClusterSnapshot['stores'][number] => ({
   storeId,
   host: '',
   silentMs: 0,
@@ -84,7 +84,7 @@ const storeOf = (storeId: number): Picture['stores'][number] => ({
 });
 
 /** All regions are on the first three stores at first, and those of the first one lead most. */
-function randomPicture(random: Prng, stores: number, regions: number): Picture {
+function randomPicture(random: Prng, stores: number, regions: number): ClusterSnapshot {
   return {
     stores: Array.from({ length: stores }, (_, i) => storeOf(i + 1)),
     regions: Array.from({ length: regions }, (_, i) => ({
@@ -104,7 +104,7 @@ function randomPicture(random: Prng, stores: number, regions: number): Picture {
 }
 
 /** Does what is planned, over and over, until nothing is. */
-function settle(begun: Picture): { picture: Picture; steps: readonly Operator[] } {
+function settle(begun: ClusterSnapshot): { picture: ClusterSnapshot; steps: readonly Operator[] } {
   let picture = begun;
   const steps: Operator[] = [];
   for (let round = 0; round < 1000; round++) {
@@ -118,7 +118,7 @@ function settle(begun: Picture): { picture: Picture; steps: readonly Operator[] 
   throw new Error('it never rests');
 }
 
-function after(region: PicturedRegion, operator: Operator | undefined): PicturedRegion {
+function after(region: RegionInfo, operator: Operator | undefined): RegionInfo {
   if (operator === undefined) return region;
   const { kind, from, to } = operator;
   if (kind === 'lead') return { ...region, leader: to };
@@ -128,11 +128,11 @@ function after(region: PicturedRegion, operator: Operator | undefined): Pictured
   return { ...region, voters, ready: voters, leader };
 }
 
-const sharesOf = (picture: Picture, share: (region: PicturedRegion, id: number) => number) =>
+const sharesOf = (picture: ClusterSnapshot, share: (region: RegionInfo, id: number) => number) =>
   picture.stores.map(({ storeId }) =>
     picture.regions.reduce((sum, region) => sum + share(region, storeId), 0),
   );
-const sizesOf = (picture: Picture): readonly number[] =>
+const sizesOf = (picture: ClusterSnapshot): readonly number[] =>
   sharesOf(picture, (region, id) => (region.voters.includes(id) ? weightOf(region) : 0));
-const leadersOf = (picture: Picture): readonly number[] =>
+const leadersOf = (picture: ClusterSnapshot): readonly number[] =>
   sharesOf(picture, ({ leader }, id) => Number(leader === id));

@@ -3,7 +3,7 @@ import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { AutoSplitter, type AutoSplitterHost } from '../../../src/raftstore/admin/split.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
-import type { NodeStatus } from '../../../src/rpc/messages/calls.js';
+import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import { SplitWorld } from '../../client/split-world.js';
 import { SimulatedWorld } from '../../simulated-world.js';
 

@@ -1,7 +1,8 @@
 /** The leader refuses a membership change that would make its region less safe, whoever orders it. */
 import { describe, expect, it } from 'vitest';
 import type { Peer } from '../../../src/raftstore/peer.js';
-import type { Failure, MembersCall } from '../../../src/rpc/messages/calls.js';
+import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
+import type { Failure } from '../../../src/rpc/messages/calls.js';
 import type { ReportedOperator, ReportedStore } from '../../../src/rpc/messages/pd.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { addressOf, type GroupOptions, IDS, StoreGroup } from '../store-group.js';
@@ -41,8 +42,8 @@ class Scene {
     return this;
   }
 
-  get row(): Peer['row'] {
-    return ([...(this.group.leader()?.store.peers ?? [])][0] as Peer).row;
+  get row(): Peer['region'] {
+    return ([...(this.group.leader()?.store.peers ?? [])][0] as Peer).region;
   }
 
   get voters(): number[] {
@@ -53,7 +54,7 @@ class Scene {
     return [...this.row.stores].find(([, store]) => store === storeId)?.[0] ?? 0;
   }
 
-  async #order(call: Omit<MembersCall, 'kind'>): Promise<Failure | undefined> {
+  async #order(call: Omit<ChangePeerCall, 'kind'>): Promise<Failure | undefined> {
     return (await this.group.do({ kind: 'members', ...call })).failure;
   }
 
@@ -76,26 +77,29 @@ describe('the guard of membership changes', () => {
   it.each([
     ['an awake', 0],
     ['a hibernating', 5],
-  ])('does not count a connected store with an empty disk in %s region', async (_, restTicks) => {
-    const scene = await new Scene({ restTicks }).start();
-    const { group } = scene;
-    const [lost, healthy] = scene.followers;
-    await group.pass(3000);
-    group.kill(lost);
-    group.disks.delete(lost);
-    await group.join(lost);
-    expect(await scene.remove(healthy)).toMatchObject({
-      code: 'NOKV_INVALID',
-      message: 'Cannot change the members: too few of the others answer',
-    });
-    const { result } = await group.do({ kind: 'status' });
-    const progress = result?.kind === 'status' ? result.status.regions[0]?.progress : [];
-    expect(progress?.filter(({ isActive }) => !isActive)).toMatchObject([{ storeId: lost }]);
-    expect(await scene.remove(lost, scene.peerIdOn(lost))).toBeUndefined();
-    await group.until(() => !scene.voters.includes(lost));
-    expect((await group.put('a', '2')).outcome).toBe('done');
-    await group.closeAll();
-  });
+  ])(
+    'does not count a connected store with an empty disk in %s region',
+    async (_, hibernateTicks) => {
+      const scene = await new Scene({ hibernateTicks }).start();
+      const { group } = scene;
+      const [lost, healthy] = scene.followers;
+      await group.pass(3000);
+      group.kill(lost);
+      group.disks.delete(lost);
+      await group.join(lost);
+      expect(await scene.remove(healthy)).toMatchObject({
+        code: 'NOKV_INVALID',
+        message: 'Cannot change the members: too few of the others answer',
+      });
+      const { result } = await group.do({ kind: 'status' });
+      const progress = result?.kind === 'status' ? result.status.regions[0]?.progress : [];
+      expect(progress?.filter(({ isActive }) => !isActive)).toMatchObject([{ storeId: lost }]);
+      expect(await scene.remove(lost, scene.peerIdOn(lost))).toBeUndefined();
+      await group.until(() => !scene.voters.includes(lost));
+      expect((await group.put('a', '2')).outcome).toBe('done');
+      await group.closeAll();
+    },
+  );
 
   it('waits for a replica that answers but has not caught up', async () => {
     const scene = await new Scene().start();

@@ -1,10 +1,10 @@
 /** What a leader answers to an order that would come to nothing. */
 import { describe, expect, it } from 'vitest';
 import { ConfState } from '../../../src/raft/core/index.js';
-import { NONE_REFUSED, type RegionRow } from '../../../src/raftstore/region/metadata.js';
+import { NONE_REFUSED, type RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import { memberChangeOf } from '../../../src/raftstore/admin/conf-change.js';
 
-const rowOf = (stores: ReadonlyMap<number, number>): RegionRow => ({
+const rowOf = (stores: ReadonlyMap<number, number>): RegionMeta => ({
   regionId: 1,
   state: 'live',
   peerId: 101,
@@ -24,7 +24,7 @@ const rowOf = (stores: ReadonlyMap<number, number>): RegionRow => ({
   safePoint: 0,
   refused: NONE_REFUSED,
   parents: [],
-  tie: undefined,
+  dependsOn: undefined,
   merged: [],
   keepsHistory: false,
   keepFrom: 0,

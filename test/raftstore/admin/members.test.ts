@@ -1,8 +1,10 @@
 /** Members that leave a region and join it, while it goes on. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { Answer, Call, MembersCall, NodeStatus } from '../../../src/rpc/messages/calls.js';
-import type { RegionRow } from '../../../src/raftstore/region/metadata.js';
+import type { ChangePeerCall } from '../../../src/rpc/messages/admin.js';
+import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { NodeStatus } from '../../../src/rpc/messages/status.js';
+import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { addressOf, IDS, putCall, StoreGroup } from '../store-group.js';
 
@@ -10,10 +12,10 @@ const utf8 = new TextEncoder();
 
 const votersOf = (group: StoreGroup): number => {
   const [peer] = [...(group.leader()?.store.peers ?? [])];
-  return peer?.row.members.voters.length ?? 0;
+  return peer?.region.members.voters.length ?? 0;
 };
 
-type Change = Pick<MembersCall, 'isAdded' | 'storeId' | 'peerId' | 'replaces'>;
+type Change = Pick<ChangePeerCall, 'isAdded' | 'storeId' | 'peerId' | 'replaces'>;
 
 const callOf = (change: Change, address = ''): Call => ({ kind: 'members', ...change, address });
 
@@ -257,7 +259,7 @@ describe('members of a region', () => {
       group.cutOff.add(gone);
       await group.start(gone);
       expect(await roleOf()).toBe('removed');
-      expect(group.stores.get(gone)?.store.idleness).toMatch(/^removed/);
+      expect(group.stores.get(gone)?.store.pendingStatus).toMatch(/^removed/);
       const peerId = await peerIdOf(group, gone);
       expect(peerId).not.toBe(before);
       group.cutOff.delete(gone);
@@ -280,8 +282,8 @@ describe('members of a region', () => {
       await askOne(group, 4, { kind: 'join', clusterId: 'test' });
       const wanted = { isAdded: true, storeId: 4, peerId, replaces: leaves };
       await change(group, wanted, addressOf(4));
-      const rowOf = (): RegionRow | undefined =>
-        [...(group.leader()?.store.peers ?? [])].find((peer) => peer.regionId === 1)?.row;
+      const rowOf = (): RegionMeta | undefined =>
+        [...(group.leader()?.store.peers ?? [])].find((peer) => peer.regionId === 1)?.region;
       const isJoint = (): boolean => (rowOf()?.members.votersOutgoing.length ?? 0) > 0;
       // Nobody else hears that it may end.
       group.isLost = isJoint;
@@ -313,8 +315,8 @@ describe('members of a region', () => {
     group.isLost = (note) => note.kind === 'piece';
     await change(group, { isAdded: true, storeId: 4, peerId, replaces }, addressOf(4));
     const stores = (): number =>
-      [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.row.stores.size ??
-      0;
+      [...(group.leader()?.store.peers ?? [])].find(({ isLeader }) => isLeader)?.region.stores
+        .size ?? 0;
     await group.until(() => stores() === 4);
     await change(group, { isAdded: false, storeId: 4, peerId: 0 });
     await group.until(() => stores() === 3);
@@ -330,7 +332,7 @@ describe('members of a region', () => {
     await group.put('a', '1');
     const old = group.leader() as OpenedStore;
     const term = [...old.store.peers][0]?.term ?? 0;
-    const ask = (opened: OpenedStore, term: number): Promise<Answer> =>
+    const ask = (opened: OpenedStore, term: number): Promise<RpcResponse> =>
       group.ask(opened, { kind: 'status' }, undefined, 2000, term);
     const said = ask(old, term);
     await group.pass();

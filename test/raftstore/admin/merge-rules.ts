@@ -3,12 +3,12 @@
  * the story ends differently. Each has cost somebody data: cockroach#36611, tikv#6460, #8301, #8468, #8589.
  */
 import { ClusterDb } from '../../../src/engine/region/cluster-db.js';
-import type { Tie } from '../../../src/raftstore/region/metadata.js';
+import type { RegionDependency } from '../../../src/raftstore/region/metadata.js';
 import { Merges, proposeMergeStep } from '../../../src/raftstore/admin/merge.js';
 import { Destroyer } from '../../../src/raftstore/lifecycle/destroy.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { Regions } from '../../../src/raftstore/regions.js';
-import type { PeerNote } from '../../../src/rpc/messages/peer.js';
+import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { all, patch, type Undo } from '../../patch.js';
 import { IDS } from '../store-group.js';
 import { askNobody, type Rule } from '../txn/transaction-rules.js';
@@ -44,18 +44,19 @@ export const giveUpAlone = (): Undo => {
 
 /** A replica says that it is ready, by whichever merge it is tied. */
 const takeAnyTie = (): Undo => {
-  let latest: Tie | undefined;
+  let latest: RegionDependency | undefined;
   return patch(
     Merges.prototype,
     'report',
     (original) =>
       function (this: Merges, peer) {
-        const { regionId, row, isLeader } = peer;
-        if (row.tie !== undefined && row.tie.index > (latest?.index ?? 0)) latest = row.tie;
+        const { regionId, region: row, isLeader } = peer;
+        if (row.dependsOn !== undefined && row.dependsOn.index > (latest?.index ?? 0))
+          latest = row.dependsOn;
         const spoken = {
           regionId,
           isLeader,
-          row: { ...row, tie: latest },
+          row: { ...row, dependsOn: latest },
           setMergeStalled: () => undefined,
         };
         if (isLeader) original.call(this, peer);
@@ -100,12 +101,12 @@ export const waitForNobody = (): Undo =>
 /** The id of a region that is split off. */
 const UPPER = 9;
 
-const isRaftOf = (note: PeerNote, regionId: number): boolean =>
+const isRaftOf = (note: PeerMessage, regionId: number): boolean =>
   note.kind === 'raft' && note.envelope.regionId === regionId;
 
 /** Raft messages of a region do not reach this store. */
 function lose(two: TwoRegions, regionId: number, storeId: number): void {
-  const id = two.peerOn(storeId, regionId)?.row.peerId;
+  const id = two.peerOn(storeId, regionId)?.region.peerId;
   two.group.isLost = (note) =>
     isRaftOf(note, regionId) && note.kind === 'raft' && note.envelope.message.to === id;
 }
@@ -113,7 +114,7 @@ function lose(two: TwoRegions, regionId: number, storeId: number): void {
 /** Why stores do not run any more; and whether two regions have a key in common on one of them. */
 function problemsOf(two: TwoRegions): string[] {
   return IDS.flatMap((id) => {
-    const isDouble = two.peerOn(id, 2) !== undefined && two.peerOn(id, 1)?.row.end === undefined;
+    const isDouble = two.peerOn(id, 2) !== undefined && two.peerOn(id, 1)?.region.end === undefined;
     const { failure = '' } = two.group.stores.get(id)?.store ?? {};
     return [...(failure === '' ? [] : [failure]), ...(isDouble ? [`store ${id} has both`] : [])];
   });
@@ -131,8 +132,8 @@ async function begin(two: TwoRegions): Promise<{ leader: number; other: number; 
 /** The target has taken the source in, but for one store, which needs a copy of it. */
 async function leaveBehind(two: TwoRegions, late: number): Promise<void> {
   const { group } = two;
-  const isReady = (): boolean => two.peerOn(late, 2)?.row.tie !== undefined;
-  const id = two.peerOn(late, 1)?.row.peerId;
+  const isReady = (): boolean => two.peerOn(late, 2)?.region.dependsOn !== undefined;
+  const id = two.peerOn(late, 1)?.region.peerId;
   // It says that it is ready, and hears nothing more of the target.
   group.isLost = (note) =>
     isReady() && isRaftOf(note, 1) && note.kind === 'raft' && note.envelope.message.to === id;
@@ -163,11 +164,11 @@ export const MERGE_RULES: readonly Rule[] = [
     run: async (two) => {
       const { leader } = await begin(two);
       const { group } = two;
-      const id = two.peerOn(leader, 1)?.row.peerId ?? 0;
+      const id = two.peerOn(leader, 1)?.region.peerId ?? 0;
       // The target's leader has the step in its log, and nobody else.
       let isTied = false;
       group.isLost = (note) => {
-        isTied ||= two.peerOn(leader, 2)?.row.tie !== undefined;
+        isTied ||= two.peerOn(leader, 2)?.region.dependsOn !== undefined;
         return isTied && isRaftOf(note, 1);
       };
       await two.merge();
@@ -191,8 +192,8 @@ export const MERGE_RULES: readonly Rule[] = [
     run: async (two) => {
       const { late, other } = await begin(two);
       const { group } = two;
-      const isOld = (): boolean => two.peerOn(late, 2)?.row.tie !== undefined;
-      const ids = [late, other].map((id) => two.peerOn(id, 2)?.row.peerId);
+      const isOld = (): boolean => two.peerOn(late, 2)?.region.dependsOn !== undefined;
+      const ids = [late, other].map((id) => two.peerOn(id, 2)?.region.peerId);
       // The other one does not get the tie, and this one hears nothing of the region behind it.
       group.isLost = (note) => {
         if (note.kind === 'merge') return true;
@@ -208,7 +209,7 @@ export const MERGE_RULES: readonly Rule[] = [
       proposeMergeStep(target as Peer, { kind: 'rollback' });
       await group.until(() => {
         const leader = group.leader(2)?.store.options.storeId ?? 0;
-        return two.peerOn(leader, 2)?.row.tie === undefined;
+        return two.peerOn(leader, 2)?.region.dependsOn === undefined;
       });
       await two.write('z', 'z2');
       await two.merge();
@@ -248,7 +249,9 @@ export const MERGE_RULES: readonly Rule[] = [
       undo();
       two.group.kill(late);
       await two.group.start(late);
-      const regions = IDS.filter((id) => id === late).map((id) => two.peerOn(id, 2)?.row.tie);
+      const regions = IDS.filter((id) => id === late).map(
+        (id) => two.peerOn(id, 2)?.region.dependsOn,
+      );
       await two.lead(1, other);
       await two.group.pass(8_000);
       return [String(regions[0] !== undefined), String(two.isOne), ...problemsOf(two)];

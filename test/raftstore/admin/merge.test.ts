@@ -4,7 +4,7 @@ import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/region/store-rows.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import type { Answer, Call, CommandId } from '../../../src/rpc/messages/calls.js';
+import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { IDS, putCall } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
@@ -15,14 +15,14 @@ async function mergeAll(two: TwoRegions): Promise<void> {
 }
 
 /** Without waiting for a leader of the region. */
-async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<Answer> {
+async function askAny(two: TwoRegions, regionId: number, call: Call): Promise<RpcResponse> {
   const opened = two.group.leader(1) as OpenedStore;
-  let answer: Answer | undefined;
+  let answer: RpcResponse | undefined;
   void two.group.ask(opened, call, undefined, 2000, 0, regionId).then((given) => {
     answer = given;
   });
   await two.group.until(() => answer !== undefined);
-  return answer as unknown as Answer;
+  return answer as unknown as RpcResponse;
 }
 
 describe('a region that becomes part of its neighbour', () => {
@@ -67,7 +67,7 @@ describe('a region that becomes part of its neighbour', () => {
     const two = await new TwoRegions(13).start();
     const { group } = two;
     await two.write('a', '1');
-    const name: CommandId = { ...group.name(), sentMs: group.clock.monotonicMs() };
+    const name: RequestId = { ...group.name(), sentMs: group.clock.monotonicMs() };
     expect((await group.do(putCall('z', 'first'), name, 2)).outcome).toBe('done');
     expect(await two.write('z', 'second')).toBe('done');
     await mergeAll(two);
@@ -132,13 +132,13 @@ describe('a region that becomes part of its neighbour', () => {
     await two.write('z', '1');
     const leader = await two.leaderOf(2);
     const late = IDS.find((id) => id !== leader) ?? 1;
-    const id = two.peerOn(late, 2)?.row.peerId;
+    const id = two.peerOn(late, 2)?.region.peerId;
     two.group.isLost = (note) =>
       note.kind === 'raft' && note.envelope.regionId === 2 && note.envelope.message.to === id;
     expect(await two.merge()).toBe('');
-    await two.group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    await two.group.until(() => two.peerOn(leader, 2)?.region.dependsOn !== undefined);
     expect([await two.write('z', '2'), await two.read('z')]).toEqual(['NOKV_BUSY', 'NOKV_BUSY']);
-    await two.group.until(() => two.peerOn(leader, 2)?.row.tie === undefined);
+    await two.group.until(() => two.peerOn(leader, 2)?.region.dependsOn === undefined);
     expect([await two.write('z', '2'), await two.read('z')]).toEqual(['done', '2']);
     two.group.isLost = () => false;
     await mergeAll(two);
@@ -156,7 +156,7 @@ describe('a region that becomes part of its neighbour', () => {
       if (!isTold) group.cutOff.add(former);
       const leave = { kind: 'members', isAdded: false, storeId: former, peerId: 0 } as const;
       const isMember = (regionId: number): boolean =>
-        [...(two.peerOn(leader, regionId)?.row.stores.values() ?? [])].includes(former);
+        [...(two.peerOn(leader, regionId)?.region.stores.values() ?? [])].includes(former);
       for (const regionId of [1, 2]) {
         await group.do({ ...leave, address: '' }, undefined, regionId);
         await group.until(() => !isMember(regionId));
@@ -181,16 +181,16 @@ describe('a region that becomes part of its neighbour', () => {
     const [other, third] = IDS.filter((id) => id !== leader) as [number, number];
     group.isLost = (note) => note.kind === 'merge';
     await two.merge();
-    await group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    await group.until(() => two.peerOn(leader, 2)?.region.dependsOn !== undefined);
     group.isLost = () => false;
     group.kill(other);
-    await group.until(() => two.peerOn(leader, 2)?.row.tie === undefined, 15);
+    await group.until(() => two.peerOn(leader, 2)?.region.dependsOn === undefined, 15);
     expect(await two.write('z', '2')).toBe('done');
     await group.start(other);
     await group.pass(1_000);
     group.isLost = (note) => note.kind === 'merge' && note.note.state === 'ready';
     await two.merge();
-    await group.until(() => two.peerOn(leader, 2)?.row.tie !== undefined);
+    await group.until(() => two.peerOn(leader, 2)?.region.dependsOn !== undefined);
     for (const id of [other, third]) group.cutOff.add(id);
     const problem = (): string => {
       const peer = two.peerOn(leader, 2);
@@ -199,7 +199,7 @@ describe('a region that becomes part of its neighbour', () => {
     await group.until(() => problem() !== '');
     expect(problem()).toBe('waiting for region 1 to commit or roll back the merge');
     group.cutOff.clear();
-    await group.until(() => two.peerOn(leader, 2)?.row.tie === undefined);
+    await group.until(() => two.peerOn(leader, 2)?.region.dependsOn === undefined);
     expect(problem()).toBe('');
     await two.close();
   });
@@ -231,7 +231,7 @@ describe('a region that becomes part of its neighbour', () => {
         await group.start(id);
       }
       await group.pass(8_000);
-      const isTied = IDS.some((id) => two.peerOn(id, 2)?.row.tie !== undefined);
+      const isTied = IDS.some((id) => two.peerOn(id, 2)?.region.dependsOn !== undefined);
       const count = IDS.filter((id) => two.peerOn(id, 2) !== undefined).length;
       expect([isTied, count === 0 || count === 3]).toEqual([false, true]);
       if (count === 0) two.regionOf = () => 1;

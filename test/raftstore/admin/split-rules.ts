@@ -5,7 +5,7 @@
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
 import { Regions } from '../../../src/raftstore/regions.js';
-import type { PeerNote } from '../../../src/rpc/messages/peer.js';
+import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { patch, type Undo } from '../../patch.js';
 import { waitForNobody } from './merge-rules.js';
 import { IDS } from '../store-group.js';
@@ -42,7 +42,7 @@ const welcomeAll = (): Undo =>
 
 /** Only the newest version of a row stays, whatever the region says. */
 const keepNothing = (): Undo =>
-  patch(Regions.prototype, 'historyOf', () => () => Number.MAX_SAFE_INTEGER);
+  patch(Regions.prototype, 'gcSafePointOf', () => () => Number.MAX_SAFE_INTEGER);
 
 interface Late {
   readonly storeId: number;
@@ -60,7 +60,7 @@ async function splitWithout(
   for (const id of IDS) peers.push({ storeId: id, peerId: await two.join(id, UPPER) });
   const late = { storeId, peerId: peers.find((one) => one.storeId === storeId)?.peerId ?? 0 };
   await before(late);
-  const own = two.peerOn(storeId, 1)?.row.peerId;
+  const own = two.peerOn(storeId, 1)?.region.peerId;
   two.group.isLost = (note) =>
     note.kind === 'raft' && note.envelope.regionId === 1 && note.envelope.message.to === own;
   await two.group.do({ kind: 'split', key: bytes('d'), regionId: UPPER, peers }, undefined, 1);
@@ -90,7 +90,7 @@ export const SPLIT_RULES: readonly Rule[] = [
         await group.until(() => isForgotten);
       });
       group.isLost = () => false;
-      await group.until(() => two.peerOn(late.storeId, 1)?.row.rangeVersion === 2);
+      await group.until(() => two.peerOn(late.storeId, 1)?.region.rangeVersion === 2);
       const hasIt = two.peerOn(late.storeId, UPPER) !== undefined;
       return [String(hasIt), await two.read('f')];
     },
@@ -107,7 +107,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       let isDouble = false;
       for (let i = 0; i < 50; i++) {
         await group.pass(100);
-        const isWhole = two.peerOn(storeId, 1)?.row.rangeVersion === 1;
+        const isWhole = two.peerOn(storeId, 1)?.region.rangeVersion === 1;
         isDouble ||= isWhole && two.peerOn(storeId, UPPER) !== undefined;
       }
       group.isLost = () => false;
@@ -123,8 +123,8 @@ export const SPLIT_RULES: readonly Rule[] = [
       const { group } = two;
       const leader = await two.leaderOf(1);
       const storeId = IDS.find((id) => id !== leader) ?? 1;
-      const old = two.peerOn(storeId, 1)?.row.peerId;
-      const notes: PeerNote[] = [];
+      const old = two.peerOn(storeId, 1)?.region.peerId;
+      const notes: PeerMessage[] = [];
       group.isLost = (note) => {
         if (note.kind === 'raft' && note.envelope.message.to === old) notes.push(note);
         return false;
@@ -153,7 +153,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       await two.write('a', '2');
       await writeMuch(two, 'b');
       group.cutOff.clear();
-      await group.until(() => (two.peerOn(storeId, 1)?.row.applied ?? 0) > 30);
+      await group.until(() => (two.peerOn(storeId, 1)?.region.applied ?? 0) > 30);
       await two.lead(1, storeId);
       await two.compactAll();
       return [await two.read('a', moment), await two.read('a')];

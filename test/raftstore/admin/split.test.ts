@@ -3,7 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM } from '../../../src/engine/key.js';
 import { regionKey } from '../../../src/raftstore/region/store-rows.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import type { Answer, Call, NodeStatus } from '../../../src/rpc/messages/calls.js';
+import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { addressOf, IDS } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
@@ -13,8 +14,8 @@ const NEW = 9;
 const SHORT_LOGS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };
 const STATUS: Call = { kind: 'status' };
 
-async function told(two: TwoRegions, asking: Promise<Answer>): Promise<NodeStatus> {
-  let answer: Answer | undefined;
+async function told(two: TwoRegions, asking: Promise<RpcResponse>): Promise<NodeStatus> {
+  let answer: RpcResponse | undefined;
   void asking.then((given) => {
     answer = given;
   });
@@ -79,7 +80,7 @@ describe('a region that becomes two', () => {
     await two.group.until(() => {
       const opened = two.group.stores.get(late);
       return [...(opened?.store.peers ?? [])].some(
-        ({ regionId, row }) => regionId === NEW && row.state === 'live' && row.applied > 2,
+        ({ regionId, region: row }) => regionId === NEW && row.state === 'live' && row.applied > 2,
       );
     });
     for (const id of IDS) two.group.kill(id, id);
@@ -106,14 +107,14 @@ describe('a region that becomes two', () => {
     const peerId = regions.find(({ regionId }) => regionId === 1)?.peerId ?? 0;
     const added = { kind: 'members', isAdded: true, storeId: 4, peerId } as const;
     await ask(leaderId(), { ...added, address: addressOf(4) });
-    const isVoter = ({ row }: Peer): boolean => row.members.voters.includes(peerId);
+    const isVoter = ({ region: row }: Peer): boolean => row.members.voters.includes(peerId);
     await two.group.until(() => [...(two.group.leader(1)?.store.peers ?? [])].some(isVoter));
     await ask(leaderId(), { kind: 'lead', storeId: 4 });
     await two.group.until(() => leaderId() === 4);
     two.group.cutOff.clear();
     await two.group.until(() =>
       [...(two.group.stores.get(away)?.store.peers ?? [])].some(
-        ({ regionId, row }) => regionId === NEW && row.state === 'live',
+        ({ regionId, region: row }) => regionId === NEW && row.state === 'live',
       ),
     );
     await two.close();
@@ -151,8 +152,8 @@ describe('a region that becomes two', () => {
     const version = await two.timestamp();
     expect(await two.validate(id, 'f', version)).toBe('NOKV_EPOCH');
     const range = { family: FAMILY_DEFAULT, rows: { start: bytes('b'), end: bytes('e') } };
-    const unchanged = [{ ...range, since: id.start, expiresAt: 0 }];
-    const check = { kind: 'validate', unchanged, start: id.start, version } as const;
+    const unchanged = [{ ...range, since: id.startTs, expiresAt: 0 }];
+    const check = { kind: 'validate', unchanged, startTs: id.startTs, commitTs: version } as const;
     expect((await two.ask('b', check)).failure?.code).toBe('NOKV_EPOCH');
     const at = { version: 0, timeMs, regionId: 0 };
     const read = { family: FAMILY_DEFAULT, bytesMax: 1e6, at } as const;
@@ -163,7 +164,7 @@ describe('a region that becomes two', () => {
     ];
     for (const opened of two.group.stores.values()) {
       for (const call of calls) {
-        let answer: Answer | undefined;
+        let answer: RpcResponse | undefined;
         void two.group.ask(opened, call, undefined, 2000, 0, 1).then((given) => {
           answer = given;
         });
@@ -211,10 +212,10 @@ describe('a region that becomes two', () => {
       regionId: 1,
       rangeVersion: 1,
       term: 0,
-      command: undefined,
+      requestId: undefined,
       call,
     };
-    let answer: Answer | undefined;
+    let answer: RpcResponse | undefined;
     void leader.store
       .handle(request, () => false)
       .then((given) => {
@@ -264,7 +265,7 @@ describe('a region that becomes two', () => {
     for (let i = 0; i < 30; i++) await two.write(`a${i}`, 'later'.padEnd(300, '.'));
     group.isLost = (note) => note.kind === 'raft' && note.envelope.regionId === NEW;
     group.cutOff.clear();
-    await group.until(() => (two.peerOn(late, 1)?.row.rangeVersion ?? 0) > 1);
+    await group.until(() => (two.peerOn(late, 1)?.region.rangeVersion ?? 0) > 1);
     await group.pass(5_000);
     group.isLost = () => false;
     await group.until(() => two.peerOn(late, NEW) !== undefined);

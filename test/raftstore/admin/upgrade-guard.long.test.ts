@@ -31,7 +31,7 @@ it('the empty key is refused until the last member is upgraded', async () => {
     db.batch([key, 'z'].map((one) => ({ type: 'put', key: one, value: `with ${key}` })));
   await cluster.settled(putBoth('a'));
   const spies = [...cluster.nodes.values()].flatMap(({ store }) =>
-    [...store.peers].map((peer) => vi.spyOn(peer, 'applied')),
+    [...store.peers].map((peer) => vi.spyOn(peer, 'onApplied')),
   );
 
   for (const write of [() => db.put('', 'v'), () => db.del(''), () => putBoth('')]) {

@@ -1,14 +1,18 @@
 /** What a region tells of its changes, question by question. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { ChangePlace, ChangesCall, ChangesResult } from '../../../src/rpc/messages/changes.js';
+import type {
+  ChangePosition,
+  ChangesCall,
+  ChangesResult,
+} from '../../../src/rpc/messages/changes.js';
 import type { StoreGroup } from '../store-group.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
 const text = (key: Uint8Array | undefined): string => new TextDecoder().decode(key);
-const NOWHERE: ChangePlace = { version: 0, key: undefined };
+const NOWHERE: ChangePosition = { version: 0, key: undefined };
 
-function changesCall(after: ChangePlace, more: Partial<ChangesCall> = {}): ChangesCall {
+function changesCall(after: ChangePosition, more: Partial<ChangesCall> = {}): ChangesCall {
   const range = { family: FAMILY_DEFAULT, start: undefined, end: bytes('m') };
   const limits = { sinceMs: 0, upTo: 0, waitMs: 0, bytesMax: 1e6 };
   return { kind: 'changes', ...range, after, ...limits, ...more };
@@ -17,7 +21,7 @@ function changesCall(after: ChangePlace, more: Partial<ChangesCall> = {}): Chang
 /** Of the first region; or the code of an error. */
 async function ask(
   group: StoreGroup,
-  after: ChangePlace,
+  after: ChangePosition,
   more: Partial<ChangesCall> = {},
 ): Promise<ChangesResult | string> {
   const { result, failure } = await group.do(changesCall(after, more));

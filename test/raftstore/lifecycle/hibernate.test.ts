@@ -13,10 +13,10 @@ function peersOf(two: TwoRegions, regionId: number): Peer[] {
 }
 
 const restingIn = (two: TwoRegions, regionId: number): number =>
-  peersOf(two, regionId).filter(({ restUntilMs }) => restUntilMs > 0).length;
+  peersOf(two, regionId).filter(({ hibernateUntilMs: restUntilMs }) => restUntilMs > 0).length;
 
 async function rested(seed: number): Promise<TwoRegions> {
-  const two = await new TwoRegions(seed, { restTicks: REST_TICKS }).start();
+  const two = await new TwoRegions(seed, { hibernateTicks: REST_TICKS }).start();
   await two.write('a', '1');
   await two.write('z', '1');
   await two.group.until(() => restingIn(two, 1) === 3 && restingIn(two, 2) === 3);
@@ -52,7 +52,9 @@ describe('a region that nobody uses', () => {
       if (how === 'dies') two.group.kill(leader);
       else two.group.cutOff.add(leader);
       const isLed = (): boolean =>
-        peersOf(two, 1).some((peer) => peer.isLeader && peer.storeOf(peer.row.peerId) !== leader);
+        peersOf(two, 1).some(
+          (peer) => peer.isLeader && peer.storeOf(peer.region.peerId) !== leader,
+        );
       await two.group.until(isLed, 30);
       two.group.cutOff.clear();
       if (how === 'dies') await two.group.start(leader);
@@ -63,7 +65,7 @@ describe('a region that nobody uses', () => {
   );
 
   it('does not rest while a member is behind, and wakes one that comes back', async () => {
-    const two = await new TwoRegions(3, { restTicks: REST_TICKS }).start();
+    const two = await new TwoRegions(3, { hibernateTicks: REST_TICKS }).start();
     await two.write('a', '0');
     const away = IDS.find((id) => two.group.leader(1)?.store.options.storeId !== id) ?? 1;
     two.group.cutOff.add(away);

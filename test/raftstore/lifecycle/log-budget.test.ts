@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import type { RegionLog } from '../../../src/raft/log/region-log.js';
-import { LogShare } from '../../../src/raftstore/lifecycle/log-budget.js';
+import { LogBudget } from '../../../src/raftstore/lifecycle/log-budget.js';
 
 /** With entries of one byte each. */
 const logOf = (dataBytes: number): RegionLog =>
   ({ dataBytes, indexWithin: (bytes: number) => bytes }) as unknown as RegionLog;
 
-function shared(...sizes: readonly number[]): { share: LogShare; logs: readonly RegionLog[] } {
-  const share = new LogShare({ keptBytes: 100, keptBytesMax: 1000 });
+function shared(...sizes: readonly number[]): { share: LogBudget; logs: readonly RegionLog[] } {
+  const share = new LogBudget({ keptBytes: 100, keptBytesMax: 1000 });
   const logs = sizes.map(logOf);
   share.refresh(logs);
   return { share, logs };

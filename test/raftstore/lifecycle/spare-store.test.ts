@@ -12,7 +12,7 @@ it('a store that has none of the first regions waits to be added, also behind a 
   }
   await group.pass(1000);
   for (let life = 0; life < 2; life++) {
-    expect(group.stores.get(3)?.store.idleness).toContain('Waits to be added');
+    expect(group.stores.get(3)?.store.pendingStatus).toContain('Waits to be added');
     group.kill(3);
     await group.start(3);
     await group.pass(1000);

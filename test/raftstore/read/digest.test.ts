@@ -2,7 +2,9 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, FAMILY_WRITE } from '../../../src/engine/key.js';
 import { NO_ROWS, type RowTotals, sumOf } from '../../../src/engine/digest/row-digest.js';
-import type { Answer, DigestCall, ReadMoment } from '../../../src/rpc/messages/calls.js';
+import type { DigestCall } from '../../../src/rpc/messages/admin.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { IDS, StoreGroup } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
@@ -10,7 +12,7 @@ import { TwoRegions } from '../two-regions.js';
 const LONG = 'x'.repeat(30_000);
 const ANY = 1e9;
 
-async function momentOf(group: StoreGroup): Promise<ReadMoment> {
+async function momentOf(group: StoreGroup): Promise<ReadSnapshot> {
   const call = {
     kind: 'get',
     family: FAMILY_DEFAULT,
@@ -24,9 +26,9 @@ async function momentOf(group: StoreGroup): Promise<ReadMoment> {
 }
 
 const appliedOf = (group: StoreGroup, storeId: number): number =>
-  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.row.applied ?? 0;
+  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.region.applied ?? 0;
 
-function page(group: StoreGroup, storeId: number, call: Partial<DigestCall>): Promise<Answer> {
+function page(group: StoreGroup, storeId: number, call: Partial<DigestCall>): Promise<RpcResponse> {
   const opened = group.stores.get(storeId);
   if (opened === undefined) throw new Error('not there');
   const all = { family: FAMILY_DEFAULT, start: undefined, end: undefined, rowsMax: ANY };
@@ -133,7 +135,7 @@ describe('digests of replicas', () => {
         regionId: 1,
         rangeVersion,
         term: 0,
-        command: undefined,
+        requestId: undefined,
         call,
       };
       const { store } = two.group.stores.get(1) as OpenedStore;

@@ -1,7 +1,7 @@
 /** Reads as of a time that is over. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { Answer } from '../../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { StoreGroup } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 
@@ -14,7 +14,7 @@ async function group(): Promise<StoreGroup> {
   return stores;
 }
 
-const readAt = (stores: StoreGroup, timeMs: number): Promise<Answer> =>
+const readAt = (stores: StoreGroup, timeMs: number): Promise<RpcResponse> =>
   stores.do({
     kind: 'get',
     family,

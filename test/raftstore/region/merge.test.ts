@@ -1,26 +1,26 @@
 import { describe, expect, it } from 'vitest';
 import { ConfState } from '../../../src/raft/core/index.js';
 import {
-  fateIn,
+  mergeOutcomeIn,
   MERGED_MAX,
   mergeRefusal,
-  steppedRow,
+  applyMergeStep,
 } from '../../../src/raftstore/region/merge.js';
 import { decodeRegionEntry, encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import {
-  decodeRegionRow,
-  encodeRegionRow,
-  isOrderedAlone,
+  decodeRegionMeta,
+  encodeRegionMeta,
+  assignsOwnTimestamps,
   NONE_REFUSED,
-  type RegionRow,
+  type RegionMeta,
 } from '../../../src/raftstore/region/metadata.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
 /** On stores 1 to 3, with peer ids of its own. */
-function rowOf(regionId: number, start: string, end: string, more: Partial<RegionRow> = {}) {
+function rowOf(regionId: number, start: string, end: string, more: Partial<RegionMeta> = {}) {
   const ids = [1, 2, 3].map((store) => 10 * regionId + store);
-  const row: RegionRow = {
+  const row: RegionMeta = {
     regionId,
     state: 'live',
     peerId: ids[0] as number,
@@ -42,17 +42,17 @@ function rowOf(regionId: number, start: string, end: string, more: Partial<Regio
     keepFrom: 7,
     refused: NONE_REFUSED,
     parents: [],
-    tie: undefined,
+    dependsOn: undefined,
     merged: [],
   };
   return { ...row, ...more };
 }
 
-const take = (target: RegionRow, source: RegionRow, memberVersion = 1): RegionRow =>
-  steppedRow(target, { kind: 'commit', memberVersion, source }, 30);
+const take = (target: RegionMeta, source: RegionMeta, memberVersion = 1): RegionMeta =>
+  applyMergeStep(target, { kind: 'commit', memberVersion, source }, 30);
 
-const tied = (row: RegionRow): RegionRow =>
-  steppedRow(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
+const tied = (row: RegionMeta): RegionMeta =>
+  applyMergeStep(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
 
 describe('a merge of two rows', () => {
   it('has what holds for both of them', () => {
@@ -75,7 +75,7 @@ describe('a merge of two rows', () => {
     ]);
     expect(one.merged.map(({ regionId }) => regionId)).toEqual([5, 2]);
     // Its writes go on in the order of all.
-    expect(isOrderedAlone(one)).toBe(false);
+    expect(assignsOwnTimestamps(one)).toBe(false);
   });
 
   it('takes the lower one into the upper one, too', () => {
@@ -96,7 +96,7 @@ describe('a merge of two rows', () => {
     const both = tied(target);
     expect(take(both, source)).toBe(both);
     expect(tied(both)).toBe(both);
-    expect(steppedRow(both, { kind: 'rollback' }, 9).tie).toBeUndefined();
+    expect(applyMergeStep(both, { kind: 'rollback' }, 9).dependsOn).toBeUndefined();
   });
 
   it('says why two regions cannot be one', () => {
@@ -119,30 +119,30 @@ describe('a merge of two rows', () => {
   it('shows what became of a region, as long as the row remembers it', () => {
     const source = { regionId: 2, into: 3, version: 4 };
     const target = rowOf(3, '', 'm');
-    expect(fateIn(target, source)).toBeUndefined();
-    expect(fateIn(steppedRow(target, { kind: 'rollback' }, 9), source)).toBe('free');
+    expect(mergeOutcomeIn(target, source)).toBeUndefined();
+    expect(mergeOutcomeIn(applyMergeStep(target, { kind: 'rollback' }, 9), source)).toBe('free');
     const one = take(target, tied(rowOf(2, 'm', '')));
-    expect(fateIn(one, source)).toBe('taken');
+    expect(mergeOutcomeIn(one, source)).toBe('taken');
     // Who has taken the target in knows both.
     const upper = take(rowOf(7, 'x', ''), tied({ ...one, end: bytes('x') }));
-    expect(fateIn(upper, source)).toBe('taken');
-    expect(fateIn(upper, { regionId: 6, into: 3, version: 4 })).toBe('free');
-    expect(fateIn(upper, { regionId: 6, into: 9, version: 4 })).toBeUndefined();
+    expect(mergeOutcomeIn(upper, source)).toBe('taken');
+    expect(mergeOutcomeIn(upper, { regionId: 6, into: 3, version: 4 })).toBe('free');
+    expect(mergeOutcomeIn(upper, { regionId: 6, into: 9, version: 4 })).toBeUndefined();
     const merged = Array.from({ length: MERGED_MAX }, (_, i) => ({
       regionId: 100 + i,
       version: 50,
     }));
-    expect(fateIn({ ...target, rangeVersion: 60, merged }, source)).toBeUndefined();
-    expect(fateIn({ ...target, rangeVersion: 60, merged }, { ...source, version: 50 })).toBe(
-      'free',
-    );
+    expect(mergeOutcomeIn({ ...target, rangeVersion: 60, merged }, source)).toBeUndefined();
+    expect(
+      mergeOutcomeIn({ ...target, rangeVersion: 60, merged }, { ...source, version: 50 }),
+    ).toBe('free');
   });
 
   it('reads back rows and entries, and rows without merges as they were', () => {
     const source = tied(rowOf(2, 'm', '', { merged: [{ regionId: 5, version: 3 }] }));
-    expect(decodeRegionRow(encodeRegionRow(source), 'row')).toEqual(source);
+    expect(decodeRegionMeta(encodeRegionMeta(source), 'row')).toEqual(source);
     const plain = rowOf(1, '', 'm');
-    expect(decodeRegionRow(encodeRegionRow(plain), 'row')).toEqual(plain);
+    expect(decodeRegionMeta(encodeRegionMeta(plain), 'row')).toEqual(plain);
     const head = { rangeVersion: 4, version: 9, timeMs: 8, safePoint: 0, keepFrom: 0 };
     const steps = [
       { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 },

@@ -23,7 +23,7 @@ function rowsOf(group: StoreGroup, storeId: number): (string | undefined)[] {
 }
 
 const appliedOf = (group: StoreGroup, storeId: number): number =>
-  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.row.applied ?? 0;
+  [...(group.stores.get(storeId)?.store.peers ?? [])][0]?.region.applied ?? 0;
 
 const eventsOf = (group: StoreGroup, storeId: number): string[] =>
   (group.logs.get(storeId)?.lines ?? []).map(({ event }) => event);
@@ -105,7 +105,7 @@ describe('a member that is further behind than the logs reach', () => {
       const isLeader = (): boolean => group.leader()?.store.options.storeId === storeId;
       for (let i = 0; i < 50 && !isLeader(); i++) {
         await group.until(() => group.leader() !== undefined);
-        for (const peer of group.leader()?.store.peers ?? []) peer.stepAside();
+        for (const peer of group.leader()?.store.peers ?? []) peer.giveUpLeadership();
         await group.pass(1000);
       }
       expect(isLeader()).toBe(true);

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import type { NodeStatus, Pd } from '../../../src/rpc/messages/calls.js';
+import type { Pd } from '../../../src/rpc/messages/pd.js';
+import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 
 /** Reports within twelve seconds, of a store with so many regions. */

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { TrafficMeter } from '../../../src/raftstore/status/traffic-meter.js';
-import type { NodeStatus } from '../../../src/rpc/messages/calls.js';
+import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import { StoreGroup } from '../store-group.js';
 
 const SECONDS = 1000;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { emptyRow } from '../../../src/raftstore/lifecycle/initial-metadata.js';
+import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
 import { StoreSizes } from '../../../src/raftstore/status/store-sizes.js';
 import { type OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { StoreGroup } from '../store-group.js';
@@ -12,7 +12,7 @@ it('a replica that waits for its first copy takes nothing of what its store hold
   const { db } = group.leader() as OpenedStore;
   await db.db.flush();
   const sizes = new StoreSizes(createSimEnv(1), db);
-  const row = emptyRow(7, 70, new Map());
+  const row = emptyRegion(7, 70, new Map());
   expect(sizes.bytesOf({ ...row, rangeVersion: 1 })).toBeGreaterThan(10_000);
   expect(sizes.bytesOf(row)).toBe(0);
   await group.closeAll();

@@ -9,7 +9,7 @@ function confirmedSkew(size: number, [own = 0, ...others]: readonly number[]): n
   const clock = new SimClock();
   clock.jumpWall(own);
   const clocks = new NodeClocks(clock, 1);
-  others.forEach((skewMs, i) => clocks.hear(i + 2, SIM_START_MS + skewMs));
+  others.forEach((skewMs, i) => clocks.record(i + 2, SIM_START_MS + skewMs));
   const timeMs = clocks.confirmedBy(() => Array.from({ length: size }, (_, i) => i + 1)).nowMs();
   return timeMs === 0 ? undefined : timeMs - SIM_START_MS;
 }
@@ -34,19 +34,19 @@ describe('the confirmed time', () => {
     const clock = new SimClock();
     const clocks = new NodeClocks(clock, 1);
     const time = clocks.confirmedBy(() => [1, 2, 3]);
-    clocks.hear(2, SIM_START_MS);
+    clocks.record(2, SIM_START_MS);
     expect(time.nowMs()).toBe(SIM_START_MS);
     clock.jumpWall(DAY_MS);
     expect(time.nowMs()).toBe(SIM_START_MS);
     clock.advance(9_000);
     expect(time.nowMs()).toBe(SIM_START_MS + 9_000);
     clock.advance(2_000);
-    expect([time.nowMs(), clocks.heard]).toEqual([0, [1]]);
+    expect([time.nowMs(), clocks.knownStores]).toEqual([0, [1]]);
   });
 
   it('counts a node of an older release as agreeing', () => {
     const clocks = new NodeClocks(new SimClock(), 1);
-    clocks.hear(2, undefined);
+    clocks.record(2, undefined);
     expect(clocks.confirmedBy(() => [1, 2, 3]).nowMs()).toBe(SIM_START_MS);
   });
 

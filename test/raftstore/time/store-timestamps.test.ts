@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { SIM_START_MS, SimClock } from '../../../src/sim/env/sim-clock.js';
 import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import type { Pd } from '../../../src/rpc/messages/calls.js';
+import type { Pd } from '../../../src/rpc/messages/pd.js';
 
 /** Returns a store's view of PD, and a function that gets a timestamp of the time `pdMs` whose reply takes `delayMs`. */
 function storeOn(clock: SimClock) {
@@ -10,7 +10,7 @@ function storeOn(clock: SimClock) {
   const pd = { timestamps: () => new Promise<number>((resolve) => (reply = resolve)) };
   const timestamps = new StoreTimestamps(pd as Pick<Pd, 'timestamps'> as Pd, clock);
   const hear = async (pdMs: number, delayMs = 0): Promise<void> => {
-    const asking = timestamps.ask(1, 0);
+    const asking = timestamps.allocate(1, 0);
     await clock.run(delayMs);
     reply(timestampOf(pdMs));
     await asking;

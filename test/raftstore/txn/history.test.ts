@@ -1,6 +1,6 @@
 /** What regions of a cluster with a control plane keep of the past, and for how long. */
 import { describe, expect, it } from 'vitest';
-import { FAMILY_DEFAULT, outcomesOf } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
@@ -10,7 +10,7 @@ const FOREVER = 1;
 function storedAt(two: TwoRegions, version: number, start: number): string[] {
   return [...two.group.stores.values()].map(({ db: { reader } }: OpenedStore) => {
     const value = reader.get(FAMILY_DEFAULT, bytes('a'), FOREVER, version);
-    const outcome = reader.get(outcomesOf(FAMILY_DEFAULT), bytes('a'), FOREVER, start);
+    const outcome = reader.get(commitRecordsOf(FAMILY_DEFAULT), bytes('a'), FOREVER, start);
     return `${Buffer.from(value ?? []).toString()} ${outcome === undefined ? 'no' : 'an'} outcome`;
   });
 }
@@ -32,10 +32,10 @@ describe('history in a cluster with a control plane', () => {
     two.pd.points = { safePoint, released: 0 };
     await two.group.pass(5_000);
     for (const { store } of two.group.stores.values()) {
-      for (const { row } of store.peers) expect(row.safePoint).toBe(safePoint);
+      for (const { region: row } of store.peers) expect(row.safePoint).toBe(safePoint);
     }
     await two.compactAll();
-    expect(storedAt(two, old, id.start)).toEqual(Array(3).fill('1 an outcome'));
+    expect(storedAt(two, old, id.startTs)).toEqual(Array(3).fill('1 an outcome'));
     expect(await two.read('a', old)).toBe('NOKV_CONFLICT');
     expect(await two.lock(two.transaction(old, 'a'), 'b', 'late')).toBe('NOKV_CONFLICT');
     expect(await two.settle(id, 'a', 'ask')).toBe('committed');
@@ -43,7 +43,7 @@ describe('history in a cluster with a control plane', () => {
     two.pd.points = { safePoint, released: safePoint };
     await two.group.pass(5_000);
     await two.compactAll();
-    expect(storedAt(two, old, id.start)).toEqual(Array(3).fill(' no outcome'));
+    expect(storedAt(two, old, id.startTs)).toEqual(Array(3).fill(' no outcome'));
     expect(await two.read('a', safePoint)).toBe('3');
     expect([await two.read('a'), await two.read('z')]).toEqual(['4', '2']);
     await two.close();

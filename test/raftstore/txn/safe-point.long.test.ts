@@ -1,13 +1,14 @@
 /** How long old versions stay readable, and that no read is cut off before its time. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { Answer, ReadMoment } from '../../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../../src/rpc/messages/kv.js';
 import { StoreGroup } from '../store-group.js';
 
 const MINUTE_MS = 60_000;
 
 /** One row of a scan, from the first one on. */
-async function page(group: StoreGroup, at?: ReadMoment): Promise<Answer> {
+async function page(group: StoreGroup, at?: ReadSnapshot): Promise<RpcResponse> {
   const leader = group.leader();
   if (leader === undefined) throw new Error('no leader');
   const range = { start: undefined, end: undefined, isReverse: false, isKeysOnly: false };
@@ -23,7 +24,7 @@ async function page(group: StoreGroup, at?: ReadMoment): Promise<Answer> {
   return asked;
 }
 
-const momentOf = ({ result }: Answer): ReadMoment => {
+const momentOf = ({ result }: RpcResponse): ReadSnapshot => {
   if (result?.kind !== 'scan') throw new Error('no rows');
   return result.at;
 };

@@ -3,15 +3,15 @@
  * outside, so that the story ends differently.
  */
 import { EntryReader } from '../../../src/engine/read/entry-reader.js';
-import { FAMILY_DEFAULT, outcomesOf } from '../../../src/engine/key.js';
+import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
 import { ReadRules } from '../../../src/raftstore/read/read-rules.js';
-import { RegionOrder } from '../../../src/raftstore/write/timestamp-assignment.js';
+import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assignment.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import { RegionWrites } from '../../../src/raftstore/write/write-queue.js';
-import { WriteDecider } from '../../../src/raftstore/write/write-evaluator.js';
+import { WriteQueue } from '../../../src/raftstore/write/write-queue.js';
+import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
 import { patch, type Undo } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';
 
@@ -34,7 +34,7 @@ const forgetOutcomes = (): Undo =>
     'get',
     (original) =>
       function (this: EntryReader, family, ...rest) {
-        if (family === outcomesOf(FAMILY_DEFAULT)) return undefined;
+        if (family === commitRecordsOf(FAMILY_DEFAULT)) return undefined;
         return original.call(this, family, ...rest);
       },
   );
@@ -88,7 +88,7 @@ export const RULES: readonly Rule[] = [
       return [before, await two.read('a', moment)];
     },
     expected: ['1', 'NOKV_CONFLICT'],
-    switchOff: () => patch(RegionOrder.prototype, 'refuses', () => () => false),
+    switchOff: () => patch(TimestampAssigner.prototype, 'refuses', () => () => false),
   },
   {
     story: 'a plain write between lock and commit is not lost',
@@ -103,7 +103,7 @@ export const RULES: readonly Rule[] = [
       return [between, await two.read('z')];
     },
     expected: ['NOKV_KEY_LOCKED', 'new'],
-    switchOff: () => patch(WriteDecider.prototype, 'checkLocks', () => () => undefined),
+    switchOff: () => patch(WriteEvaluator.prototype, 'checkLocks', () => () => undefined),
   },
   {
     story: 'a scan does not pass by a locked row that was not there before',
@@ -177,10 +177,10 @@ export const RULES: readonly Rule[] = [
     expected: ['open', 'committed'],
     switchOff: () =>
       patch(
-        RegionWrites.prototype,
+        WriteQueue.prototype,
         'take',
         (original) =>
-          function (this: RegionWrites, pending) {
+          function (this: WriteQueue, pending) {
             const call = { ...pending.request.call, isOverdue: true };
             original.call(this, { ...pending, request: { ...pending.request, call } });
           },
@@ -221,7 +221,7 @@ export const RULES: readonly Rule[] = [
     switchOff: () =>
       patch(
         Regions.prototype,
-        'historyOf',
+        'gcSafePointOf',
         () =>
           ({ safePoint }) =>
             safePoint,
@@ -232,7 +232,7 @@ export const RULES: readonly Rule[] = [
       'what was read, and is written by another one between lock and commit, is seen to have changed',
     run: async (two) => {
       const id = two.transaction(await two.timestamp(), 'z');
-      await two.read('a', id.start);
+      await two.read('a', id.startTs);
       await two.lock(id, 'z', 'new');
       await two.write('a', 'other');
       return [await two.validate(id, 'a', await two.timestamp())];

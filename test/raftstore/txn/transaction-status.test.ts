@@ -3,7 +3,7 @@ import { expect, it, vi } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { timestampOf, wallMsOf } from '../../../src/raftstore/region/timestamp.js';
 import { Peer } from '../../../src/raftstore/peer.js';
-import type { Answer } from '../../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { bytes, TwoRegions } from '../two-regions.js';
 
 async function passSafePoint(two: TwoRegions): Promise<void> {
@@ -28,7 +28,7 @@ it('rolls back a transaction whose commitTs is not above its startTs', async () 
   await two.write('a', 'old');
   const id = two.transaction(await two.timestamp(), 'a');
   await two.lock(id, 'a', 'new');
-  expect(await two.settle(id, 'a', 'commit', id.start)).toBe('rolled-back');
+  expect(await two.settle(id, 'a', 'commit', id.startTs)).toBe('rolled-back');
   expect(await two.read('a')).toBe('old');
   await two.close();
 });
@@ -42,7 +42,7 @@ it('does not report a rollback for a commit whose record is compacted away', asy
   await passSafePoint(two);
   // A late status check must not leave a rollback record either.
   await two.settle(transaction, 'a', 'ask', 0, true);
-  const step = { key: bytes('a'), step: 'commit', version, isOverdue: false } as const;
+  const step = { key: bytes('a'), step: 'commit', commitTs: version, isExpired: false } as const;
   const { outcome, failure } = await two.ask('a', { kind: 'settle', transaction, ...step });
   expect([outcome, failure?.code, await two.read('a')]).toEqual(['unknown', 'NOKV_TIMEOUT', 'new']);
   await two.close();
@@ -57,7 +57,12 @@ it('takes a read from below the safe point for changed, because a delete may be 
   await passSafePoint(two);
   const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
   const [start, version] = [await two.timestamp(), await two.timestamp()];
-  const { result } = await two.ask('a', { kind: 'validate', unchanged, start, version });
+  const { result } = await two.ask('a', {
+    kind: 'validate',
+    unchanged,
+    startTs: start,
+    commitTs: version,
+  });
   expect(result).toEqual({ kind: 'write', unmet: 0 });
   await two.close();
 });
@@ -86,7 +91,10 @@ it('validates a read of the newest state that follows an outage of PD', async ()
   for (const since of [await snapshot(), during]) {
     const unchanged = [{ family: FAMILY_DEFAULT, rows: { key: bytes('a') }, since, expiresAt: 0 }];
     const [start, version] = [await two.timestamp(), await two.timestamp()];
-    results.push((await two.ask('a', { kind: 'validate', unchanged, start, version })).result);
+    results.push(
+      (await two.ask('a', { kind: 'validate', unchanged, startTs: start, commitTs: version }))
+        .result,
+    );
   }
   // A conflict would make the Redis gateway repeat EXEC with the same WATCH until its time is over.
   expect(results).toEqual([-1, 0].map((unmet) => ({ kind: 'write', unmet })));
@@ -121,7 +129,7 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
   await two.lead(1, 2);
   two.pd.isAway = true;
   await two.write('a', '2');
-  const moment = two.peerOn(2, 1)!.row.maxVersion - 1;
+  const moment = two.peerOn(2, 1)!.region.maxVersion - 1;
   // The read is confirmed before the new leader has applied the first entry of its term.
   const at = { version: moment, timeMs: wallMsOf(moment), regionId: 0 };
   const get = {
@@ -132,9 +140,9 @@ it('refuses a snapshot that misses the writes of a leader between two terms of i
     at,
   } as const;
   const peer = two.peerOn(1, 1)!;
-  let answer: Promise<Answer> | undefined;
-  vi.spyOn(peer, 'place').mockImplementation((entries) => {
-    Peer.prototype.place.call(peer, entries);
+  let answer: Promise<RpcResponse> | undefined;
+  vi.spyOn(peer, 'onAppended').mockImplementation((entries) => {
+    Peer.prototype.onAppended.call(peer, entries);
     if (peer.isLeader) answer ??= two.group.ask(two.group.stores.get(1)!, get);
   });
   const { db } = two.group.stores.get(1)!.db;

@@ -1,18 +1,14 @@
 /** Ranges that are emptied by a write: whole, or not at all. */
 import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import {
-  type Answer,
-  CLEAR_REFUSED,
-  CLEAR_ROWS_MAX,
-  type RowRange,
-} from '../../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import { CLEAR_REFUSED, CLEAR_ROWS_MAX, type RowRange } from '../../../src/rpc/messages/kv.js';
 import { putCall, StoreGroup } from '../store-group.js';
 
 const utf8 = new TextEncoder();
 const family = FAMILY_DEFAULT;
 
-function clear(stores: StoreGroup, start?: string, end?: string): Promise<Answer> {
+function clear(stores: StoreGroup, start?: string, end?: string): Promise<RpcResponse> {
   const [from, to] = [start, end].map((key) => (key === undefined ? key : utf8.encode(key)));
   const clears: RowRange[] = [{ family, start: from, end: to }];
   const row = { family, key: utf8.encode('last'), value: utf8.encode('there') };

@@ -1,7 +1,8 @@
 /** Writes that depend on what was read: refused when somebody has written there since. */
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import type { Answer, ReadMoment, Unchanged } from '../../../src/rpc/messages/calls.js';
+import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
+import type { ReadSnapshot, Unchanged } from '../../../src/rpc/messages/kv.js';
 import { putCall, StoreGroup } from '../store-group.js';
 
 const utf8 = new TextEncoder();
@@ -15,14 +16,14 @@ async function group(): Promise<StoreGroup> {
   return stores;
 }
 
-async function momentOf(stores: StoreGroup): Promise<ReadMoment> {
+async function momentOf(stores: StoreGroup): Promise<ReadSnapshot> {
   const keys = [utf8.encode('a')];
   const { result } = await stores.do({ kind: 'get', family, keys, bytesMax: 1e6, at: undefined });
   if (result?.kind !== 'get') throw new Error('no answer');
   return result.at;
 }
 
-const row = (key: string, { version: since }: ReadMoment, expiresAt = NEVER): Unchanged => ({
+const row = (key: string, { version: since }: ReadSnapshot, expiresAt = NEVER): Unchanged => ({
   family,
   rows: { key: utf8.encode(key) },
   since,
@@ -84,7 +85,7 @@ describe('a write that depends on what was read', () => {
   it('is judged on top of what is in flight: of many at once one is done', async () => {
     const stores = await group();
     const at = await momentOf(stores);
-    const answers: Answer[] = [];
+    const answers: RpcResponse[] = [];
     const leader = stores.leader();
     if (leader === undefined) throw new Error('no leader');
     const { operations } = putCall('a', 'mine') as Extract<

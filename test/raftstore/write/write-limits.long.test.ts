@@ -8,10 +8,10 @@ import {
   UNCHANGED_MAX,
   WRITE_BYTES_MAX,
   WRITE_OPERATIONS_MAX,
-} from '../../../src/rpc/messages/calls.js';
+} from '../../../src/rpc/messages/kv.js';
+import { writeRequest } from '../../../src/rpc/messages/request-codec.js';
 import { FRAME_BYTES_MAX_CALL } from '../../../src/rpc/format.js';
 import { FrameWriter } from '../../../src/rpc/net/frame-writer.js';
-import { writeRequest } from '../../../src/rpc/messages/request-codec.js';
 
 /** Of a transaction that has read at a late moment. */
 function largest(count: number, keyBytes: number) {
@@ -46,7 +46,7 @@ describe('the largest write', () => {
     const [spare] = largest(1, 1).unchanged as [Unchanged];
     const unchanged = [...call.unchanged, ...Array.from(call.unchanged, () => spare)];
     const writer = new FrameWriter();
-    const request = { leftMs: 1, regionId: 1, rangeVersion: 0, term: 0, command: undefined };
+    const request = { leftMs: 1, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
     writeRequest(writer, 1, { ...request, call: { ...call, unchanged } });
     const length = writer.take().reduce((sum, piece) => sum + piece.length, 0);
     expect(length).toBeLessThan(FRAME_BYTES_MAX_CALL);

@@ -17,7 +17,7 @@ describe('a membership drill', { timeout: 120_000 }, () => {
 
   it('finds a leader that proposes every change', async () => {
     const undo = patch(ChangeGuard.prototype, 'propose', () => (peer, { change }) => {
-      peer.attempt(() => peer.node.proposeConfChange(change));
+      peer.callRaft(() => peer.node.proposeConfChange(change));
       return Promise.resolve(undefined);
     });
     try {

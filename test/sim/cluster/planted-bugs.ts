@@ -7,7 +7,7 @@ import { Db } from '../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../src/raft/core/log.js';
 import { RaftLog } from '../../../src/raft/log/raft-log.js';
 import { TIMESTAMP_MIN } from '../../../src/raftstore/region/timestamp.js';
-import { KnownCommands } from '../../../src/raftstore/write/deduplication.js';
+import { DeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
 import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Store } from '../../../src/raftstore/store.js';
@@ -153,7 +153,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
           function (this: Store, fromStore, messages) {
             const altered = messages.map((message) => {
               if (message.kind !== 'removal') return message;
-              const peerId = this.regions.peers.get(message.note.regionId)?.row.peerId ?? 0;
+              const peerId = this.regions.peers.get(message.note.regionId)?.region.peerId ?? 0;
               const memberVersion = Number.MAX_SAFE_INTEGER;
               const note = { ...message.note, peerId, memberVersion, isRemoved: true };
               return { ...message, note };
@@ -190,7 +190,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     faults: ['reset', 'kill', 'cut'],
     plant: () =>
       all(
-        patch(KnownCommands.prototype, 'find', () => () => undefined),
+        patch(DeduplicationTable.prototype, 'find', () => () => undefined),
         patch(Proposals.prototype, 'find', () => () => undefined),
       ),
   },

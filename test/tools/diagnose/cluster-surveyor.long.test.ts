@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { diagnoseCluster } from '../../../src/cli/doctor/cluster-checks.js';
 import { ClusterSurveyor } from '../../../src/tools/diagnose/cluster-surveyor.js';
-import type { ClusterPlace } from '../../../src/client/connect-to.js';
+import type { ClusterFlags } from '../../../src/client/connect-to.js';
 import { SpreadingWorld } from '../../pd/spreading-world.js';
 
 it('the doctor names each member of the control plane that is down or hangs', async () => {
   const world = await new SpreadingWorld(1, [], 3).start([1, 2, 3]);
-  const place = { cluster: '10.0.0.1:20170' } as ClusterPlace;
+  const place = { cluster: '10.0.0.1:20170' } as ClusterFlags;
   const surveyor = new ClusterSurveyor(place, world.clientEnv());
   const findings = async (): Promise<string[]> => {
     await world.world.run(6000);

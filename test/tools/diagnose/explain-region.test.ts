@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { LATE } from '../../../src/raftstore/region/bootstrap-agreement.js';
+import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
 import { timestampOf } from '../../../src/raftstore/region/timestamp.js';
-import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
 import type { ReportedOperator } from '../../../src/rpc/messages/pd.js';
+import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/status.js';
 import { explainRegion } from '../../../src/tools/diagnose/explain-region.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
 
@@ -139,7 +139,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   ],
   [
     'a region that is not born',
-    [[follower({ ...WAITS, problem: LATE })], [], []],
+    [[follower({ ...WAITS, problem: WAITS_TO_BE_ADDED })], [], []],
     [/^note: It has no keys/],
   ],
   [

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { PD_REGION, pdStoreId } from '../../../src/rpc/pd-region.js';
-import { LATE } from '../../../src/raftstore/region/bootstrap-agreement.js';
-import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/calls.js';
+import { WAITS_TO_BE_ADDED } from '../../../src/raftstore/region/bootstrap-agreement.js';
+import type { NodeStatus, RegionStatus } from '../../../src/rpc/messages/status.js';
 import { healthProblem } from '../../../src/tools/playground/playground-health.js';
 import { leaderStatus, regionStatus, statusesOf } from '../../client/admin/node-statuses.js';
 
@@ -14,7 +14,11 @@ const leader = leaderStatus(1, ALL, THREE);
 const follower = regionStatus(1, ALL, THREE);
 const lonely = regionStatus(1, ALL, THREE, { leaderStore: 0 });
 const unheard = leaderStatus(1, ALL, THREE, [1]);
-const late = regionStatus(1, ALL, [], { role: 'waiting', leaderStore: 0, problem: LATE });
+const late = regionStatus(1, ALL, [], {
+  role: 'waiting',
+  leaderStore: 0,
+  problem: WAITS_TO_BE_ADDED,
+});
 const starting = regionStatus(1, ALL, [], { leaderStore: 0, problem: 'waits for others' });
 
 type Nodes = readonly (readonly RegionStatus[] | undefined)[];

@@ -15,7 +15,7 @@ const WAIT_MS_MAX = 500;
 /** After a slow count, the next one waits this many times as long as that count took. */
 const PAUSE_FACTOR = 50;
 
-export class AboutCounts {
+export class ApproximateCounts {
   readonly #clock: Clock;
   readonly #reader: ClusterReader;
   #last: readonly KeyCounts[] | undefined;
@@ -35,7 +35,7 @@ export class AboutCounts {
   }
 
   /** Returns the counts by database. The empty key is not included. */
-  async ask(): Promise<readonly KeyCounts[]> {
+  async get(): Promise<readonly KeyCounts[]> {
     const isFast = this.#lastTookMs <= FAST_MS;
     const pauseMs = isFast ? 0 : PAUSE_FACTOR * this.#lastTookMs;
     if (this.#running === undefined && this.#clock.monotonicMs() - this.#endedMs >= pauseMs) {

@@ -2,12 +2,12 @@
 import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { databasesIn, hasDatabase, spansOf } from '../../keyspace/row-keys.js';
-import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/calls.js';
+import type { RowOperation, RowRange, Unchanged, WriteCall } from '../../../rpc/messages/kv.js';
 import type { Changes } from './changes.js';
 import { familyIn, rowKeyIn } from './cluster-reader.js';
 import type { Dependencies } from './cluster-view.js';
 import type { Job } from './request.js';
-import type { MomentReads } from './snapshot-reads.js';
+import type { SnapshotReads } from './snapshot-reads.js';
 
 export interface BatchWrite {
   readonly call: WriteCall;
@@ -17,7 +17,7 @@ export interface BatchWrite {
 
 export function writeOf(
   { changes, dependencies }: { readonly changes: Changes; readonly dependencies: Dependencies },
-  reads: MomentReads,
+  reads: SnapshotReads,
   watching: readonly Job[],
 ): BatchWrite {
   const unchanged: Unchanged[] = [];
@@ -36,7 +36,7 @@ export function writeOf(
   for (const { family, ...rows } of rangesOf(dependencies.databases)) {
     unchanged.push({ family, rows, since, expiresAt: NO_EXPIRY });
   }
-  const start = reads.at?.regionId === 0 ? { start: since } : {};
+  const start = reads.at?.regionId === 0 ? { startTs: since } : {};
   const call = { kind: 'write', conditions: [], unchanged, ...start, ...changed(changes) } as const;
   return { call, watchers };
 }

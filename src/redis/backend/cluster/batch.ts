@@ -13,7 +13,7 @@ import { NokvError } from '../../../base/errors.js';
 import { resultOf } from '../../../client/routing/cluster-calls.js';
 import { CHANGED } from '../../backend.js';
 import { isTooMuchToClear } from './clear-steps.js';
-import { type CommonMoments, isOtherMoment, NoCommonMoment } from './shared-snapshots.js';
+import { type SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
 import type { ClusterView } from './cluster-view.js';
 import { Decision, type DecisionHost, type Outcome } from './decision.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
@@ -30,7 +30,7 @@ const CONFLICTS_MS_MAX = 10_000;
 
 export interface BatchHost extends DecisionHost {
   readonly clock: Clock;
-  readonly moments: CommonMoments;
+  readonly snapshots: SharedSnapshots;
   /** Called when a job gets its reply, with the view that has counted the job's hits and misses. */
   onAnswered(view: ClusterView): void;
   /** Called after each write, with whether it has failed. */
@@ -78,7 +78,7 @@ export class Batch {
         await this.#attempt();
       }
     } catch (error) {
-      if (error instanceof NoCommonMoment) {
+      if (error instanceof PdUnavailable) {
         this.isStranded = true;
         return [...this.#jobs, ...this.#left];
       }
@@ -96,7 +96,7 @@ export class Batch {
       this.#jobs = this.#jobs.slice(0, decision.outcomes.length);
       await this.#commit(decision);
     } catch (error) {
-      if (!isOtherMoment(error)) throw error;
+      if (!needsNewSnapshot(error)) throw error;
       // The snapshot was valid in only one region, or a region can no longer serve it. The retry takes one from PD.
       this.#isCrossRegion = true;
     }
@@ -112,7 +112,7 @@ export class Batch {
     const { reader, calls } = this.#host;
     const reads = reader.begin(this.#onSnapshot);
     const isCrossRegion = calls.isSplit && (this.#isCrossRegion || !areInOneRegion(this.#jobs));
-    const at = isCrossRegion ? await this.#host.moments.next() : undefined;
+    const at = isCrossRegion ? await this.#host.snapshots.next() : undefined;
     const fetch = (wants: Wants, needed: number): Promise<void> => {
       // The snapshot is announced only at the first fetch. A batch that only writes must not announce one, because later commands
       // could then overtake its write.

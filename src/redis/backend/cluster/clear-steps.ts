@@ -5,7 +5,7 @@ import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import { keyAfter } from '../../../engine/key-range.js';
 import { watchName } from '../../backend.js';
 import type { RowSpan } from '../../keyspace/row-keys.js';
-import { CLEAR_REFUSED } from '../../../rpc/messages/calls.js';
+import { CLEAR_REFUSED } from '../../../rpc/messages/kv.js';
 import type { ClusterReader } from './cluster-reader.js';
 
 const STEP_ROWS = 10_000;

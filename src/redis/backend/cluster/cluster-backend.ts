@@ -30,18 +30,18 @@ import {
 } from '../../backend.js';
 import { type BoundedSpan, spansOf } from '../../keyspace/row-keys.js';
 import { ScanCursors } from '../../scan-cursors.js';
-import { AboutCounts } from './approximate-counts.js';
+import { ApproximateCounts } from './approximate-counts.js';
 import { Batch, type BatchHost } from './batch.js';
 import { stampOf } from './batch-write.js';
 import { clearRows } from './clear-steps.js';
 import { ClusterReader } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
-import { CommonMoments, isOtherMoment, NoCommonMoment } from './shared-snapshots.js';
-import { Caller, Job, SEVERAL_REGIONS, type Wish } from './request.js';
-import { Lines, regionOf } from './region-queues.js';
-import { type MomentReads, Wants } from './snapshot-reads.js';
+import { SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
+import { Caller, Job, SEVERAL_REGIONS, type CommandRequest } from './request.js';
+import { RegionQueues, regionOf } from './region-queues.js';
+import { type SnapshotReads, Wants } from './snapshot-reads.js';
 import { ClusterRelay } from '../relay/cluster-relay.js';
-import type { ReadMoment } from '../../../rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** The pause between attempts to read all keys at one snapshot, and the time after which these attempts stop. */
 const RETRY_MS = 50;
@@ -53,8 +53,8 @@ export class ClusterBackend implements Backend {
   hasFailed: boolean;
   clears: number;
   readonly #host: BatchHost;
-  readonly #counts: AboutCounts;
-  readonly #queues: Lines;
+  readonly #counts: ApproximateCounts;
+  readonly #queues: RegionQueues;
   /** The ordering state of each client, by the object that identifies the client. */
   readonly #callers: WeakMap<object, Caller>;
 
@@ -71,7 +71,7 @@ export class ClusterBackend implements Backend {
       clock,
       random,
       reader: new ClusterReader(calls),
-      moments: new CommonMoments(calls),
+      snapshots: new SharedSnapshots(calls),
       cursors: new ScanCursors(random.u32() / 2 ** 32),
       onAnswered: ({ hits, misses, changes }: ClusterView) => {
         if (changes.cleared !== 0) this.clears++;
@@ -82,8 +82,8 @@ export class ClusterBackend implements Backend {
         this.hasFailed = hasFailed;
       },
     };
-    this.#counts = new AboutCounts(clock, this.#host.reader);
-    this.#queues = new Lines(this.#host);
+    this.#counts = new ApproximateCounts(clock, this.#host.reader);
+    this.#queues = new RegionQueues(this.#host);
     this.#callers = new WeakMap();
   }
 
@@ -91,14 +91,14 @@ export class ClusterBackend implements Backend {
   update<T>(keys: typeof ALL_KEYS, body: (view: KeyspaceView) => T, caller?: object): Promise<T>;
   update<T>(
     keys: readonly Uint8Array[] | typeof ALL_KEYS,
-    body: (view: KeyspaceView) => T,
+    closure: (view: KeyspaceView) => T,
     caller?: object,
   ): Promise<T> {
     if (keys !== ALL_KEYS) {
-      return this.#enqueue({ keys, body, watched: undefined }, false, caller) as Promise<T>;
+      return this.#enqueue({ keys, closure, watched: undefined }, false, caller) as Promise<T>;
     }
     return new Promise((resolve, reject) => {
-      const request = { keys: [], body, watched: undefined };
+      const request = { keys: [], closure, watched: undefined };
       const end = resolve as (result: unknown) => void;
       const job = new Job(request, new Caller(), SEVERAL_REGIONS, end, reject);
       const run = async (onSnapshot: () => void): Promise<void> => {
@@ -112,20 +112,20 @@ export class ClusterBackend implements Backend {
 
   updateUnchanged<T>(
     watched: ReadonlyMap<string, Stamp>,
-    body: (view: KeyspaceView) => T,
+    closure: (view: KeyspaceView) => T,
     keys: readonly Uint8Array[] | typeof ALL_KEYS = [],
     caller?: object,
   ): Promise<T | typeof CHANGED> {
     const request = {
       keys: keys === ALL_KEYS ? [] : keys,
-      body,
+      closure,
       watched: watched.size === 0 ? undefined : watched,
     };
     return this.#enqueue(request, keys === ALL_KEYS, caller) as Promise<T | typeof CHANGED>;
   }
 
   /** Queues a command. Commands without a `caller` are ordered as if they came from one client. */
-  #enqueue(request: Wish, isOnAll: boolean, caller: object = this): Promise<unknown> {
+  #enqueue(request: CommandRequest, isOnAll: boolean, caller: object = this): Promise<unknown> {
     let known = this.#callers.get(caller);
     if (known === undefined) {
       known = new Caller();
@@ -144,7 +144,7 @@ export class ClusterBackend implements Backend {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       const fail = (error: unknown): void => {
-        if (error instanceof NoCommonMoment) this.#queues.push(task);
+        if (error instanceof PdUnavailable) this.#queues.push(task);
         else reject(error);
       };
       const run = (onSnapshot: () => void): Promise<void> => read(onSnapshot).then(resolve, fail);
@@ -165,7 +165,7 @@ export class ClusterBackend implements Backend {
   }
 
   /** Reads one key at `at`. By default the response names a snapshot, which is then valid only in the key's region. */
-  async #read(key: Uint8Array, onSnapshot?: () => void, at?: ReadMoment): Promise<MomentReads> {
+  async #read(key: Uint8Array, onSnapshot?: () => void, at?: ReadSnapshot): Promise<SnapshotReads> {
     const { reader } = this.#host;
     const [reads, wants] = [reader.begin(onSnapshot), new Wants()];
     if (at !== undefined) reads.begin(at, at.timeMs);
@@ -184,7 +184,7 @@ export class ClusterBackend implements Backend {
           return;
         } catch (error) {
           // If a region cannot serve the snapshot, the visit starts again at a new one.
-          if (!isOtherMoment(error) || clock.monotonicMs() > endMs) throw error;
+          if (!needsNewSnapshot(error) || clock.monotonicMs() > endMs) throw error;
           forget();
           await clock.sleep(RETRY_MS);
         }
@@ -198,7 +198,7 @@ export class ClusterBackend implements Backend {
     onSnapshot: () => void,
   ): Promise<void> {
     const empty = new Uint8Array(0);
-    const reads = await this.#read(empty, onSnapshot, await this.#host.moments.next());
+    const reads = await this.#read(empty, onSnapshot, await this.#host.snapshots.next());
     if (db === 0 && reads.rows.get('') !== undefined && !visit(empty)) return;
     await this.#host.reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => visit(key));
   }
@@ -219,7 +219,7 @@ export class ClusterBackend implements Backend {
   }
 
   aboutCounts(): Promise<readonly KeyCounts[]> {
-    return this.#counts.ask();
+    return this.#counts.get();
   }
 
   /** There is nothing to do: a majority of the replicas has synced every acknowledged write. */

@@ -10,11 +10,12 @@ import { FAMILY_DEFAULT, FAMILY_NOTES } from '../../../engine/key.js';
 import { NO_EXPIRY } from '../../backend.js';
 import { type RowSpan, spansOf } from '../../keyspace/row-keys.js';
 import { LEAD_MS_MAX } from '../../../raftstore/time/node-clocks.js';
-import type { FoundRow, FoundValue, Result, ScanCall } from '../../../rpc/messages/calls.js';
+import type { Result } from '../../../rpc/messages/calls.js';
+import type { FoundRow, FoundValue, ScanCall } from '../../../rpc/messages/kv.js';
 import { EMPTY_KEY } from '../embedded/layout.js';
 import { READ_BYTES_MAX } from './command-limits.js';
 import { drawKey } from './draw-key.js';
-import { MomentReads, type RunStart, type Wants } from './snapshot-reads.js';
+import { SnapshotReads, type RunStart, type Wants } from './snapshot-reads.js';
 
 /** The limit on the values in one response, in bytes. */
 const PAGE_BYTES = 4 * MIB;
@@ -66,9 +67,9 @@ export class ClusterReader {
    * Returns an empty set of reads. Its current time is an estimate if a leader has reported its time recently, and unknown
    * otherwise.
    */
-  begin(onSnapshot = (): void => undefined): MomentReads {
+  begin(onSnapshot = (): void => undefined): SnapshotReads {
     const sinceMs = this.#calls.nowMs() - this.#reportedAtMs;
-    return new MomentReads(
+    return new SnapshotReads(
       sinceMs < TIME_MS ? this.#reportedMs + Math.floor(sinceMs) : 0,
       onSnapshot,
     );
@@ -79,7 +80,7 @@ export class ClusterReader {
    * batch's budget.
    * @throws (rejects) the errors of `ClusterCalls.run`
    */
-  async fetch(wants: Wants, reads: MomentReads, needed: number): Promise<void> {
+  async fetch(wants: Wants, reads: SnapshotReads, needed: number): Promise<void> {
     const keys = [...wants.keys].filter(([name]) => name !== '');
     if (keys.length > 0) await this.#get(keys, reads, needed);
     if (wants.keys.has('')) await this.#get([['', EMPTY_KEY]], reads, 1);
@@ -92,7 +93,7 @@ export class ClusterReader {
     }
   }
 
-  async #get(keys: readonly Named[], reads: MomentReads, needed: number): Promise<void> {
+  async #get(keys: readonly Named[], reads: SnapshotReads, needed: number): Promise<void> {
     const family = keys[0]?.[0] === '' ? FAMILY_NOTES : FAMILY_DEFAULT;
     // A command that needs more than a batch may read runs again after each fetch. Doubling keeps its cost linear.
     const bytesMax = reads.bytes < this.batchBytes ? 0 : Math.min(2 * reads.bytes, READ_BYTES_MAX);
@@ -113,7 +114,7 @@ export class ClusterReader {
 
   #recordResponse(
     { at, nowMs }: Extract<Result, { readonly at: unknown }>,
-    reads: MomentReads,
+    reads: SnapshotReads,
   ): void {
     // Only a realignment of the cluster time can set the leader's wall time back this far.
     const isRealigned = nowMs < this.#reportedMs - LEAD_MS_MAX;
@@ -126,7 +127,7 @@ export class ClusterReader {
     reads.hasAnswer = true;
   }
 
-  #add([name]: Named, found: FoundValue | undefined, reads: MomentReads): void {
+  #add([name]: Named, found: FoundValue | undefined, reads: SnapshotReads): void {
     const isThere = found !== undefined && isLive(found, reads.nowMs);
     reads.rows.set(name, isThere ? { bytes: found.value, expiresAt: found.expiresAt } : undefined);
     reads.bytes += found?.value.length ?? 0;
@@ -141,7 +142,7 @@ export class ClusterReader {
       rowsMax = PAGE_ROWS,
       bytesMax = PAGE_BYTES,
     }: Partial<ScanCall>,
-    reads: MomentReads,
+    reads: SnapshotReads,
   ): Promise<ScanResult> {
     const range = { family: FAMILY_DEFAULT, start, end, isReverse, isKeysOnly: true };
     const limits = { rowsMax, bytesMax, at: reads.at };
@@ -152,7 +153,7 @@ export class ClusterReader {
   }
 
   /** Extends a run of keys to at least four times its length, so that a long listing needs few rounds. */
-  async #extend(name: string, { db, after }: RunStart, reads: MomentReads): Promise<void> {
+  async #extend(name: string, { db, after }: RunStart, reads: SnapshotReads): Promise<void> {
     const run = reads.runs.get(name) ?? { keys: [], isEnd: false };
     reads.runs.set(name, run);
     const length = Math.max(RUN_KEYS_FIRST, 4 * run.keys.length);
@@ -160,7 +161,7 @@ export class ClusterReader {
     run.isEnd = await this.visit(spansOf(db), run.keys.at(-1) ?? after, length, reads, visit);
   }
 
-  async #count(db: number, reads: MomentReads): Promise<void> {
+  async #count(db: number, reads: SnapshotReads): Promise<void> {
     let [keys, expiring] = [0, 0];
     const count = ({ expiresAt }: FoundRow): boolean => {
       keys++;
@@ -183,7 +184,7 @@ export class ClusterReader {
     spans: readonly RowSpan[],
     after: Uint8Array | undefined,
     expectedRows: number,
-    reads: MomentReads,
+    reads: SnapshotReads,
     visit: (row: FoundRow) => boolean,
   ): Promise<boolean> {
     const least = after === undefined ? new Uint8Array(0) : keyAfter(after);
@@ -199,7 +200,7 @@ export class ClusterReader {
   async #visitSpan(
     span: RowSpan,
     expectedRows: number,
-    reads: MomentReads,
+    reads: SnapshotReads,
     visit: (row: FoundRow) => boolean,
   ): Promise<boolean> {
     let start: Uint8Array | undefined = span.start;

@@ -22,7 +22,7 @@ import { COLLECTION_PREFIX_BYTES } from '../../keyspace/element-keys.js';
 import { type BoundedSpan, checkRowKey, databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { checkChanges, WRITE_ROWS_MAX } from './command-limits.js';
 import { type Change, Changes } from './changes.js';
-import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
+import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The latest expiry time that can be stored. */
 const EXPIRES_AT_MAX = Number.MAX_SAFE_INTEGER;
@@ -46,7 +46,7 @@ export class Dependencies {
 }
 
 export interface ViewParts {
-  readonly reads: MomentReads;
+  readonly reads: SnapshotReads;
   readonly wants: Wants;
   /** The changes of the earlier commands in the batch. */
   readonly before: Changes;
@@ -64,7 +64,7 @@ export class ClusterView implements KeyspaceView {
   counting: Counting;
   readonly writeRowsMax = WRITE_ROWS_MAX;
   readonly cursors: CursorStore;
-  readonly #reads: MomentReads;
+  readonly #reads: SnapshotReads;
   readonly #wants: Wants;
   readonly #before: Changes;
   /** The changes that this run has made. */

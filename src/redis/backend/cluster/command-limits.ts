@@ -1,7 +1,7 @@
 /** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/redis.md. */
 import { MIB } from '../../../base/limits.js';
 import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
-import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/calls.js';
+import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/kv.js';
 import type { Changes } from './changes.js';
 
 /** The margin is for the few operations that the batch adds itself. */

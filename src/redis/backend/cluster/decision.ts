@@ -15,7 +15,7 @@ import { Changes } from './changes.js';
 import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
 import { type Job, SEVERAL_REGIONS } from './request.js';
-import { MISSING, type MomentReads, type Wants } from './snapshot-reads.js';
+import { MISSING, type SnapshotReads, type Wants } from './snapshot-reads.js';
 
 /** The limits on the changes of a batch. A single command may exceed them. */
 const BATCH_BYTES = 4 * 1024 * 1024;
@@ -49,7 +49,7 @@ export class Decision {
   readonly dependencies: Dependencies;
   /** The index of the first outcome whose reply must wait for the write. */
   firstWaiting: number;
-  readonly reads: MomentReads;
+  readonly reads: SnapshotReads;
   readonly #host: DecisionHost;
   readonly #jobs: readonly Job[];
   /** How often the next undecided job has missed a row. */
@@ -57,7 +57,7 @@ export class Decision {
   /** The look-ahead stops before this index, whose job needs too many rows to fetch them ahead of its turn. */
   #lookAheadEnd: number;
 
-  constructor(host: DecisionHost, jobs: readonly Job[], reads: MomentReads) {
+  constructor(host: DecisionHost, jobs: readonly Job[], reads: SnapshotReads) {
     this.outcomes = [];
     this.changes = new Changes();
     this.dependencies = new Dependencies();
@@ -161,7 +161,7 @@ export class Decision {
     const { cursors } = this.#host;
     const view = new ClusterView({ reads, wants, before, cursors, random, guesses });
     try {
-      const result = job.body(view);
+      const result = job.closure(view);
       checkWrite(view.changes, view.dependencies.rows);
       if (!view.hasMissed) return { job, view, result, error: undefined };
     } catch (error) {

@@ -6,7 +6,8 @@
  * least and the greatest candidate, so keys that follow a gap are chosen more often.
  */
 import { sharedPrefixLength } from '../../../base/bytes.js';
-import type { Result, ScanCall } from '../../../rpc/messages/calls.js';
+import type { Result } from '../../../rpc/messages/calls.js';
+import type { ScanCall } from '../../../rpc/messages/kv.js';
 
 /** With at most this many keys, all of them are read and one is picked uniformly. */
 const FEW_KEYS = 128;

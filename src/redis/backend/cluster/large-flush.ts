@@ -21,7 +21,7 @@ import {
   CLEAR_ROWS_MAX,
   type Unchanged,
   type WriteCall,
-} from '../../../rpc/messages/calls.js';
+} from '../../../rpc/messages/kv.js';
 import { bytesOf } from './batch-write.js';
 import { type ClearHost, clearInSteps, isTooMuchToClear } from './clear-steps.js';
 

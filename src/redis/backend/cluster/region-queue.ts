@@ -3,25 +3,25 @@
  * task starts when the entries before it are done, and runs concurrently with later batches once its snapshot is fixed.
  */
 import { Batch, type BatchHost } from './batch.js';
-import { type Entry, Job, type Task } from './request.js';
+import { type QueueEntry, Job, type Task } from './request.js';
 
 /** The limit on the jobs of one batch. */
 const BATCH_JOBS_MAX = 10_000;
 
-export interface LineHost {
+export interface RegionQueueHost {
   readonly batches: BatchHost;
   /** The running tasks. */
   readonly tasks: Set<Promise<void>>;
   /** Takes over entries that cannot run because they need a snapshot from PD, or are queued behind such entries. */
-  onStranded(entries: readonly Entry[]): void;
+  onStranded(entries: readonly QueueEntry[]): void;
 }
 
-export class Line {
-  readonly #host: LineHost;
-  #queue: Entry[];
+export class RegionQueue {
+  readonly #host: RegionQueueHost;
+  #queue: QueueEntry[];
   #running: Promise<void> | undefined;
 
-  constructor(host: LineHost) {
+  constructor(host: RegionQueueHost) {
     this.#host = host;
     this.#queue = [];
     this.#running = undefined;
@@ -32,14 +32,14 @@ export class Line {
     return this.#running;
   }
 
-  add(entries: readonly Entry[]): void {
+  add(entries: readonly QueueEntry[]): void {
     for (const entry of entries) this.#queue.push(entry);
     this.#running ??= this.#run();
   }
 
   async #run(): Promise<void> {
     while (this.#queue.length > 0) {
-      const [first] = this.#queue as [Entry];
+      const [first] = this.#queue as [QueueEntry];
       if (first instanceof Job) await this.#runBatch();
       else {
         this.#queue.shift();

@@ -11,20 +11,26 @@
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { BatchHost } from './batch.js';
 import { rowKeyIn } from './cluster-reader.js';
-import { type Caller, type Entry, Job, SEVERAL_REGIONS, type Wish } from './request.js';
-import { Line, type LineHost } from './region-queue.js';
+import {
+  type Caller,
+  type QueueEntry,
+  Job,
+  SEVERAL_REGIONS,
+  type CommandRequest,
+} from './request.js';
+import { RegionQueue, type RegionQueueHost } from './region-queue.js';
 
 /** If the common queue runs for longer than this, it may be waiting for PD, and PD's availability is checked. */
 const LONG_MS = 1_000;
 
-export class Lines {
+export class RegionQueues {
   readonly #host: BatchHost;
-  readonly #queueHost: LineHost;
+  readonly #queueHost: RegionQueueHost;
   /** The region queues, by region id. */
-  readonly #queues: Map<number, Line>;
+  readonly #queues: Map<number, RegionQueue>;
   /** The queue of cross-region commands. */
-  readonly #common: Line;
-  #arrived: Entry[];
+  readonly #common: RegionQueue;
+  #arrived: QueueEntry[];
   #dispatching: Promise<void> | undefined;
   /** One promise for each held client, which resolves when the client is released. */
   readonly #held: Set<Promise<void>>;
@@ -37,13 +43,13 @@ export class Lines {
       onStranded: (entries) => this.#takeBack(entries),
     };
     this.#queues = new Map();
-    this.#common = new Line(this.#queueHost);
+    this.#common = new RegionQueue(this.#queueHost);
     this.#arrived = [];
     this.#dispatching = undefined;
     this.#held = new Set();
   }
 
-  push(entry: Entry): void {
+  push(entry: QueueEntry): void {
     const { held } = entry.caller;
     if (held !== undefined) {
       held.push(entry);
@@ -57,7 +63,7 @@ export class Lines {
     // Waiting for the next turn of the event loop collects this turn's commands into one batch.
     await this.#host.clock.nextTurn();
     while (this.#arrived.length > 0) {
-      const isApart = this.#host.moments.isAway || this.#common.running !== undefined;
+      const isApart = this.#host.snapshots.isUnavailable || this.#common.running !== undefined;
       if (isApart || this.#arrived.every(isOfOneRegion)) {
         this.#spread(this.#takeArrived());
         break;
@@ -69,28 +75,28 @@ export class Lines {
     this.#dispatching = undefined;
   }
 
-  #takeArrived(): readonly Entry[] {
+  #takeArrived(): readonly QueueEntry[] {
     const arrived = this.#arrived;
     this.#arrived = [];
     return arrived;
   }
 
   /** Waits until the queue is drained or PD is found to be unavailable. */
-  async #untilDone(queue: Line): Promise<void> {
-    const { clock, moments } = this.#host;
-    while (queue.running !== undefined && !moments.isAway) {
+  async #untilDone(queue: RegionQueue): Promise<void> {
+    const { clock, snapshots } = this.#host;
+    while (queue.running !== undefined && !snapshots.isUnavailable) {
       let timer: ReturnType<typeof clock.setTimer> | undefined;
       const isLong = new Promise<true>((resolve) => {
         timer = clock.setTimer(LONG_MS, () => resolve(true));
       });
       const isStuck = await Promise.race([queue.running, isLong]);
       timer?.cancel();
-      if (isStuck === true) await moments.next().catch(() => undefined);
+      if (isStuck === true) await snapshots.next().catch(() => undefined);
     }
   }
 
-  #spread(entries: readonly Entry[]): void {
-    const groups = new Map<number, Entry[]>();
+  #spread(entries: readonly QueueEntry[]): void {
+    const groups = new Map<number, QueueEntry[]>();
     const held = new Set<Caller>();
     for (const entry of entries) {
       const { caller, regionId } = entry;
@@ -111,10 +117,10 @@ export class Lines {
     }
   }
 
-  #queueOf(regionId: number): Line {
+  #queueOf(regionId: number): RegionQueue {
     let queue = this.#queues.get(regionId);
     if (queue === undefined) {
-      queue = new Line(this.#queueHost);
+      queue = new RegionQueue(this.#queueHost);
       this.#queues.set(regionId, queue);
     }
     return queue;
@@ -125,13 +131,13 @@ export class Lines {
    * unavailable, and otherwise the client is released.
    */
   async #serve(caller: Caller): Promise<void> {
-    const { moments } = this.#host;
+    const { snapshots } = this.#host;
     const { held = [] } = caller;
     while (held.length > 0) {
-      const [first] = held as [Entry];
+      const [first] = held as [QueueEntry];
       if (first.regionId === SEVERAL_REGIONS) {
         try {
-          await moments.untilBack();
+          await snapshots.untilAvailable();
           await this.#common.running;
           break;
         } catch (error) {
@@ -149,7 +155,7 @@ export class Lines {
   }
 
   /** Takes back stranded entries. Their regions are looked up again, because the ranges may have changed. */
-  #takeBack(entries: readonly Entry[]): void {
+  #takeBack(entries: readonly QueueEntry[]): void {
     for (const entry of entries) {
       if (!(entry instanceof Job) || entry.regionId === SEVERAL_REGIONS) continue;
       entry.regionId = regionOf(entry, this.#host.calls);
@@ -172,12 +178,15 @@ export class Lines {
   }
 }
 
-function isOfOneRegion({ regionId, caller }: Entry): boolean {
+function isOfOneRegion({ regionId, caller }: QueueEntry): boolean {
   return regionId !== SEVERAL_REGIONS && caller.regionId !== SEVERAL_REGIONS;
 }
 
 /** Returns the region that contains all declared and watched keys according to the cached routes, or SEVERAL_REGIONS. */
-export function regionOf({ keys, watched }: Omit<Wish, 'body'>, calls: ClusterCalls): number {
+export function regionOf(
+  { keys, watched }: Omit<CommandRequest, 'closure'>,
+  calls: ClusterCalls,
+): number {
   const names = watched === undefined ? [] : Array.from(watched.keys(), keyOfName);
   let found: number | undefined;
   for (const list of [keys, names]) {

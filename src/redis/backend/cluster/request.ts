@@ -12,7 +12,7 @@ export class Caller {
   /** The number of unanswered commands. */
   #waiting: number;
   /** While the client is held (see region-queues.ts), its commands that cannot start yet. Otherwise undefined. */
-  held: Entry[] | undefined;
+  held: QueueEntry[] | undefined;
   #onAnswer: () => void;
 
   constructor(regionId = SEVERAL_REGIONS) {
@@ -43,10 +43,10 @@ export class Caller {
 }
 
 /** A command or transaction as the gateway submits it: a closure, and what is known about its keys. */
-export interface Wish {
+export interface CommandRequest {
   /** The keys that the closure will access, as far as they are known in advance. */
   readonly keys: readonly Uint8Array[];
-  readonly body: (view: KeyspaceView) => unknown;
+  readonly closure: (view: KeyspaceView) => unknown;
   /** The keys of WATCH. If one of them has changed, the command has no effect and its result is CHANGED. */
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
 }
@@ -62,11 +62,11 @@ export interface Task {
   readonly reject: (error: unknown) => void;
 }
 
-export type Entry = Job | Task;
+export type QueueEntry = Job | Task;
 
-export class Job implements Wish {
+export class Job implements CommandRequest {
   readonly keys: readonly Uint8Array[];
-  readonly body: (view: KeyspaceView) => unknown;
+  readonly closure: (view: KeyspaceView) => unknown;
   readonly watched: ReadonlyMap<string, Stamp> | undefined;
   readonly caller: Caller;
   /** The region of the job's keys, or SEVERAL_REGIONS. */
@@ -80,14 +80,14 @@ export class Job implements Wish {
 
   /** Exactly one of `resolve` and `reject` must be called, once. */
   constructor(
-    { keys, body, watched }: Wish,
+    { keys, closure, watched }: CommandRequest,
     caller: Caller,
     regionId: number,
     resolve: (result: unknown) => void,
     reject: (error: unknown) => void,
   ) {
     this.keys = keys;
-    this.body = body;
+    this.closure = closure;
     this.watched = watched;
     this.caller = caller;
     this.regionId = regionId;

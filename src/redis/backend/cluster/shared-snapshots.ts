@@ -3,15 +3,15 @@
  * class also tracks whether PD is available. While it is not, region-queues.ts keeps single-region commands running.
  */
 import { hasCode, type NokvError } from '../../../base/errors.js';
-import { type ClusterCalls, isGivenUp } from '../../../client/routing/cluster-calls.js';
-import type { ReadMoment } from '../../../rpc/messages/calls.js';
+import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/routing/cluster-calls.js';
+import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** PD counts as unavailable if it gives no timestamp within this time. */
 const TIMEOUT_MS = 500;
 /** The timeout of each probe while PD is unavailable. */
 const PROBE_MS = 1_000;
 
-export class CommonMoments {
+export class SharedSnapshots {
   readonly #calls: ClusterCalls;
   #isUnavailable: boolean;
   #isProbing: boolean;
@@ -22,24 +22,24 @@ export class CommonMoments {
     this.#isProbing = false;
   }
 
-  get isAway(): boolean {
+  get isUnavailable(): boolean {
     return this.#isUnavailable;
   }
 
   /** Returns a snapshot of the present, or undefined if the cluster has a single region. @throws (rejects) PdUnavailable */
-  async next(): Promise<ReadMoment | undefined> {
+  async next(): Promise<ReadSnapshot | undefined> {
     try {
       return await this.#request(TIMEOUT_MS);
     } catch (error) {
       this.#isUnavailable = true;
       if (!this.#isProbing) void this.#probe();
-      throw new NoCommonMoment(error);
+      throw new PdUnavailable(error);
     }
   }
 
   /** Requests a snapshot. The default timeout is that of any client call. */
-  async #request(timeoutMs?: number): Promise<ReadMoment | undefined> {
-    const snapshot = await this.#calls.moment(timeoutMs);
+  async #request(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
+    const snapshot = await this.#calls.snapshot(timeoutMs);
     this.#isUnavailable = false;
     return snapshot;
   }
@@ -53,13 +53,13 @@ export class CommonMoments {
   }
 
   /** Resolves when PD responds. @throws (rejects) TimeoutError after the timeout of a client call */
-  async untilBack(): Promise<void> {
+  async untilAvailable(): Promise<void> {
     await this.#request();
   }
 }
 
 /** Thrown when no cross-region snapshot can be taken, because PD does not respond. */
-export class NoCommonMoment extends Error {
+export class PdUnavailable extends Error {
   readonly error: unknown;
 
   constructor(error: unknown) {
@@ -69,7 +69,7 @@ export class NoCommonMoment extends Error {
 }
 
 /** True if a call has had no effect, and may succeed with a later snapshot. */
-export function isOtherMoment(error: unknown): boolean {
-  const isRefused = isGivenUp(error) || hasCode(error, 'NOKV_CHANGED');
+export function needsNewSnapshot(error: unknown): boolean {
+  const isRefused = isSnapshotUnavailable(error) || hasCode(error, 'NOKV_CHANGED');
   return isRefused && (error as NokvError).outcome === 'none';
 }

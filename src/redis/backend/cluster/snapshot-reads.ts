@@ -3,7 +3,7 @@
  * closure that needs something else is aborted with MISSING, and runs again after the fetch.
  */
 import type { KeyCounts, StoredValue } from '../../backend.js';
-import type { ReadMoment } from '../../../rpc/messages/calls.js';
+import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
 /** A view throws this to abort a closure. One shared instance avoids the cost of capturing a stack trace. */
 export const MISSING = new Error('not read yet');
@@ -21,7 +21,7 @@ export interface RunStart {
 }
 
 /** The fetched data. Rows are indexed by key name (`watchName`), and an undefined value means that the row is absent. */
-export class MomentReads {
+export class SnapshotReads {
   /** The leader's wall time in milliseconds, or 0 if it is not known yet. */
   nowMs: number;
   readonly rows: Map<string, StoredValue | undefined>;
@@ -38,7 +38,7 @@ export class MomentReads {
   /** True once a store has answered one of these reads. */
   hasAnswer: boolean;
   readonly #onSnapshot: () => void;
-  #at: ReadMoment | undefined;
+  #at: ReadSnapshot | undefined;
 
   /** `onSnapshot` is called once the snapshot is fixed. */
   constructor(nowMs: number, onSnapshot: () => void) {
@@ -55,12 +55,12 @@ export class MomentReads {
   }
 
   /** The snapshot, or undefined before the first fetch. */
-  get at(): ReadMoment | undefined {
+  get at(): ReadSnapshot | undefined {
     return this.#at;
   }
 
   /** Fixes the snapshot and the current time of these reads. */
-  begin(at: ReadMoment, nowMs: number): void {
+  begin(at: ReadSnapshot, nowMs: number): void {
     this.#at = at;
     this.nowMs = nowMs;
     this.#onSnapshot();

@@ -13,7 +13,7 @@ export class PendingWrite implements BatchOperation {
   /** The hash of the key. */
   readonly hash: number;
   /** The index of this write in `WriteTable.all`. */
-  place: number;
+  index: number;
   /** True if nothing else refers to the value's memory, so that it may be modified in place. */
   isFresh: boolean;
   /** The earlier write of the same key in this batch. It is kept for a rollback until the closure has finished. */
@@ -34,7 +34,7 @@ export class PendingWrite implements BatchOperation {
     this.expiresAt = expiresAt;
     this.version = 0;
     this.hash = hash;
-    this.place = 0;
+    this.index = 0;
     this.isFresh = false;
     this.previous = undefined;
   }

@@ -328,7 +328,7 @@ export class PendingWrites {
       this.#cleared = undefined;
     }
     for (let write = this.#undo.pop(); write !== undefined; write = this.#undo.pop()) {
-      batch.writes.takeBack(write);
+      batch.writes.undo(write);
       batch.bytes -= write.key.length + write.value.length + WRITE_BYTES;
     }
     for (const { value, at, byte } of this.#altered.reverse()) value[at] = byte;

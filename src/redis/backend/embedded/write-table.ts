@@ -40,7 +40,7 @@ export class WriteTable {
 
   /** True if this write is the current one of its key. */
   has(write: PendingWrite): boolean {
-    return this.all[write.place] === write;
+    return this.all[write.index] === write;
   }
 
   /** Adds a write. If it replaces an earlier write of the key, that one is stored in its `previous` field. */
@@ -49,20 +49,20 @@ export class WriteTable {
     const slot = this.#slotOf(write.family, write.key, write.hash);
     const place = this.#slots[slot] as number;
     if (place > 0) {
-      write.place = place - 1;
+      write.index = place - 1;
       write.previous = all[place - 1];
       all[place - 1] = write;
       return;
     }
-    write.place = all.length;
+    write.index = all.length;
     this.#slots[slot] = all.push(write);
     if (2 * all.length > this.#slots.length) this.#grow();
   }
 
   /** Undoes `add`. The write must be the newest one that has not been undone yet. */
-  takeBack(write: PendingWrite): void {
+  undo(write: PendingWrite): void {
     if (write.previous !== undefined) {
-      this.all[write.place] = write.previous;
+      this.all[write.index] = write.previous;
       return;
     }
     this.#slots[this.#slotOf(write.family, write.key, write.hash)] = 0;
@@ -86,10 +86,10 @@ export class WriteTable {
   #grow(): void {
     const slots = new Int32Array(4 * this.#slots.length);
     const mask = slots.length - 1;
-    for (const { hash, place } of this.all) {
+    for (const { hash, index } of this.all) {
       let slot = hash & mask;
       while (slots[slot] !== 0) slot = (slot + 1) & mask;
-      slots[slot] = place + 1;
+      slots[slot] = index + 1;
     }
     this.#slots = slots;
     this.#mask = mask;

@@ -19,7 +19,7 @@ import type { ChannelName, StopListening } from '../../relay.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 import { Follower, type RelayHost } from './follower.js';
 import { decodeMessageRow, encodeMessageRow } from './message-row.js';
-import { writeNote } from './outbox.js';
+import { writeInternalRow } from './outbox.js';
 
 const MEMBERS = 'redis/members/';
 const QUESTIONS = 'redis/questions/';
@@ -65,7 +65,7 @@ export class Census {
   }
 
   /** Implements `Relay.countElsewhere`: returns the number of subscribers at other gateways for each channel. */
-  async ask(names: readonly ChannelName[]): Promise<number[]> {
+  async countElsewhere(names: readonly ChannelName[]): Promise<number[]> {
     const awaited = await this.#otherMembers();
     let counts = names.map(() => 0);
     if (awaited.size === 0) return counts;
@@ -136,7 +136,7 @@ export class Census {
   }
 
   #write(key: string, value: Uint8Array): Promise<void> {
-    return writeNote(this.#host, Buffer.from(key), value, ROW_TTL_MS);
+    return writeInternalRow(this.#host, Buffer.from(key), value, ROW_TTL_MS);
   }
 }
 

@@ -69,7 +69,7 @@ export class ClusterRelay implements Relay {
   }
 
   countElsewhere(names: readonly ChannelName[]): Promise<number[]> {
-    return this.#census.ask(names);
+    return this.#census.countElsewhere(names);
   }
 
   watch(row: Uint8Array, onChange: () => void): StopListening {

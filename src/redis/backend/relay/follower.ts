@@ -4,7 +4,7 @@ import { ClosedError } from '../../../base/errors.js';
 import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import type { PendingCall } from '../../../client/routing/pending-call.js';
 import { type FeedRange, RangeFeed } from '../../../client/watch/range-feed.js';
-import type { Questioner, WatchCalls } from '../../../client/watch/watch-calls.js';
+import type { Watcher, WatchCalls } from '../../../client/watch/watch-calls.js';
 import type { ChangedRow } from '../../../rpc/messages/changes.js';
 
 /** The pause before a restart, after an error from which the feed cannot recover by itself. */
@@ -25,8 +25,8 @@ export interface RowListener {
   prepare?(): Promise<void>;
 }
 
-export class Follower implements Questioner {
-  readonly questions: Map<PendingCall, (reason: Error) => void>;
+export class Follower implements Watcher {
+  readonly requests: Map<PendingCall, (reason: Error) => void>;
   isStopped: boolean;
   readonly #host: RelayHost;
   readonly #range: FeedRange;
@@ -36,7 +36,7 @@ export class Follower implements Questioner {
 
   /** The listener receives every change that is written after this call. */
   constructor(host: RelayHost, range: FeedRange, listener: RowListener) {
-    this.questions = new Map();
+    this.requests = new Map();
     this.isStopped = false;
     this.#host = host;
     this.#range = range;

@@ -67,12 +67,12 @@ export class Outbox {
 
   async #write(messages: readonly Message[]): Promise<void> {
     const value = encodeMessageRow({ number: ++this.#number, messages });
-    await writeNote(this.#host, this.#key, value, ROW_TTL_MS);
+    await writeInternalRow(this.#host, this.#key, value, ROW_TTL_MS);
   }
 }
 
 /** Writes a row in the internal column family, which Redis clients cannot see. */
-export async function writeNote(
+export async function writeInternalRow(
   { calls }: RelayHost,
   key: Uint8Array,
   value: Uint8Array,

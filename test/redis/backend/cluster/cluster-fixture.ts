@@ -9,12 +9,12 @@ import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { DATABASES } from '../../../../src/redis/keyspace/row-keys.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
-import type { FirstRegion } from '../../../../src/raftstore/region/initial-regions.js';
+import type { InitialRegion } from '../../../../src/raftstore/region/initial-regions.js';
 import { type ClusterNode, startNode } from '../../../../src/node/store/node.js';
 import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js';
 import { freePort } from '../../../ports.js';
 
-function regionsOf(cuts: readonly (string | Uint8Array)[]): FirstRegion[] {
+function regionsOf(cuts: readonly (string | Uint8Array)[]): InitialRegion[] {
   const bounds = [undefined, ...cuts.map((cut) => Buffer.from(cut)), undefined];
   return bounds.slice(1).map((end, i) => {
     return { regionId: i + 1, start: bounds[i], end, members: [1] };

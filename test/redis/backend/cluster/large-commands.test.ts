@@ -11,7 +11,7 @@ import { Changes } from '../../../../src/redis/backend/cluster/changes.js';
 import { ClusterView } from '../../../../src/redis/backend/cluster/cluster-view.js';
 import {
   MISSING,
-  MomentReads,
+  SnapshotReads,
   Wants,
 } from '../../../../src/redis/backend/cluster/snapshot-reads.js';
 
@@ -27,7 +27,7 @@ class Store {
 
   /** Runs commands as one body. Returns the words of their replies. */
   ask(...lines: string[]): string[] {
-    const reads = new MomentReads(1000 * (1 + this.rows.size), () => undefined);
+    const reads = new SnapshotReads(1000 * (1 + this.rows.size), () => undefined);
     const parts = { reads, before: new Changes(), cursors: new ScanCursors(0), random: () => 0 };
     for (;;) {
       const wants = new Wants();

@@ -26,7 +26,13 @@ async function read(...counts: number[]): Promise<{ answers: unknown[]; runs: nu
       view.prefetch?.(rows);
       return rows.filter((row) => view.getRow(row) !== undefined).length;
     };
-    return new Job({ keys: [], body, watched: undefined }, new Caller(), 1, answer, answer);
+    return new Job(
+      { keys: [], closure: body, watched: undefined },
+      new Caller(),
+      1,
+      answer,
+      answer,
+    );
   });
   while (jobs.length > 0) jobs = await new Batch(host as unknown as BatchHost, jobs).run();
   return { answers, runs };

@@ -196,7 +196,7 @@ describe.each([
   it('close the connection of a subscriber that may have missed messages', async () => {
     const [here] = await gateways();
     const gone = new NokvError('NOKV_HISTORY_GONE', 'Cannot go on');
-    const ask = vi.spyOn(WatchCalls.prototype, 'ask').mockRejectedValueOnce(gone);
+    const ask = vi.spyOn(WatchCalls.prototype, 'fetch').mockRejectedValueOnce(gone);
     const listener = await here.after('SUBSCRIBE c');
     ask.mockRestore();
     expect(await listener.read()).toBe('closed');

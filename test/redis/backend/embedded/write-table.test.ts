@@ -28,7 +28,7 @@ it('WriteTable finds the last write of each key, and what was there when writes 
       model.set(`${family}${name}`, write);
     }
     if (random.u32() % 3 === 0) {
-      for (const write of added.reverse()) table.takeBack(write);
+      for (const write of added.reverse()) table.undo(write);
       model.clear();
       for (const [name, write] of before) model.set(name, write);
     } else for (const write of added) write.previous = undefined;

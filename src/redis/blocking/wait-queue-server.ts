@@ -1,26 +1,26 @@
 /** The interfaces that the embedded and the cluster strategy for serving blocked clients share. */
 import type { Clock } from '../../base/env.js';
 import type { Backend, CommitSignal } from '../backend.js';
-import type { Bodies } from '../bodies.js';
+import type { ClosureRunner } from '../closure-runner.js';
 import type { ClientPause } from '../session/client-pause.js';
 import type { RedisError, Reply } from '../protocol/reply.js';
-import type { WaitLine, WaitLines } from './wait-lines.js';
+import type { WaitQueue, WaitQueues } from './wait-queues.js';
 import type { Waiter } from './waiter.js';
 
-export interface LineServer {
+export interface WaitQueueServer {
   /**
    * Retries the waiters in these queues, whose keys may have changed. The promise resolves once all possible waiters are served,
    * and never rejects.
    */
-  serve(lines: Iterable<WaitLine>): Promise<void> | undefined;
+  serve(lines: Iterable<WaitQueue>): Promise<void> | undefined;
 }
 
 export interface ServingHost {
   readonly backend: Backend;
-  readonly bodies: Bodies;
+  readonly bodies: ClosureRunner;
   readonly clock: Clock;
   readonly pause: ClientPause;
-  readonly waitLines: WaitLines;
+  readonly waitLines: WaitQueues;
   errorReply(error: unknown): RedisError;
 }
 

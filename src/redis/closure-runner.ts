@@ -6,7 +6,7 @@
  * receiver. On a cluster, effects are released after the commit, and the closure's reply waits for them.
  */
 import { type Backend, CHANGED, type CommitSignal, type View } from './backend.js';
-import type { WaitLine } from './blocking/wait-lines.js';
+import type { WaitQueue } from './blocking/wait-queues.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import type { KeyspaceSettings } from './keyspace/settings.js';
 import { Postponed } from './postponed.js';
@@ -14,18 +14,18 @@ import { Effects, type EffectsHost } from './push/effects.js';
 import { BorrowedBytes, kept, RedisError } from './protocol/reply.js';
 import type { Protocol } from './protocol/resp-writer.js';
 import type { Tracker } from './tracking/tracker.js';
-import type { TrackedBody, Tracking } from './tracking/tracking.js';
+import type { TrackedClosure, Tracking } from './tracking/tracking.js';
 
 /** The state of the client on whose behalf a closure runs. */
-export interface BodyScope {
+export interface ClosureScope {
   readonly db: number;
   readonly protocol: Protocol;
   readonly tracker?: Tracker | undefined;
 }
 
-type ServeLines = (lines: Iterable<WaitLine>) => Promise<void> | undefined;
+type ServeLines = (lines: Iterable<WaitQueue>) => Promise<void> | undefined;
 
-export interface BodiesHost extends EffectsHost {
+export interface ClosureRunnerHost extends EffectsHost {
   readonly backend: Backend;
   readonly config: KeyspaceSettings;
   readonly tracking: Tracking;
@@ -34,20 +34,20 @@ export interface BodiesHost extends EffectsHost {
   errorReply(error: unknown): RedisError;
 }
 
-export class Bodies {
+export class ClosureRunner {
   /** What the result of the last `runAtOnce` has to wait for. */
   waitsFor: CommitSignal | undefined;
-  readonly #host: BodiesHost;
+  readonly #host: ClosureRunnerHost;
   readonly #serve: ServeLines;
   /** Collects the effects of `runAtOnce`. The object is reused as long as it stays empty. */
   #effects: Effects;
   #db: number;
   #protocol: Protocol;
   #work: (keyspace: Keyspace) => unknown;
-  #tracked: TrackedBody | undefined;
+  #tracked: TrackedClosure | undefined;
   readonly #body: (view: View) => unknown;
 
-  constructor(host: BodiesHost, serve: ServeLines) {
+  constructor(host: ClosureRunnerHost, serve: ServeLines) {
     this.waitsFor = undefined;
     this.#host = host;
     this.#serve = serve;
@@ -72,7 +72,7 @@ export class Bodies {
    * Runs `work` synchronously, without allocating functions or promises. Requires a backend with `updateAtOnce`. @throws what
    * `work` throws
    */
-  runAtOnce<T>(scope: BodyScope, work: (keyspace: Keyspace) => T): T {
+  runAtOnce<T>(scope: ClosureScope, work: (keyspace: Keyspace) => T): T {
     const { backend, wallMs } = this.#host;
     this.#db = scope.db;
     this.#protocol = scope.protocol;
@@ -108,7 +108,7 @@ export class Bodies {
    * that the closure has made ready.
    */
   run<T, R = T>(
-    { db, protocol, tracker }: BodyScope,
+    { db, protocol, tracker }: ClosureScope,
     work: (keyspace: Keyspace) => T,
     update: (body: (view: View) => T) => R | Promise<R>,
     serve = this.#serve,
@@ -154,7 +154,7 @@ export class Bodies {
    * is the exception of the previous run.
    */
   runResumable<T, R = T>(
-    client: BodyScope,
+    client: ClosureScope,
     work: (keyspace: Keyspace) => T,
     update: (body: (view: View) => T) => R | Promise<R>,
     resumed?: Postponed,
@@ -201,7 +201,7 @@ export class Bodies {
 }
 
 /** A client may cache an error such as WRONGTYPE, so the reads that led to it are tracked. */
-function rethrow(error: unknown, tracked: TrackedBody | undefined): never {
+function rethrow(error: unknown, tracked: TrackedClosure | undefined): never {
   if (error instanceof RedisError) tracked?.finish();
   throw error;
 }

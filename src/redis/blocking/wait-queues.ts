@@ -10,7 +10,7 @@ const FILTER_SLOTS = 1 << 16;
 /** The number of trailing bytes of a row key that the filter hashes. */
 const FILTER_BYTES = 16;
 
-export class WaitLine {
+export class WaitQueue {
   readonly waiters = new Set<Waiter>();
   /** On a cluster: the watch of the row, and the timer for its expiry. */
   stopWatch: StopListening | undefined;
@@ -35,17 +35,17 @@ export class WaitLine {
   }
 }
 
-export class WaitLines {
+export class WaitQueues {
   /** The number of waiters, over all queues, that must be answered when their key is deleted. */
   needingKey: number;
-  readonly #byRow: Map<string, WaitLine>;
+  readonly #byRow: Map<string, WaitQueue>;
   /** Counts the queues by a hash of their row key, so that a write to any other key need not build a string for the lookup. */
   readonly #filter: Uint32Array;
   readonly #relay: Relay | undefined;
-  readonly #onChange: (line: WaitLine) => void;
+  readonly #onChange: (line: WaitQueue) => void;
 
   /** `onChange`: the relay says that a key may have changed. */
-  constructor(relay: Relay | undefined, onChange: (line: WaitLine) => void) {
+  constructor(relay: Relay | undefined, onChange: (line: WaitQueue) => void) {
     this.needingKey = 0;
     this.#byRow = new Map();
     this.#filter = new Uint32Array(FILTER_SLOTS);
@@ -53,19 +53,19 @@ export class WaitLines {
     this.#onChange = onChange;
   }
 
-  all(): Iterable<WaitLine> {
+  all(): Iterable<WaitQueue> {
     return this.#byRow.values();
   }
 
-  find(row: Uint8Array): WaitLine | undefined {
+  find(row: Uint8Array): WaitQueue | undefined {
     if (this.#byRow.size === 0 || this.#filter[slotOf(row)] === 0) return undefined;
     return this.#byRow.get(watchName(row));
   }
 
   /** Appends the waiter to the queue of each of its keys, and returns those queues. */
-  add(waiter: Waiter): WaitLine[] {
+  add(waiter: Waiter): WaitQueue[] {
     const { db } = waiter.client;
-    const lines: WaitLine[] = [];
+    const lines: WaitQueue[] = [];
     for (const key of waiter.blocked.keys) {
       const line = this.find(rowKeyOf(db, key)) ?? this.#open(db, key);
       if (line.waiters.has(waiter)) continue;
@@ -78,7 +78,7 @@ export class WaitLines {
   }
 
   /** `lines`: what `add` returned. */
-  remove(waiter: Waiter, lines: readonly WaitLine[]): void {
+  remove(waiter: Waiter, lines: readonly WaitQueue[]): void {
     for (const line of lines) {
       line.waiters.delete(waiter);
       line.count(waiter, -1);
@@ -87,16 +87,16 @@ export class WaitLines {
     if (waiter.needsKey) this.needingKey--;
   }
 
-  #open(db: number, key: Buffer): WaitLine {
+  #open(db: number, key: Buffer): WaitQueue {
     const row = rowKeyOf(db, key);
-    const line = new WaitLine(db, key);
+    const line = new WaitQueue(db, key);
     line.stopWatch = this.#relay?.watch(row, () => this.#onChange(line));
     this.#byRow.set(watchName(row), line);
     (this.#filter[slotOf(row)] as number)++;
     return line;
   }
 
-  #close({ db, key, stopWatch, expiry }: WaitLine): void {
+  #close({ db, key, stopWatch, expiry }: WaitQueue): void {
     const row = rowKeyOf(db, key);
     stopWatch?.();
     expiry?.cancel();
