@@ -6,7 +6,7 @@
  * A change of any format adds one step here, and a golden workdir written by the code before it.
  */
 
-/** The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own (engine/format-gate.ts). */
+/** The newest version, which new workdirs get; u16 on disk. An existing workdir keeps its own (engine/write/format-gate.ts). */
 export const FORMAT_VERSION = 4;
 
 /** The oldest version this build writes. Opening an older workdir for writing raises it to this one. */

@@ -218,7 +218,7 @@ export class Regions {
     return this.#host.db.db.commit([regionPut(region)], 'disk');
   }
 
-  /** Deletes the metadata of a region, and its id from the store row, durably. Call it only within `cluster.inTurn`. */
+  /** Deletes the metadata of a region, and its id from the store row, durably. Call it only within `cluster.serialize`. */
   deleteMetadata(regionId: number): Promise<void> {
     const { store } = this;
     const regions = store.regions.filter((id) => id !== regionId);

@@ -35,7 +35,7 @@ import type { SocketLock } from './socket-lock.js';
 import { errnoOf, toIoError } from '../system-error.js';
 import { isSocketName, removeSocket, WorkdirSocket } from './workdir-socket.js';
 
-/** The name under which engine/file-names.ts knows it. */
+/** The name under which engine/files/file-names.ts knows it. */
 const LOCK_NAME = 'LOCK';
 
 /** The heartbeat interval. Another process may take over the lock after DEAD_BEATS missed heartbeats. */

@@ -2,7 +2,7 @@
  * Serves the cluster page on PD's HTTP endpoint.
  *
  *   /                   the page, with page.js and page.css beside it
- *   /api/cluster        stores, regions and running operators, as JSON (pd/view-types.ts)
+ *   /api/cluster        stores, regions and running operators, as JSON (pd/dashboard/view-types.ts)
  *   /api/MEASURE        traffic by key range and time
  *
  * If the cluster has a secret, the page requires it as the password of HTTP basic authentication, with any user name. With TLS,

@@ -70,7 +70,7 @@ export class ClusterState {
     return changed;
   }
 
-  /** Writes the store row together with `rows`. Call it only within `inTurn`. @throws (rejects) the errors of an engine commit */
+  /** Writes the store row together with `rows`. Call it only within `serialize`. @throws (rejects) the errors of an engine commit */
   async saveStore(store: StoreRow, rows: readonly BatchOperation[] = []): Promise<void> {
     await this.#db.db.commit([storePut(store, this.record.version), ...rows], 'disk');
     this.#store = store;

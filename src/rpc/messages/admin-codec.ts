@@ -23,7 +23,7 @@ import {
   RESULT_STATUS,
 } from './tags.js';
 
-/** The first byte of a MembersCall is 0 for a removal, 1 for an addition, and this value for a replacement. */
+/** The first byte of a ChangePeerCall is 0 for a removal, 1 for an addition, and this value for a replacement. */
 const REPLACES = 2;
 
 export function writeAdminCall(writer: FrameWriter, call: AdminCall): void {

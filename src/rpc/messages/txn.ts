@@ -29,7 +29,7 @@ export interface PrewriteCall extends Omit<WriteCall, 'kind'> {
 
 export interface PrewriteResult {
   readonly kind: 'lock';
-  /** As in WriteResult. If a condition did not hold, no row was locked. */
+  /** The index of the first condition that did not hold, or -1. If one did not hold, no row was locked. */
   readonly unmet: number;
   /** The highest version in the region. The commitTs must be greater. */
   readonly version: number;
