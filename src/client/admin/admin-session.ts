@@ -1,7 +1,7 @@
 /**
- * The RPCs of one administrative operation. A session uses the connection pool, routing table and retry pause of the key-value client.
- * It differs from that client in two ways: it addresses individual nodes, and it never resends a request that changes something. Only
- * the operation knows whether a request with an unknown outcome is safe to repeat.
+ * The RPCs of one administrative operation. A session has its own connections, and reuses the classes ConnectionPool and
+ * RetryPause of the key-value client. It differs from that client in two ways: it addresses individual nodes, and it never
+ * resends a request that changes something. Only the operation knows whether a request with an unknown outcome is safe to repeat.
  */
 import type { ClientTls, Env, SharedSecret } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
@@ -63,6 +63,7 @@ export class AdminSession {
   readonly addresses: readonly string[];
   readonly #pool: ConnectionPool;
 
+  /** The session connects as a client (store id 0) and demands no cluster id or store id. `records` binds it to one cluster. */
   constructor(env: Env, addresses: readonly string[], credentials: AdminCredentials) {
     this.env = env;
     this.addresses = addresses;
@@ -148,8 +149,9 @@ export class AdminSession {
   }
 
   /**
-   * Discovers all nodes and fetches their statuses. Each status lists more stores, which are followed in turn, because in a cluster
-   * with several regions no store has to know all others. With the id of PD's own region, the result has PD's members instead.
+   * Discovers all nodes and fetches their statuses. Each status lists more stores, which are followed in turn, because in a
+   * cluster with several regions no store has to know all others. An unreachable node has the status undefined. If `regionId` is
+   * PD_REGION, the result has PD's members instead of the stores.
    * @throws NokvError NOKV_INVALID for a malformed address; the last failure if none of the addresses answers
    */
   async clusterStatus(regionId = 0, addresses = this.addresses): Promise<ClusterStatus> {
@@ -170,7 +172,10 @@ export class AdminSession {
     return new ClusterStatus(new Map(nodes.map(({ store, status }) => [store.address, status])));
   }
 
-  /** Returns the status of the first address that holds a replica, or else of the first one that answers. */
+  /**
+   * Returns the status of the first address that holds a replica, or else of the first one that answers. All addresses are parsed
+   * first, so that a malformed one throws even if an earlier one answers.
+   */
   async #firstStatus(addresses: readonly string[], regionId: number): Promise<NodeStatus> {
     addresses.forEach(addressOf);
     let fallback: NodeStatus | undefined;
@@ -263,7 +268,10 @@ function checkProtocol(address: string, { caller }: ClientConnection, call: Call
 const isPoll = (call: Call): boolean =>
   call.kind === 'status' || (call.kind === 'stores' && call.step === 'look');
 
-/** A store without replicas may know no other store, and a PD member is no store. */
+/**
+ * True if the node is a store with an initialized replica (the role `waiting` is an uninitialized peer). Discovery prefers to
+ * start at such a node, because a store without replicas may know no other store.
+ */
 const holdsReplica = ({ storeId, regions }: NodeStatus): boolean =>
   !isPdStore(storeId) && regions.some(({ role }) => role !== 'waiting' && role !== 'removed');
 

@@ -63,6 +63,7 @@ export class CallQueue implements CallOwner {
   #runningBytes: number;
   /** Running calls that wait for a connection or for the end of their backoff. */
   #idle: PendingCall[];
+  /** The sequence number of the latest write. Together with `clientId`, it forms that write's request id. */
   #lastNumber: number;
   #isPolling: boolean;
   #closing: Promise<void> | undefined;
@@ -90,7 +91,10 @@ export class CallQueue implements CallOwner {
     this.#onDrained = () => undefined;
   }
 
-  /** Must be called before the first call is started. */
+  /**
+   * Must be called before the first call is started. It is separate from the constructor because `Nodes` is created with a
+   * callback into this queue.
+   */
   attach(nodes: Nodes): void {
     this.#nodes = nodes;
   }
@@ -194,6 +198,10 @@ export class CallQueue implements CallOwner {
     this.#firstWaiting = 0;
   }
 
+  /**
+   * Starts an attempt, or makes the call idle if no connection is ready. The connection buffers the attempt, and `isSent` becomes
+   * true only when it encodes the request (`PendingCall.request`). An attempt that ends before then has had no effect.
+   */
   #send(pending: PendingCall): void {
     const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
     if (connection === undefined) {
@@ -223,6 +231,10 @@ export class CallQueue implements CallOwner {
     }
   }
 
+  /**
+   * Settles the call, follows a redirect, or schedules a retry. The retry prefers another node, except after NOKV_BUSY, which
+   * reports overload and not a wrong route.
+   */
   onResponse(pending: PendingCall, response: RpcResponse): void {
     const { connection } = pending;
     pending.connection = undefined;
@@ -293,6 +305,10 @@ export class CallQueue implements CallOwner {
     this.#isPolling = false;
   }
 
+  /**
+   * Resends, without a backoff, the calls that wait on an unresponsive node which is not the known leader of their region. Calls
+   * to an unresponsive leader keep waiting until another leader is known or the connection breaks.
+   */
   #resendStuck(isStuck: IsStuck): void {
     for (const pending of [...this.#calls]) {
       const { connection, regionId } = pending;
@@ -309,6 +325,10 @@ export class CallQueue implements CallOwner {
     if (pending.isSent) pending.write.isInDoubt = true;
   }
 
+  /**
+   * Rejects a call with TimeoutError. If the nodes refuse this client's handshake, that refusal is the cause, because it explains
+   * more than the call's own last failure.
+   */
   #expire(pending: PendingCall): void {
     const { connection, name, lastFailure } = pending;
     if (connection !== undefined) this.#cancelAttempt(pending, connection);

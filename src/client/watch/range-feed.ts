@@ -1,16 +1,17 @@
 /**
- * The change feed of a key range. It merges the changes of all regions in the range into one order, by version and then by key,
- * so the changes of a transaction that spans regions arrive together.
+ * The change feed of a key range. It merges the changes of all regions in the range into one order, by version and then by key.
+ * The changes of a transaction are therefore consecutive, even across regions, but a batch may end in the middle of them.
  *
  * The only state is the position up to which all changes have been delivered. Every request names that position, so any leader
  * can serve it, and the feed continues through failovers, splits and merges.
  *
  * A range within one region is followed with a simple long poll. A range that spans regions advances in rounds:
  *
- * 1. The feed long-polls every region until one reports changes. That region's resolved timestamp becomes the goal of the round.
- * 2. It requests the changes up to the goal from all regions. Each region then accepts no more writes at or below the goal.
- * 3. It merges the pages, and delivers the changes up to the lowest position that all regions have reached, until that is the
- * goal.
+ *   1. The feed long-polls every region until one reports changes. That region's resolved timestamp (`closed` in its response)
+ *      becomes the goal of the round.
+ *   2. The feed requests the changes up to the goal from all regions. Each region then accepts no more writes at or below the goal.
+ *   3. The feed merges the pages, and delivers the changes up to the lowest position that all regions have reached. It fetches
+ *      more pages until that position is the goal.
  */
 import { compareArrays } from '../../base/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -45,7 +46,10 @@ interface RegionPart extends Part {
 /** The version after which a region's changes are reported to a new watcher. */
 interface Beginning {
   readonly version: number;
-  /** No region of the watch may begin later than this version. */
+  /**
+   * No region of the watch may begin later than this version. It lies below every lock and change that this region has had since
+   * the watch began. It is Infinity if the region imposes no limit.
+   */
   readonly limit: number;
 }
 
@@ -77,6 +81,10 @@ export class RangeFeed {
   readonly #range: FeedRange;
   /** The parts of the range in key order. The list is empty until the starting position is known. */
   #parts: readonly Part[];
+  /**
+   * The long polls by `nameOf` their part. A poll can outlive a round, so its response may report changes that are already
+   * delivered.
+   */
   readonly #polls: Map<string, LongPoll>;
   #onPollEnd: () => void;
   /** The monotonic time at which the position last advanced. */
@@ -98,7 +106,11 @@ export class RangeFeed {
     this.#parts = [{ start, end, after }];
   }
 
-  /** Starts the feed with the writes since the monotonic time `sinceMs`. @throws (rejects) errors that a retry cannot fix */
+  /**
+   * Starts the feed with the writes since the monotonic time `sinceMs`. That time is converted to the clock of each connected
+   * node once, so that retries ask for the same instant.
+   * @throws (rejects) errors that a retry cannot fix
+   */
   async beginNow(sinceMs: number): Promise<void> {
     const { start, end } = this.#range;
     const clocks = this.#calls.nodes.clocksAt(sinceMs);
@@ -114,7 +126,10 @@ export class RangeFeed {
     }
   }
 
-  /** Asks each region which version it had at `sinceMs`. */
+  /**
+   * Asks each region which version it had at `sinceMs`. In these responses, `closed` is not the resolved timestamp. It equals
+   * `to.version` if the region imposes no limit, is 0 if the version is a guess, and is otherwise the `limit` of the Beginning.
+   */
   #fetchBeginnings(
     regions: readonly RegionPart[],
     sinceMs: number,
@@ -155,8 +170,9 @@ export class RangeFeed {
   }
 
   /**
-   * Yields the batches of the feed. A batch is empty if nothing has changed for a while. @throws (rejects) errors that a retry
-   * cannot fix
+   * Yields the batches of the feed. A batch may be empty. After an error, `recover` resolves the blocking lock or refreshes the
+   * routes, and the feed continues from its position.
+   * @throws (rejects) errors that a retry cannot fix
    */
   async *batches(): AsyncGenerator<ChangeBatch, never, void> {
     for (;;) {
@@ -170,7 +186,11 @@ export class RangeFeed {
     }
   }
 
-  /** Cuts the parts at the region boundaries. @throws NokvError NOKV_EPOCH if the cached routes have a gap */
+  /**
+   * Cuts the parts at the region boundaries. While no routes are known, the parts get region id 0, which lets the store find the
+   * region.
+   * @throws NokvError NOKV_EPOCH if the cached routes have a gap
+   */
   #cut(parts: readonly Part[]): RegionPart[] {
     const { routes } = this.#calls.nodes;
     if (routes.list.length === 0) return parts.map((part) => ({ ...part, regionId: 0 }));
@@ -194,7 +214,10 @@ export class RangeFeed {
     });
   }
 
-  /** Fetches the next batch when the whole range lies in one region, whose own order is then the order of the feed. */
+  /**
+   * Fetches the next batch when the whole range lies in one region, whose own order is then the order of the feed. An idle feed
+   * asks for all changes up to a recent timestamp from PD (`present`, 0 if there is none), which advances its position.
+   */
   async #follow(part: RegionPart): Promise<ChangeBatch> {
     const { waitMs } = this.#calls;
     const present = this.#isIdle ? await this.#calls.present() : 0;
@@ -209,6 +232,10 @@ export class RangeFeed {
     return this.#calls.nowMs - this.#movedMs > IDLE_MS;
   }
 
+  /**
+   * Requests the changes after the part's position. With `upTo` 0, the region long-polls for any change. With `bytesMax` 0, the
+   * response has no rows, and only shows whether changes exist.
+   */
   #fetch(part: RegionPart, upTo: number, waitMs: number, bytesMax: number): Promise<ChangesResult> {
     const { regionId, start, end, after } = part;
     const { family } = this.#range;
@@ -216,6 +243,7 @@ export class RangeFeed {
     return this.#calls.fetch(this.#watcher, regionId, call);
   }
 
+  /** Moves every part that is behind `to` forward. Once no part is ahead of `to`, the parts collapse into one. */
   #advance(to: ChangePosition): void {
     const { start, end } = this.#range;
     const isPast = this.#parts.every(({ after }) => comparePositions(after, to) <= 0);
@@ -226,6 +254,10 @@ export class RangeFeed {
         );
   }
 
+  /**
+   * Runs one round. After `beginNow`, the parts may be at different positions. The round then skips the long polls, and brings
+   * all parts to the highest version among them.
+   */
   async *#round(parts: readonly RegionPart[]): AsyncGenerator<ChangeBatch, void, void> {
     const isSame = parts.every(
       ({ after }) => comparePositions(after, (parts[0] as Part).after) === 0,
@@ -263,7 +295,10 @@ export class RangeFeed {
     if (parts.length > FEW_REGIONS) await this.#calls.sleep(PACE_MS * parts.length);
   }
 
-  /** Long-polls the regions until one has changes, or until the feed is idle. Resolves to the goal of the next round. */
+  /**
+   * Long-polls the regions until one has changes, or until the feed is idle. Resolves to the goal of the next round. A poll
+   * returns no rows, so its `to` stops short of `closed` if the region has changes.
+   */
   async #awaitGoal(parts: readonly RegionPart[]): Promise<number> {
     const names = new Set(parts.map(nameOf));
     for (const name of this.#polls.keys()) if (!names.has(name)) this.#polls.delete(name);
@@ -338,5 +373,6 @@ function comparePositions(a: ChangePosition, b: ChangePosition): number {
 
 const hex = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString('hex');
 
+/** The key of a part in `#polls`. A split or merge changes it, so the polls of the old ranges are discarded. */
 const nameOf = ({ regionId, start, end }: RegionPart): string =>
   `${regionId} ${hex(start)} ${hex(end)}`;

@@ -49,12 +49,15 @@ export class Batch {
   #endMs: number;
   /** True once the batch needs a snapshot that is valid in all regions. */
   #isCrossRegion: boolean;
-  /** True if the batch has stopped because its jobs need a snapshot from PD, and PD is unavailable. */
+  /**
+   * True if the batch has stopped because its jobs need a snapshot from PD, and PD is unavailable. The jobs are then stranded:
+   * they have had no effect, and region-queues.ts dispatches them again.
+   */
   isStranded: boolean;
 
   /**
    * `onSnapshot` is called once the snapshot of the reads is fixed. From then on, later commands may write without affecting
-   * them.
+   * those reads. Only a command over all keys passes it, because its batch runs as a task, concurrently with later batches.
    */
   constructor(host: BatchHost, jobs: readonly Job[], onSnapshot = (): void => undefined) {
     this.#host = host;
@@ -67,7 +70,10 @@ export class Batch {
     this.isStranded = false;
   }
 
-  /** Completes the leading jobs, at least one unless `isStranded` is set, and returns the remaining jobs. It never rejects. */
+  /**
+   * Completes the leading jobs, at least one unless `isStranded` is set, and returns the remaining jobs. It never rejects. While
+   * it runs, the batch counts in `reader.batches`, by which the running batches divide the memory budget for reads.
+   */
   async run(): Promise<readonly Job[]> {
     const { clock, reader } = this.#host;
     reader.batches++;
@@ -107,7 +113,13 @@ export class Batch {
     return this.#host.clock.sleep((longest * this.#host.random.u32()) / 2 ** 32);
   }
 
-  /** Runs the closures and fetches the rows that they miss, until the jobs of one write are decided. */
+  /**
+   * Runs the closures and fetches the rows that they miss, until the jobs of one write are decided. Each fetch reads the first
+   * `needed` keys regardless of the memory budget, so that the first job always makes progress.
+   *
+   * In a cluster with several regions (`isSplit`), a closure may touch a row outside its job's region. `advance` then marks the
+   * job as cross-region (`Job.widen`), and the decision starts over at a snapshot from PD.
+   */
   async #decide(): Promise<Decision> {
     const { reader, calls } = this.#host;
     const reads = reader.begin(this.#onSnapshot);
@@ -139,6 +151,7 @@ export class Batch {
     }
   }
 
+  /** Decides again after a pause, because the first job is a script that has used up its time slice. */
   async #decideAfterPause(job: Job): Promise<Decision> {
     await job.postponed?.wait();
     job.postponed = undefined;
@@ -148,6 +161,10 @@ export class Batch {
     return decision;
   }
 
+  /**
+   * Writes the changes and sends the replies. The jobs that must run again remain in `#jobs`. If a WATCHed key has changed, the
+   * job that watches it gets CHANGED, and only the others run again.
+   */
   async #commit(decision: Decision): Promise<void> {
     const { outcomes, changes, reads, firstWaiting } = decision;
     // Read-only jobs that precede the first change do not depend on the write, and get their replies now.
@@ -180,7 +197,11 @@ export class Batch {
     this.#jobs = this.#jobs.filter((job) => job !== watcher);
   }
 
-  /** Returns -1 if the write has committed. Otherwise it had no effect, and the result is the index of the first changed row. */
+  /**
+   * Returns -1 if the write has committed. Otherwise the write had no effect, and the result is the index of the first changed
+   * entry in its read set, where the WATCHed keys come first. `cleared` is the bit mask of the flushed databases. A flush that is
+   * too large for one write is committed in steps (large-flush.ts).
+   */
   async #write({ call }: BatchWrite, cleared: number): Promise<number> {
     const { calls, onWritten } = this.#host;
     try {
@@ -208,7 +229,10 @@ export class Batch {
   }
 }
 
-/** True if the keys that the jobs have declared all lie in one region. */
+/**
+ * True if all jobs belong to the same single region, judged by their declared keys and by the rows that their closures have
+ * touched.
+ */
 function areInOneRegion([first, ...others]: readonly Job[]): boolean {
   const regionId = first?.regionId ?? SEVERAL_REGIONS;
   return regionId !== SEVERAL_REGIONS && others.every((job) => job.regionId === regionId);

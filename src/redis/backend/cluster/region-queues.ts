@@ -30,6 +30,10 @@ export class RegionQueues {
   readonly #queues: Map<number, RegionQueue>;
   /** The queue of cross-region commands. */
   readonly #common: RegionQueue;
+  /**
+   * The entries that are not yet assigned to a queue. An entry is a job, which runs in a batch, or a task, which is a long read
+   * that runs beside the batches.
+   */
   #arrived: QueueEntry[];
   #dispatching: Promise<void> | undefined;
   /** One promise for each held client, which resolves when the client is released. */
@@ -59,6 +63,11 @@ export class RegionQueues {
     this.#dispatching ??= this.#dispatch();
   }
 
+  /**
+   * Assigns the arrived entries to queues. A cross-region entry normally acts as a barrier for all clients. `isApart` is true
+   * while PD is unavailable, or while the common queue is still running from such a time. There is no barrier then, and `#spread`
+   * holds only the clients that have cross-region entries.
+   */
   async #dispatch(): Promise<void> {
     // Waiting for the next turn of the event loop collects this turn's commands into one batch.
     await this.#host.clock.nextTurn();
@@ -95,6 +104,7 @@ export class RegionQueues {
     }
   }
 
+  /** Adds single-region entries to their region queues, and holds the clients of all other entries. */
   #spread(entries: readonly QueueEntry[]): void {
     const groups = new Map<number, QueueEntry[]>();
     const held = new Set<Caller>();
@@ -154,7 +164,10 @@ export class RegionQueues {
     for (const entry of held) this.push(entry);
   }
 
-  /** Takes back stranded entries. Their regions are looked up again, because the ranges may have changed. */
+  /**
+   * Takes back stranded entries: those of a batch that could not get a snapshot from PD, and those queued behind that batch.
+   * Their regions are looked up again, because the ranges may have changed.
+   */
   #takeBack(entries: readonly QueueEntry[]): void {
     for (const entry of entries) {
       if (!(entry instanceof Job) || entry.regionId === SEVERAL_REGIONS) continue;
@@ -178,6 +191,7 @@ export class RegionQueues {
   }
 }
 
+/** True if the entry lies in one region, and so do all unanswered commands of its client (`caller.regionId`). */
 function isOfOneRegion({ regionId, caller }: QueueEntry): boolean {
   return regionId !== SEVERAL_REGIONS && caller.regionId !== SEVERAL_REGIONS;
 }
@@ -200,4 +214,5 @@ export function regionOf(
 }
 
 const NO_KEY = new Uint8Array(0);
+/** Converts a key of the `watched` map, which has one latin1 character per byte, back to bytes. */
 const keyOfName = (name: string): Uint8Array => Buffer.from(name, 'latin1');
