@@ -1,26 +1,27 @@
 /**
- * Which entries a flush or compaction may leave out. Pure; the reasoning and the proof sketch are in
- * docs/internals/compaction.md.
+ * Decides which entries a flush or compaction may drop. The code does no I/O. docs/internals/compaction.md has the proof sketch.
  *
- * A *reader* is a pair (s, V): it sees entries with seq <= s and version <= V, and per key the first of
- * them in internal order decides. Readers to be kept right: s is a pinned sequence number or any above all
- * of them; V is unbounded or >= keepVersionsFrom. An entry e = (v, q) is *shadowed* when every such
- * reader that sees e sees a newer e' of the key, and it is enough to ask the one with the least s and V:
+ * The entries of a key come in internal order: version descending, then sequence number (seq) descending. A *managed* entry has a
+ * version that the writer chose. An *ordinary* entry has its seq as its version, and sorts by that version like any other.
+ *
+ * A *reader* is a pair (s, V). It sees entries with seq <= s and version <= V, and the first of them decides the key's value. The
+ * job must preserve the results of every reader whose s is pinned or above all pinned numbers, and whose V is unbounded or at
+ * least keepVersionsFrom. An entry e = (v, q) is *shadowed* if every such reader that sees e also sees a newer entry e' of the
+ * key. It is enough to check the reader with the least s and V:
  *
  *   s(q) = least pinned seq >= q, or q itself     V(v) = max(v, keepVersionsFrom)
  *   e is shadowed by e' = (v', q') > (v, q)  when  v' <= V(v)  and  q' <= s(q)
  *
- * An ordinary entry (version = seq) has no version that readers name: it is the oldest version of its key, and is also shadowed by every
- * newer ordinary one. So of ordinary entries the newest stays beneath managed ones.
+ * Ordinary entries have no history by version: a newer ordinary entry with q' <= s(q) shadows one regardless of keepVersionsFrom.
+ * A managed entry above that bound does not, so the newest ordinary entry stays readable beneath it.
  *
- * The same holds for a range tombstone in the place of e'. "Shadowed by" is transitive, so it does not
- * matter whether e' itself is left out. Since q' <= s(q) asks for the least q' only, running minima
- * decide: over all newer entries with version <= keepVersionsFrom, over those of e's own version, and over ordinary ones.
+ * The same rules hold with a range tombstone in place of e'. Shadowing is transitive, so it does not matter whether e' is dropped
+ * too. Only the least q' matters, so three running minima decide (HidingSeqs).
  *
- * A delete (or an expired entry, which reads the same) hides what sorts after it. It may go when nothing does:
- * no later entry of the key stays in this job (`hold`: the caller waits for the end of the key), none lies
- * in an older table (`isBottom`), and none can arrive (`tombstoneFloor`). Range tombstones likewise: at the
- * bottom one goes when no older entry that it covers stays (table-outputs.ts watches).
+ * A delete, or an expired entry, hides the entries that sort after it. It may be dropped ("vanish") if there are none: the job
+ * keeps no later entry of the key (HOLD), no older table may hold the key (`#keyIsBottom`), and no such entry can be written
+ * later (`tombstoneFloor`). Likewise, a range tombstone at the bottom is dropped if no older entry that it covers is kept, which
+ * table-outputs.ts checks.
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays, compareBytes } from '../../base/bytes.js';
@@ -49,9 +50,8 @@ export interface KeyRange {
 }
 
 /**
- * What must stay readable. Plain data: part of job specs. The two version bounds speak of managed entries,
- * whose version was chosen by the writer. Ordinary entries (version = seq) are read by sequence number: readers that name
- * versions find the newest one beneath those.
+ * What must stay readable. It is plain data, because it is part of a job spec. The two version bounds protect only managed
+ * entries.
  */
 export interface Retention {
   /**
@@ -59,17 +59,23 @@ export interface Retention {
    * visible when the job was made: snapshots taken later pin at least that.
    */
   readonly pinnedSeqs: readonly number[];
-  /** Reads name no version, or one from here on. SEQ_MAX: no read names a version. */
+  /**
+   * Reads at this version or above, and reads without a version, must be preserved. In a cluster this is the GC safe point.
+   * SEQ_MAX means that no read names a version.
+   */
   readonly keepVersionsFrom: number;
   /**
-   * Tombstones up to this version may vanish at the bottom: no write that arrives later, and no newer
-   * source, holds an entry that sorts after one of them. SEQ_MAX when versions always follow the
-   * sequence numbers; 0 when older versions may arrive at any time.
+   * Managed tombstones up to this version may be dropped at the bottom. The caller guarantees that no later write, and no newer
+   * table or memtable, holds an entry that sorts after one of them. It is SEQ_MAX if versions always follow the sequence numbers,
+   * and 0 if older versions may arrive at any time.
    */
   readonly tombstoneFloor: number;
   /** Wall milliseconds of the oldest reader, or now: what expired by then is gone for all readers. */
   readonly nowMs: number;
-  /** True if the safe point and the time advance by themselves. Tables then record a forecast of future garbage. Default: false. */
+  /**
+   * True if `keepVersionsFrom` (the safe point) and `nowMs` advance by themselves, as in a cluster. Tables then record a forecast
+   * of future garbage. Default: false.
+   */
   readonly movesOn?: boolean;
 }
 
@@ -85,7 +91,10 @@ export class DropRules {
   #isVacated: boolean;
   /** The minimum sequence numbers among the newer entries of the current key. */
   readonly #hiding: HidingSeqs;
-  /** True if the entry just decided is kept only for a snapshot. */
+  /**
+   * True if the entry just decided is kept only for a snapshot. The output table counts it as stale bytes, which can trigger a
+   * later cleanup.
+   */
   isStale: boolean;
   /** With `movesOn`, the value of `keepVersionsFrom` at which the entry just decided becomes garbage. NEVER if none is known. */
   goesFrom: number;
@@ -93,8 +102,9 @@ export class DropRules {
   goesAtMs: number;
 
   /**
-   * `rangeTombstones` are those of the inputs. `olderRanges`: where tables that are not among the inputs
-   * may hold older data of the same keys. `vacated`: keys of which nothing stays. Both sorted and disjoint.
+   * `rangeTombstones` are those of the inputs. `olderRanges` are the ranges in which tables outside the job may hold older
+   * entries. `vacated` are ranges that are being removed from the tree (region/range-cut.ts): all their entries are dropped, even
+   * those that a snapshot sees. Both lists are sorted and disjoint.
    */
   constructor(
     retention: Retention,
@@ -220,16 +230,16 @@ class RangeWalk {
 }
 
 /**
- * The running minima over the entries of a key, or the tombstones of a fragment, that came so far, in internal order:
- * what the next one may be shadowed by.
+ * Running minima of the sequence numbers seen so far among the entries of one key, or the tombstones of one piece, in internal
+ * order. They determine whether the next entry is shadowed.
  */
 class HidingSeqs {
   readonly #keepVersionsFrom: number;
   /** The lowest seq among the ordinary entries. */
   #ofOrdinary: number;
-  /** Least seq of those with version <= keepVersionsFrom. */
+  /** The lowest seq among the entries with version <= keepVersionsFrom. No preserved read can exclude these entries by version. */
   #ofUnkept: number;
-  /** Least seq of those with version #version. */
+  /** The lowest seq among the entries whose version is `#version`, the version of the previous entry. */
   #ofVersion: number;
   #version: number;
 
@@ -271,7 +281,10 @@ class HidingSeqs {
   }
 }
 
-/** The least sequence number of a reader that sees `seq`: a pinned one, or a later one, which may be any. */
+/**
+ * Returns s(q) of the file header: the lowest pinned sequence number >= `seq`, or `seq` itself if there is none, because a future
+ * snapshot may pin exactly that number.
+ */
 function leastReaderOf(pinned: readonly number[], seq: number): number {
   let low = 0;
   let high = pinned.length;
@@ -292,17 +305,18 @@ export interface KeptTombstones {
 }
 
 /**
- * The range tombstones to write. Within each fragment, shadowed tombstones are omitted, and adjacent fragments with equal lists
- * are merged. The lists are computed on demand, because those of many overlapping tombstones that must all be kept could exhaust
- * memory.
+ * The range tombstones to write. The bounds of the input tombstones cut the key space into *pieces* (range-tombstones.ts).
+ * Shadowed tombstones are omitted from each piece, and adjacent pieces with equal lists are merged into one *fragment*. The lists
+ * are computed on demand, because those of many overlapping tombstones that must all be kept could exhaust memory.
  */
 export class KeptFragments {
   readonly #walk: PieceWalk;
   readonly #retention: Retention;
   readonly #olderRanges: readonly KeyRange[];
   readonly #ranges: KeyRange[];
-  /** Per fragment one of the pieces that were joined to it. */
+  /** For each fragment, the index of its first piece. All pieces of a fragment have the same list. */
   readonly #pieces: number[];
+  /** The index of the fragment whose list is cached in `#made`, or -1. */
   #madeAt: number;
   #made: KeptTombstones;
 
@@ -374,7 +388,7 @@ export class KeptFragments {
       versions.push(version);
       seqs.push(seq);
       canVanish.push(isBottom && (!isManaged || version <= tombstoneFloor));
-      // Every reader sees this one: it shadows all that are older.
+      // All tombstones are ordinary and every reader sees this one, so it shadows all older ones.
       if (walk.isOrdinary && seq <= leastPinned) break;
     }
     return { versions, seqs, canVanish };

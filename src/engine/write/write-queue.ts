@@ -41,7 +41,7 @@ import { WriteWaiters } from './write-waiters.js';
 
 /** A group is written as soon as it holds this much. */
 const GROUP_BYTES_MAX = 4 * MIB;
-/** Groups committed from microtasks before the event loop gets a turn. */
+/** After this many groups have been committed from microtasks, the next group waits for a turn of the event loop. */
 const GROUPS_PER_TURN = 32;
 
 interface BatchSize {
@@ -121,8 +121,12 @@ export class WriteQueue {
   }
 
   /**
-   * Writes one entry; `key` is borrowed for the call and `value` is copied before it returns.
-   * Resolves when the entry is visible and as durable as asked. @throws ReadOnlyError after a failure
+   * Writes one entry. `key` is borrowed for the call, and `value` is copied before the call returns. A `version` of 0 makes an
+   * ordinary entry, whose version is its sequence number. Any other value makes a managed entry with that version.
+   *
+   * The promise resolves when the entry is visible and as durable as requested. A write that would need a newer disk format
+   * raises the format first (format-gate.ts). @throws ReadOnlyError after a failure; BusyError if the key exceeds the hot-key
+   * limit
    */
   write(
     kind: number,
@@ -143,8 +147,9 @@ export class WriteQueue {
   }
 
   /**
-   * Writes all operations as one atomic record. The caller must not modify them until the promise settles. An error from the
-   * guard is passed on unchanged: it is thrown, or it rejects the promise if the batch had to wait for room.
+   * Writes all operations as one atomic record. The caller must not modify them until the promise settles. `key` is a scratch
+   * buffer for encoding their keys. An error from the guard is passed on unchanged: it is thrown, or it rejects the promise if
+   * the batch had to wait for room.
    */
   writeBatch(
     operations: readonly BatchOperation[],
@@ -230,7 +235,7 @@ export class WriteQueue {
     this.#commitOpenGroup();
   }
 
-  /** Seals the active memtable; false when there is no room for another one yet. @throws IoError */
+  /** Seals the active memtable for an explicit flush. Returns false if there is no room for another memtable yet. @throws IoError */
   rotate(): boolean {
     this.#commitForMore();
     const next = this.#host.nextMemtable(0, 0);
@@ -292,6 +297,10 @@ export class WriteQueue {
     if (refusal !== undefined) throw refusal;
   }
 
+  /**
+   * Adds one entry to the open group and returns the group's promise. Returns undefined if the memtables or the disk have no
+   * room. The write then stalls in `#waiters`, which calls this method again later.
+   */
   #placeOne(
     kind: number,
     key: KeyBuffer,
@@ -316,6 +325,7 @@ export class WriteQueue {
     return group.promise;
   }
 
+  /** Like `#placeOne`, but for a batch. If an operation cannot be encoded, the whole batch is removed from the group. */
   #placeBatch(
     operations: readonly BatchOperation[],
     { logBytes, valueBytes }: BatchSize,
@@ -514,7 +524,7 @@ export class WriteQueue {
     this.#finishWritten(group);
   }
 
-  /** Removes the group from the arena and from the value log. */
+  /** Removes the group from the arena and from the value log. Its sequence numbers are not reused, which leaves a gap. */
   #undo(group: WriteGroup): void {
     group.memtable.cursor = group.recordStart;
     group.memtable.separatedBytes = group.separatedBefore;
@@ -585,7 +595,8 @@ export class WriteQueue {
     const delay = this.#host.delayMs(at - group.recordStart);
     if (delay > 0) {
       this.counters.delayedMs += delay;
-      // A plain timer would let the process end while its only writer is slowed down.
+      // Write slowdown delays only the acknowledgement. Unlike `setTimer`, `sleep` keeps the process alive while its only writer
+      // waits.
       void this.#clock.sleep(delay).then(group.resolve);
     } else {
       group.resolve();

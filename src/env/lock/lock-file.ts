@@ -52,7 +52,10 @@ const TORN_RETRY_MS = 250;
 const ATTEMPTS_MAX = 40;
 const PAUSE_MS = 2;
 
-/** Only Linux reveals whether a disk is shared (disk-reach.ts). Elsewhere any disk may be. */
+/**
+ * True on Linux, the only system that reveals whether a disk is shared (disk-reach.ts). Elsewhere any disk may be shared, so a
+ * different inode number or a refused socket does not prove that the holder is dead.
+ */
 export const IS_DISK_KNOWN = process.platform === 'linux';
 
 /** The maximum nesting of guards. Each further level requires a crash during a takeover. */
@@ -70,6 +73,7 @@ export interface LockSite {
   readonly beatMs: number;
   /** Opens a socket in the directory for processes that cannot see kernel locks. Returns its name, or '' if there is none. */
   readonly listen: () => string;
+  /** Probes the holder's socket and watches its heartbeat across attempts. */
   readonly witness: HolderWitness;
   /** Called if the stale lock file is a copy, which means that the directory was copied while open or after a kill. */
   readonly onCopy?: () => void;
@@ -123,7 +127,7 @@ export function takeLockFile(path: string, workdir: string, site: LockSite, dept
   throw new LockedError({ workdir, holder: describeHolder(readLockRecord(path)) });
 }
 
-/** The record in a lock file, undefined when there is none or it is torn. Never throws for the disk. */
+/** Returns the record in a lock file, or undefined if the file is missing, unreadable or torn (empty or incomplete). */
 export function readLockRecord(path: string): LockRecord | undefined {
   try {
     return decodeLockRecord(readFileSync(path, 'utf8'));
@@ -133,7 +137,10 @@ export function readLockRecord(path: string): LockRecord | undefined {
   }
 }
 
-/** True when the file says that its holder is dead, or has been torn for a while. */
+/**
+ * True if a leftover draft may be removed: its writer is dead, or it is older than TORN_AGE_MS_MAX, even if its record is
+ * complete. Do not use this for the lock file itself, whose holder may be alive at any age.
+ */
 export function isAbandoned(path: string, host: Host): boolean {
   const record = readLockRecord(path);
   if (record !== undefined && holderState(record, host) === 'dead') return true;
@@ -216,7 +223,10 @@ function maybeWriteRecord(
   return false;
 }
 
-/** Gives the draft its real name if that is free. */
+/**
+ * Links the draft to `path`. Returns false if `path` exists, or if the lock's holder has removed the draft as a leftover
+ * (ENOENT).
+ */
 function publish(draft: Draft, path: string): boolean {
   try {
     linkSync(draft.path, path);
@@ -245,8 +255,8 @@ function reserveAndRename(draft: Draft, path: string): boolean {
 }
 
 /**
- * The state of a holder. `busy`: another process is taking or releasing the lock. `unsure`: retry later. `unknown`: retrying will
- * not help.
+ * The state of a holder. `busy`: another process is taking or releasing the lock. `unsure`: the caller should retry after
+ * `retryMs`. `unknown`: retrying will not help.
  */
 interface Finding {
   readonly state: Observation['state'] | 'busy' | 'gone';
@@ -296,7 +306,11 @@ function replaceDead(
   }
 }
 
-/** Judges an existing lock file. @throws LockedError if its holder is, or may be, alive */
+/**
+ * Judges an existing lock file. It first tries the file's kernel lock (kernel-lock.ts): `held` means that another descriptor has
+ * the lock, and `taken` means that the lock was free and this call has it until it returns.
+ * @throws LockedError if the holder is, or may be, alive
+ */
 function judgeFile(path: string, workdir: string, site: LockSite, draft: Draft): Judged {
   let descriptor: number;
   try {
@@ -388,7 +402,8 @@ function judgeNeighbour(
   }
   if (kernel === 'taken' && record.kernelLock) return DEAD;
   if (state === 'alive') return ALIVE;
-  // Some containers have their own boot ids. Only a process that sees all pids is sure to see the machine's boot id.
+  // A holder from an earlier boot is dead. But some containers have their own boot ids, so only a process in the root pid
+  // namespace can trust the comparison.
   const isOfBefore = isFromPidSpace(record) && isOtherBoot(record, host) && seesAllPids();
   return isOfBefore ? DEAD : UNKNOWN;
 }

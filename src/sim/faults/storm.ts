@@ -11,12 +11,13 @@ import type { StrikeKind, Plan } from '../plan.js';
 import { TimeStorm } from './time-storm.js';
 import type { World } from '../world/world.js';
 
-/** The directions in which a partition can cut links. */
+/** The directions in which a partition can cut links, as seen from the group that is cut off. A `side` is an index into this list. */
 const SIDES = ['both ways', 'inwards', 'outwards'];
 /** A process that should crash at a disk call is killed after this time if it has not made that call. */
 const DEATH_MS_MAX = 2000;
 /** One in this many elections is followed by a coup; see `#maybeCoup`. */
 const COUP_ONE_IN = 4;
+/** Upper bounds for the number of mutating disk calls until a delayed crash; see `#kill`. */
 const CALLS_MAX = [2, 10, 60];
 /** Upper bounds for a store's downtime: shorter than an election, about as long, and longer. */
 const DOWN_MS = [10, 100, 100, 400, 400, 1500, 6000];
@@ -49,7 +50,10 @@ export class Storm {
     this.#time.begin();
   }
 
-  /** Ends all faults: heals the network, frees disk space, resumes frozen processes and restarts the stores that can run. */
+  /**
+   * Stops injecting faults, heals the network, cancels crashes at disk calls, restores the disks' speed and capacity, and resumes
+   * frozen processes. It does not restart stores: they return after their downtime, or when the run calls `Cluster.startAll`.
+   */
   end(): void {
     this.#isOver = true;
     this.#world.note('the faults are over');
@@ -63,7 +67,10 @@ export class Storm {
     }
   }
 
-  /** May stage a coup: right after an election the voters lose power, and when they return the leader is partitioned from them. */
+  /**
+   * May stage a "coup": right after an election, the leader is partitioned from the other stores, which lose power and restart at
+   * once. A voter that has not synced its vote can then elect a second leader in the same term.
+   */
   #maybeCoup(leader: Store): void {
     const { faults } = this.#plan;
     if (this.#isOver || !faults.includes('power')) return;
@@ -82,7 +89,7 @@ export class Storm {
     });
   }
 
-  /** May inject a fault in the middle of a membership change. */
+  /** May inject a fault in the middle of a membership change. It is called for each store on which the change takes effect. */
   #maybeDisturb(): void {
     const { faults } = this.#plan;
     if (faults.length === 0 || !this.#random.chance(1, 4)) return;
@@ -148,7 +155,10 @@ export class Storm {
     }
   }
 
-  /** Picks the target of a fault. Half of the faults hit the leader, because most bugs involve it. */
+  /**
+   * Picks the target of a fault. At least half of the faults hit the store that won the latest election in any region, because
+   * most bugs involve a leader.
+   */
   #pickStore(): Store {
     const { leader } = this.#cluster;
     if (leader !== undefined && this.#random.chance(1, 2)) return leader;
@@ -239,7 +249,10 @@ export class Storm {
     again();
   }
 
-  /** Partitions `group` from the other stores, in one or both directions. Each client is on one side or reaches both. */
+  /**
+   * Partitions `group` from the other stores for `ms`, in the directions `SIDES[side]`. Each client is on one side or reaches
+   * both. Cuts do not nest: if two partitions share a link, the first one to end heals that link.
+   */
   #cutOff(group: readonly Store[], side: number, ms: number): void {
     const { stores, clients, net } = this.#cluster;
     const near = group.map(({ machine }) => machine);
@@ -325,7 +338,10 @@ export class Storm {
     this.#world.note(`the clock of ${machine.name} jumps by up to ${ms} ms`);
   }
 
-  /** Fails a sync. The machine is then rebooted, which exposes the pages that the kernel dropped. */
+  /**
+   * Fails a sync. The machine is then rebooted, which exposes the pages that the kernel dropped. While `store.excuses` is above
+   * 0, a store that exits with a disk error is restarted instead of failing the run.
+   */
   #failSync(store: Store): void {
     const { machine } = store;
     if (!machine.isRunning) return;
@@ -353,7 +369,11 @@ export class Storm {
     });
   }
 
-  /** Wipes a disk, but only one at a time and only if enough replicas remain. A run without an operator loses at most one. */
+  /**
+   * Wipes a disk, but only one at a time and only if enough replicas remain. The simulated operator, which changes the
+   * membership, sets `mayLoseDisk` again once it has replaced the lost replicas. A run without an operator loses at most one
+   * disk.
+   */
   #loseDisk(store: Store): void {
     if (!this.#cluster.mayLoseDisk || store.isLost || this.#random.chance(2, 3)) return;
     this.#cluster.mayLoseDisk = false;
@@ -367,7 +387,10 @@ export class Storm {
   }
 }
 
-/** Returns a crash policy in which the kernel had written back only one of two directories: the Raft log's or the engine's. */
+/**
+ * Returns a crash policy that loses all unsynced file data of the Raft log and keeps all other data, or the reverse if
+ * `isLogLost` is false. Directory entries always survive. Choice 0 is the synced state, and `count - 1` is the newest.
+ */
 function loseDirectory(isLogLost: boolean): CrashPolicy {
   return {
     choose: ({ kind, path, count }) =>

@@ -1,9 +1,13 @@
 /**
- * The middle of a long list: chunks of items, under a tree of pages that finds them by position. A chunk is a run in a
- * row. A page holds, for each child, the varints `row number | items below`. See docs/internals/formats/redis-list.md.
+ * A counted B-tree that holds the middle of a long list and finds items by position. Both ends of the list are stored with its
+ * key (list.ts). See docs/internals/formats/redis-list.md.
  *
- * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not
- * merged, so a change writes one path.
+ * Each node is one row of the list's collection, that is, one key-value pair, addressed by a tag and a row number. A leaf is a
+ * *chunk* and holds one run (consecutive encoded items, run.ts). An inner node is a *page* and holds two varints for each child:
+ * its row number and the number of items under it.
+ *
+ * All chunks have the same depth. A node is split when it is full and deleted when it is empty. Neighbours are not merged, so a
+ * change writes one path.
  */
 import { putVarint, varintLength, VarintReader } from '../../../base/codec.js';
 import { pooledBytes } from '../../../base/pooled-bytes.js';
@@ -30,7 +34,10 @@ type ChunkEdit = (chunk: Node, start: number) => Node[];
 export class ChunkTree {
   readonly #rows: ListRows;
 
-  /** `height`: levels of pages; with 0 the root is a chunk. A tree without items has no root. */
+  /**
+   * `height` is the number of page levels; with 0 the root is a chunk. A tree without items has no root. Edits update `count`,
+   * `root` and `height`, and the caller must store them in the list's body.
+   */
   constructor(
     rows: ListRows,
     public count: number,
@@ -40,7 +47,10 @@ export class ChunkTree {
     this.#rows = rows;
   }
 
-  /** Reads the items [from, to); either bound may be out of range. It reads level by level, so that a cluster needs few requests. */
+  /**
+   * Reads the items [from, to); either bound may be out of range. It prefetches each level, so on a cluster the rows of a level
+   * are fetched together instead of with one request each.
+   */
   read(from: number, to: number): Run[] {
     if (!this.#overlaps(from, to)) return [];
     let nodes: Node[] = [{ number: this.root, count: this.count }];
@@ -166,8 +176,9 @@ export class ChunkTree {
   }
 
   /**
-   * Writes nodes, the first in the row of `old`. If its count is unchanged, the same node is returned and its parent is not
-   * rewritten.
+   * Writes one node for each of `contents`. The first reuses the row of `old`, which is deleted if there are no contents. If the
+   * first node has as many items as `old`, the object `old` itself is returned for it, so that `#edit` can leave the parent as it
+   * is.
    */
   #write(tag: number, contents: readonly Content[], old: Node | undefined): Node[] {
     const { collection } = this.#rows;
