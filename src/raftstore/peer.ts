@@ -76,7 +76,9 @@ export interface PeerHost {
   readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'simulation'>;
   readonly db: ClusterDb;
   readonly times: RaftTimes;
+  /** The store's size budget for Raft logs. */
   readonly logShare: LogBudget;
+  /** Reads older changes from the engine, for changefeeds that have to catch up. */
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
   /** The store's connection to PD. Undefined in a cluster without PD. */
@@ -86,7 +88,11 @@ export interface PeerHost {
 }
 
 const MAINTENANCE_MS = 1000;
-/** The leader proposes a new `keepFrom` only when the slowest follower has advanced by at least this many entries. */
+/**
+ * `keepFrom` is the first log index that the slowest follower lacks. Replicas keep their logs from there on, unless the store
+ * exceeds its log budget (lifecycle/log-truncation.ts). The leader proposes a new value only after an advance of this many
+ * entries.
+ */
 const KEEP_FROM_STEP = 100;
 
 /** Why the last Raft snapshot could not be installed, and the applied index of the replica at that time. */
@@ -107,6 +113,7 @@ export class Peer {
   readonly #host: PeerHost;
   readonly #deduplication: DeduplicationTable;
   readonly #proposals: Proposals;
+  /** Assigns the MVCC version and the time of each entry that this peer proposes. */
   readonly #order: TimestampAssigner;
   readonly #safePoint: SafePoint;
   readonly #writes: WriteQueue;
@@ -419,7 +426,11 @@ export class Peer {
     return leadTransferee === 0 && progress.all.every(({ match }) => match === region.applied);
   }
 
-  /** Queues a client request, or answers it at once with a stale read or a rejection. */
+  /**
+   * Queues a client request, or answers it at once with a stale read or a rejection. A `term` or `rangeVersion` of 0 in the
+   * request skips that check. A `lock` call is a prewrite; a `settle` call is a transaction's commit, rollback, status check or
+   * heartbeat.
+   */
   handle(pending: PendingRequest): void {
     const { term, rangeVersion, call } = pending.request;
     // A changefeed polls all the time, so it must not keep the region from hibernating.
@@ -483,8 +494,8 @@ export class Peer {
 
   /** True if the log or the engine already has everything that a snapshot with this metadata would bring. */
   coversSnapshot({ applied, appliedTerm, dependsOn: dependency }: RegionMeta): boolean {
-    // A merge source does not change after its prepare entry. Once this store has reported the source as ready, the target may
-    // take over the data at any moment, so a snapshot must not replace it.
+    // A merge source (a live region with `dependsOn`) does not change after its prepare entry. Once this store has reported the
+    // source as ready, the target may take over the data at any moment, so a snapshot must not replace it.
     if (dependency !== undefined && dependency.index === this.#region.dependsOn?.index) return true;
     return this.#region.applied >= applied || this.log.matches(applied, appliedTerm);
   }
@@ -517,7 +528,8 @@ export class Peer {
       this.#refuseAll();
       return;
     }
-    // After a restart, requests wait until other nodes have confirmed the time.
+    // After a restart, requests wait until the clocks of other nodes have confirmed the wall time (time/node-clocks.ts). Until
+    // then the region's clock is behind by the downtime, and expired rows would look alive.
     if (!this.clock.isSet) return;
     // The fate of the entries of earlier leaders is unknown until an entry of this term is applied.
     if (this.#region.appliedTerm === this.#term) {
@@ -528,8 +540,9 @@ export class Peer {
   }
 
   /**
-   * Runs on a leader at every tick, and acts at most once a second. It proposes a new safe point, a new bound for log truncation,
-   * and a closed timestamp for stale reads, when these are due.
+   * Runs on a leader at every tick, and acts at most once a second. When they are due, it proposes a new GC safe point, a new
+   * `keepFrom`, and a closed timestamp: the promise that later entries have higher versions, which lets followers serve stale
+   * reads.
    */
   proposeMaintenance(): void {
     const nowMs = this.#host.env.clock.monotonicMs();
@@ -553,7 +566,10 @@ export class Peer {
       this.#writes.closeUpToNow();
   }
 
-  /** Allows garbage collection of the versions that an application wrote before a migration. Returns a rejection, or undefined. */
+  /**
+   * Turns on garbage collection in a region that was migrated from an embedded database whose application chose its own versions.
+   * Such a region keeps all versions until an operator asks for this. Returns a rejection, or undefined.
+   */
   dropHistory(): Reply | undefined {
     if (!this.isLeader || this.#region.appliedTerm !== this.#term) return NOT_LEADER;
     // Any safe point clears `keepsHistory`. The value 1 does so without releasing a version yet.
@@ -670,7 +686,7 @@ export class Peer {
     });
   }
 
-  /** Stops the peer, and answers every request that still waits. */
+  /** Stops the peer, which becomes a follower (role 0), and answers every request that still waits. */
   close(): void {
     this.#role = 0;
     this.#writes.refuseAll();

@@ -1,25 +1,26 @@
 /**
- * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no row
- * moves.
+ * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no
+ * row moves. "Epoch version" means the field `rangeVersion`.
  *
- * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores finish
- *    or roll back the merge by themselves (`Merges`).
- * 2. Prepare merge is an entry in the source's log that records the target's epoch version. From then on the source serves
- *    no reads or writes.
- * 3. Each store that has applied this entry holds all rows of the source, and reports `ready` to the other stores at every tick.
+ * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores
+ *    finish or roll back the merge by themselves (`Merges`).
+ * 2. Prepare merge is an entry in the source's log that records the target and its epoch version in `dependsOn`. From then on the
+ *    source serves no reads or writes.
+ * 3. Each store that has applied this entry holds all rows of the source, and reports to the other stores at every tick: `ready`
+ *    if its replica of the target has the recorded epoch version, and `waiting` if that replica lags or is missing.
  * 4. Commit merge is an entry in the target's log, which its leader proposes when all stores are ready. Applying it extends
  *    the target's range and destroys the source replica in one batch.
  * 5. Rollback merge. If the merge takes too long, the source's leader reports `over`, and the target's leader proposes an
  *    entry that only advances the target's epoch version. When the source's leader sees that version, it proposes the same kind of
  *    entry in its own log, and the source serves again.
  *
- * The source never gives up alone. Commit and rollback are both entries in the target's log for the same epoch version, so exactly
- * one of them takes effect. A store that has applied that entry and still has the source replica therefore knows that the merge was
- * rolled back. A store that lacks the target learns the result (`taken` or `free`) from the others. region/merge.ts computes the
- * metadata after each entry.
+ * The source never gives up alone. Commit and rollback are both entries in the target's log for the same epoch version, so
+ * exactly one of them takes effect. A store that has applied that entry and still has the source replica therefore knows that the
+ * merge was rolled back. A store that lacks the target learns the result from the others: `taken` means committed, and `free`
+ * rolled back. region/merge.ts computes the metadata after each entry.
  *
- * The same messages clean up two kinds of uninitialized replicas: those of a split that was abandoned (see split.ts), and those that
- * wait to be added to a region which has since been merged away.
+ * The same messages clean up two kinds of uninitialized replicas: those of a split that was abandoned (see split.ts), and those
+ * that wait to be added to a region which has since been merged away.
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';
@@ -42,6 +43,7 @@ const PENDING_SPLIT_MS_MAX = 60_000;
 
 /** The interval at which an uninitialized replica asks the other stores whether its region has been merged away. */
 const INQUIRY_TICKS = 100;
+/** The placeholder for the target in such an inquiry: the replica does not know which region may have absorbed its own. */
 const NO_TARGET: RegionDependency = { regionId: 0, version: 0, index: 0 };
 
 export interface MergesHost {
@@ -89,6 +91,7 @@ export function prepareMerge(
 export function proposeMergeStep({ adminProposer }: Peer, merge: MergeStep): boolean {
   if (adminProposer === undefined || adminProposer.isBlocked) return false;
   adminProposer.proposeRangeChange({ merge });
+  // `proposeRangeChange` returns nothing. The entry is in flight, and `isChangingRange` true, only if the Raft core accepted it.
   return adminProposer.isChangingRange;
 }
 
@@ -101,7 +104,10 @@ function disconnectedStore(
   return [...region.stores.values()].find((id) => id !== storeId && !book.isConnected(id));
 }
 
-/** When this store first saw a prepared merge or a pending split. `index` tells one attempt from the next. */
+/**
+ * When this store first saw a prepared merge or a pending split. `index` is that of the replica's `dependsOn`; a change restarts
+ * the timer.
+ */
 interface Pending {
   readonly index: number;
   readonly sinceMs: number;
@@ -262,7 +268,7 @@ export class Merges {
     });
   }
 
-  /** Acts on the result of a merge that another store has reported. */
+  /** Acts on the result of a merge that another store has reported: `free` unfreezes the source, and `taken` destroys its replica. */
   #onResult({ regionId, into, version, index, state }: MergeMessage): void {
     const source = this.#live(regionId);
     if (source === undefined) {
@@ -275,21 +281,28 @@ export class Merges {
         dependency.index === index;
       if (isSameAttempt) proposeMergeStep(source, { kind: 'rollback' });
     } else if (this.#live(into) === undefined) {
-      // If this store has the target, the source must stay: the commit entry needs its rows, unless a Raft snapshot replaces both.
+      // If this store has the target, the source must stay: the commit entry needs its rows, unless a Raft snapshot replaces
+      // both. The argument `false` says that the source's `gone` state has yet to be persisted.
       this.#host.destroyer.destroyMerged(source, false);
     }
   }
 
   /**
-   * Returns the replica whose split would initialize a pending replica. If that parent has left this store or has been replaced by a Raft
-   * snapshot, the split may have happened elsewhere, and the pending replica waits for a snapshot like any other.
+   * Returns the replica whose split would initialize a pending replica. `index` is the parent's `origin` when the split began:
+   * the log index at which the parent's data came to this store. If the parent has left this store, or a Raft snapshot has
+   * changed its `origin`, the split may have happened elsewhere, and the pending replica waits for a snapshot like any other.
    */
   #splitParentOf({ regionId, index }: RegionDependency): Peer | undefined {
     const parent = this.#live(regionId);
     return parent?.region.origin === index ? parent : undefined;
   }
 
-  /** A split is an entry in the parent's log. If the parent has passed the split's epoch version here, that split has not happened. */
+  /**
+   * Destroys the pending replica of a split that can no longer happen. Applying the split entry would have initialized that
+   * replica, so a parent at a later epoch version proves that the split failed. A timeout proves nothing, because the entry may
+   * still commit. After one, this store sends `over`, which makes the parent's leader advance the epoch version as in a merge
+   * rollback.
+   */
   #checkPendingSplit(
     regionId: number,
     peerId: number,

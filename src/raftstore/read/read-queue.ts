@@ -6,13 +6,18 @@
  * 3. read-rules.ts checks the snapshot and the locks. A read also waits for entries in flight that will write into its snapshot.
  * 4. region-reader.ts reads the rows from the engine.
  *
- * A follower can serve a stale read without these stages once the region has closed that time (`serveStaleRead`).
+ * The field `at` of a read selects its snapshot:
+ *
+ * - Undefined: the newest state.
+ * - `version` is 0: a stale read as of the wall time `timeMs`. A follower can serve it without the stages above if no later entry
+ *   can write at or below that time, which is then called closed (`serveStaleRead`).
+ * - Otherwise the version is a timestamp that is valid in all regions if `regionId` is 0, or else a version of that one region.
  *
  * A read without a snapshot gets the region's newest version as one, and the client may go on reading at that version. Such a
- * snapshot contains every acknowledged write only for rows that were not locked then, because a lock may belong to an acknowledged
- * transaction with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD instead, and any
- * other read of a row that was locked and has been committed since is refused. The client keeps a snapshot within the region's range
- * (snapshot-scopes.ts).
+ * snapshot contains every acknowledged write only for rows that were not locked then, because a lock may belong to an
+ * acknowledged transaction with a later commitTs. A scan that will go on into locked rows therefore takes a timestamp from PD
+ * instead, and any other read of a row that was locked and has been committed since is refused. The client keeps a snapshot
+ * within the region's range (snapshot-scopes.ts).
  */
 import type { Env } from '../../base/env.js';
 import { NokvError, RaftError } from '../../base/errors.js';
@@ -45,6 +50,7 @@ import type { PendingRequest } from '../write/write-queue.js';
 
 export interface ReadQueueHost {
   readonly db: ClusterDb;
+  /** The region metadata as of the last applied entry. */
   readonly row: RegionMeta;
   /**
    * The engine's visible sequence number when `row` was applied, or 0 if unknown. A higher one means that the engine may be ahead
@@ -63,6 +69,7 @@ export interface ReadQueueHost {
   readIndex(context: Uint8Array): void;
   /** Proposes an entry that replicates the leader's time. */
   replicateTime(): void;
+  /** Makes the write queue request a timestamp from PD in the next turn, even if it has no writes. */
   wantTimestamp(): void;
   /** Proposes an entry that advances the region's version to the present. */
   catchUp(): void;
@@ -98,7 +105,13 @@ const noConsistentSnapshot = (): NokvError =>
     },
   );
 
-/** The reasons for which a read is queued again. */
+/**
+ * The reasons for which a read is queued again, and goes through another ReadIndex:
+ *
+ * - TIME_UNKNOWN: the result depends on a time that no applied entry has replicated yet, such as the expiry of a row.
+ * - NEEDS_TIMESTAMP: the leader first needs a new timestamp from PD.
+ * - IS_BEHIND: the region's newest version is too old to serve as a snapshot, or lies in the refused interval.
+ */
 type NotYet = typeof TIME_UNKNOWN | typeof NEEDS_TIMESTAMP | typeof IS_BEHIND;
 /** The result of a scan whose range has a lock beyond its first page. */
 interface LockAhead {
@@ -137,6 +150,7 @@ export class ReadQueue {
     this.#closeUntilMs = 0;
   }
 
+  /** The number of reads that wait for the next ReadIndex request. Reads in later stages are not counted. */
   get count(): number {
     return this.#waiting.length;
   }
@@ -160,7 +174,8 @@ export class ReadQueue {
     try {
       const at = staleSnapshotAt(call.at, times, region.safePoint);
       if (at === TIME_UNKNOWN || (usesPdTimestamps && at.version > region.maxVersion)) return false;
-      // The client gets the reason for this refusal from the leader.
+      // A snapshot that spans several regions, now or at that time, is inconsistent if PD was down then. The client gets the
+      // reason for this refusal from the leader.
       const isCommon = call.at.regionId === 0 || spannedSeveralRegions(region, at.version);
       if (isCommon && isRefused(region.refused, at.version)) return false;
       const result = this.#readAt(call, at, times);
@@ -271,6 +286,7 @@ export class ReadQueue {
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
     const { row: region, clock } = this.#host;
+    // A get without keys reads no rows and only confirms the leadership, for example for a status request. A merge source allows it.
     if (call.kind === 'scan' || call.keys.length > 0) checkNotMerging(region);
     checkReadInRegion(region, call);
     const times = { regionMs: region.nowMs, leaderMs: clock.nowMs() };
@@ -292,11 +308,13 @@ export class ReadQueue {
     if (at === undefined) return usesPdTimestamps ? rules.admitNewest(region) : undefined;
     if (at.version === 0) {
       const past = staleSnapshotAt(at, times, region.safePoint);
+      // In the refused interval the region ordered its writes without PD, so only a read within that one region is consistent.
       const hadNoOrder = past !== TIME_UNKNOWN && order.refuses(past.version);
       if (hadNoOrder && (at.regionId === 0 || spannedSeveralRegions(region, past.version)))
         throw noConsistentSnapshot();
       // In local order, versions follow the region's own clock, so the read needs no timestamp from PD.
       const follows = usesPdTimestamps && !order.isLocalOrder;
+      // The snapshot is open if a later write could still get a version within it. A newer timestamp from PD closes it.
       const isOpen = past !== TIME_UNKNOWN && follows && !order.isPast(past.version, region);
       return isOpen ? NEEDS_TIMESTAMP : past;
     }
@@ -312,6 +330,7 @@ export class ReadQueue {
     const blocker = rules.blockerOfGet(call, call.at, times.leaderMs);
     if (blocker !== undefined) return blocker;
     if (this.#isRegionSnapshot(call.at)) this.#mustNotMissCommit(call.family, call.keys, call.at);
+    // The last argument makes the reader hide writes that the engine already shows, but that `region` does not include yet.
     return reader.get(call, times, region.maxVersion, db.reader.visibleSeq !== rowSeq);
   }
 
@@ -341,6 +360,10 @@ export class ReadQueue {
     throw staleSnapshot('a transaction was being committed when it was taken');
   }
 
+  /**
+   * Checks that the read set of a serializable transaction is unchanged at its commitTs. The result has the form of a write's
+   * result: `unmet` is the index of the first read that fails the check, or -1.
+   */
   #validate(call: ValidateCall): Found {
     const { row: region, rules, reader, clock, order } = this.#host;
     const { startTs, commitTs, unchanged } = call;
@@ -370,7 +393,10 @@ export class ReadQueue {
     this.#confirming.clear();
   }
 
-  /** Removes and returns the reads for which `isOver` is true. */
+  /**
+   * Removes and returns the reads for which `isOver` is true. Reads that share a ReadIndex request in flight are removed only
+   * when it is true for all of them. Confirmed reads that wait for their index to be applied are never removed.
+   */
   removeIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#waiting, ...this.#held.map(({ read }) => read)].filter(isOver);
     if (over.length > 0) {

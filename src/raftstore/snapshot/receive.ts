@@ -16,20 +16,28 @@ import { decodeTicket } from './ticket.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
 
+/** An unanswered pull is repeated after this many ticks. */
 const RETRY_TICKS = 10;
 /** A transfer without progress is abandoned after this many ticks, or after IMPATIENT_TICKS if other offers are queued. */
 const SILENT_TICKS = 100;
 const IMPATIENT_TICKS = 30;
 
+/** A snapshot that a leader has offered, and the progress of its transfer. */
 interface Incoming {
   readonly peer: Peer;
+  /** The id of the sending store. */
   readonly store: number;
+  /** The random id that the sender gave this snapshot. Every pull and chunk carries it. */
   readonly ticket: number;
+  /** The leader's region metadata at the snapshot's index. */
   readonly region: RegionMeta;
   readonly paths: string[];
+  /** The byte offset of the next chunk in the current file. */
   at: number;
   handle: FsFile | undefined;
+  /** Ticks since the last pull. */
   ticks: number;
+  /** Ticks since the last progress or, for a queued offer, since its arrival. */
   silentTicks: number;
   isInstalling: boolean;
 }
@@ -87,6 +95,7 @@ export class SnapshotReceiver {
     this.#beginNext();
   }
 
+  /** Starts the first queued offer whose range overlaps neither another region on this store nor data that is being deleted. */
   #beginNext(): void {
     if (this.#incoming !== undefined) return;
     const next = this.#waiting.find(({ region }) => this.#host.installer.isRangeFree(region));
@@ -100,6 +109,10 @@ export class SnapshotReceiver {
     this.#pull(next, false);
   }
 
+  /**
+   * Handles the answer to a pull. The state `gone` means that the sender has abandoned the snapshot, and `waits` that it is still
+   * exporting the files. Duplicate and delayed chunks are ignored.
+   */
   receiveChunk(store: number, note: SnapshotChunk): void {
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isInstalling) return;
@@ -134,6 +147,10 @@ export class SnapshotReceiver {
     this.#waiting = [];
   }
 
+  /**
+   * Writes a chunk, then pulls the next one or starts the installation, which verifies and syncs the files. `files` is the number
+   * of files, plus one while the sender has more to export. A chunk with `file >= files` has no data and only marks the end.
+   */
   #writeChunk(incoming: Incoming, { files, file, fileBytes, data }: SnapshotChunk): void {
     if (file < files) {
       const { fs } = this.#host.env;
@@ -186,6 +203,11 @@ export class SnapshotReceiver {
     clearDirectory(this.#host.env.fs, this.#host.directory);
   }
 
+  /**
+   * Requests the next chunk. With `isDone` it instead tells the sender that the snapshot is installed or not needed, which the
+   * sender reports to Raft as a success. No message reports a failure: the sender times out, and the leader offers a new
+   * snapshot.
+   */
   #pull(incoming: Incoming, isDone: boolean): void {
     incoming.ticks = 0;
     const { ticket, at, store, region } = incoming;

@@ -1,10 +1,12 @@
 /**
- * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry.
+ * Timestamp assignment: how a leader chooses the MVCC version and the time of each entry. Versions and PD's timestamps are the
+ * same kind of number (region/timestamp.ts), and a read at a timestamp sees the versions at or below it. The time is in wall
+ * milliseconds, and decides which rows have expired.
  *
- * A region that covers all keys derives its versions from its own clock. With several regions, versions follow the timestamps of
- * PD. The leader requests a timestamp after a write has arrived, and gives the write a version just above the highest timestamp
- * that it has observed. A transaction that gets its timestamp later therefore sees the write, and one that has already read at a
- * lower timestamp never will.
+ * A region that has always covered all keys derives its versions from its own clock. In any other region, even one that covers
+ * all keys again after merges, versions follow the timestamps of PD. The leader requests a timestamp after a write has arrived,
+ * and gives the write a version just above the highest timestamp that it has observed. A transaction that gets its timestamp
+ * later therefore sees the write, and one that has already read at a lower timestamp never will.
  *
  * While PD does not answer, the region continues in local order, with versions from its own clock. Such versions are not
  * comparable with the timestamps that PD may be issuing to others, so a snapshot at one of those could miss writes. The region
@@ -98,7 +100,10 @@ export class TimestampAssigner {
   switchToLocalOrder(region: RegionMeta): void {
     if (this.isLocalOrder) return;
     const { from, to } = this.refused;
+    // A leader that is not synced does not know at which timestamps earlier leaders served reads, so the interval starts at
+    // the last version.
     const first = this.isSyncedWithPd ? this.#observed + 1 : Math.max(1, region.maxVersion);
+    // The region stores only one interval. The new one must cover the previous one, unless that lies below the safe point.
     const isRecent = from > 0 && to > region.safePoint;
     this.refused = { from: isRecent ? Math.min(from, first) : first, to: 0 };
     this.isSyncedWithPd = false;
@@ -120,6 +125,7 @@ export class TimestampAssigner {
     follows: boolean,
   ): { readonly version: number; readonly timeMs: number } {
     const timeMs = Math.max(this.#clock.nowMs(), region.nowMs, this.#lastMs);
+    // While PD orders the writes, the local clock must not raise the version: it could overtake the timestamps that PD issues next.
     const least = follows && this.isSyncedWithPd ? 0 : timestampOf(timeMs);
     const version = Math.max(
       least,
