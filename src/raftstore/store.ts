@@ -11,7 +11,7 @@
  *
  * A peer acknowledges a vote or an entry only after its record is synced, and applies an entry only when it is durable in the local log.
  */
-import { INVARIANTS } from '../base/assert.js';
+import { AssertionError, INVARIANTS } from '../base/assert.js';
 import type { Env } from '../base/env.js';
 import { CorruptionError, NokvError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
@@ -653,7 +653,9 @@ export class Store implements StoreService {
   /** Stops the store until its next start, because the state of the disk is unknown or an invariant is broken. */
   #fail(error: unknown): void {
     if (this.#isClosed || this.#failure !== '') return;
-    const message = error instanceof Error ? error.message : String(error);
+    // The name of a failed assertion stays in the text, so that a reader can tell a bug from a disk error.
+    const isPlain = error instanceof Error && !(error instanceof AssertionError);
+    const message = isPlain ? error.message : String(error);
     this.#failure = `Cannot go on until the node is started again: ${message}`;
     this.#env.log.write('error', 'store stopped', { message });
     this.#applier.stop();

@@ -2,6 +2,7 @@
  * The stores and PD members of a run, each on its own machine, and their supervisor, which restarts dead processes by the rules
  * that an operator would follow.
  */
+import { AssertionError } from '../base/assert.js';
 import { NokvError } from '../base/errors.js';
 import type { Prng } from '../base/prng.js';
 import type { Counts } from './counts.js';
@@ -294,7 +295,8 @@ export class Cluster {
     const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
     this.#world.note(`${process.name} ends: ${text.split('\n')[0]}`);
     store.machine.die({ kind: 'kill' });
-    if (store.isLost && !store.isAwaited) return;
+    // No fault excuses a failed assertion.
+    if (store.isLost && !store.isAwaited && !(error instanceof AssertionError)) return;
     const isOfDisk = error instanceof NokvError && DISK_ERRORS.has(error.code);
     if ((store.excuses > 0 || hadExcuse) && isOfDisk) this.#startLater(store, 1000);
     else this.fail(new Violation('store-runs', `${process.name} ended by itself: ${text}`));

@@ -2,6 +2,7 @@
  * The product in a simulated cluster: nodes as `nokv serve` starts them, clients as `nokv/client` has them. Memtables and
  * segments are small, so that flushes, compactions and truncations come within seconds.
  */
+import { AssertionError } from '../../base/assert.js';
 import type { Env, Log } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { connectWithEnv } from '../../client/index.js';
@@ -115,7 +116,9 @@ class WatchedLog implements Log {
   write(...[level, event, fields]: Parameters<Log['write']>): void {
     this.#log.write(level, event, fields);
     const message = String(fields?.['message']);
-    if (event === 'region has a leader' && fields?.['isHere'] === true) {
+    if (message.includes('AssertionError')) {
+      this.#onFailure(new AssertionError(`${event}: ${message}`));
+    } else if (event === 'region has a leader' && fields?.['isHere'] === true) {
       const { term, peer, region } = fields;
       this.#onLeader(Number(term), Number(peer), Number(region));
     } else if (event === 'snapshot installed') {
