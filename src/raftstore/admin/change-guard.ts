@@ -127,8 +127,12 @@ export function refusalOf(hazard: Hazard | 'not-leader', { leaves }: PlannedChan
         hint: 'First start or remove the replicas that do not answer; "nokv regions" lists them',
       });
     case 'replicas':
-      return refused('NOKV_REFUSED', `${cannot}: the replica on store ${leaves} still answers`);
+      return refused('NOKV_REFUSED', `${cannot}: the replica on store ${leaves} still answers`, {
+        hint: 'To move all replicas off a running store, use nokv stores drain',
+      });
     case 'hosts':
-      return refused('NOKV_REFUSED', `${cannot}: the replicas would be on fewer hosts`);
+      return refused('NOKV_REFUSED', `${cannot}: the replicas would be on fewer hosts`, {
+        hint: 'Add a store on a host that has no replica of the region',
+      });
   }
 }

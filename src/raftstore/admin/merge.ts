@@ -68,11 +68,14 @@ export function prepareMerge(
     const message = 'Cannot merge: one of the regions is already being merged';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
+  const hint = 'Check the ranges and stores of both regions with nokv regions';
   if (target?.region.state !== 'live') {
-    return refused('NOKV_REFUSED', `Cannot merge: region ${targetId} is not on the same stores`);
+    return refused('NOKV_REFUSED', `Cannot merge: region ${targetId} is not on the same stores`, {
+      hint,
+    });
   }
   const refusal = mergeRefusal(region, target.region);
-  if (refusal !== '') return refused('NOKV_REFUSED', `Cannot merge: ${refusal}`);
+  if (refusal !== '') return refused('NOKV_REFUSED', `Cannot merge: ${refusal}`, { hint });
   const disconnected = disconnectedStore(host, source);
   if (disconnected !== undefined) {
     return refused('NOKV_REFUSED', `Cannot merge: store ${disconnected} does not answer`, {

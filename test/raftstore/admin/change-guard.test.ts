@@ -123,6 +123,7 @@ describe('the guard of membership changes', () => {
     const refusal = {
       code: 'NOKV_REFUSED',
       message: expect.stringMatching(/still answers/) as string,
+      hint: expect.stringContaining('nokv stores drain') as string,
     };
     // PD names the replica, so the leader recognizes the order even if it cannot reach PD.
     scene.pd.isAway = true;
@@ -152,7 +153,10 @@ describe('the guard of membership changes', () => {
     const scene = await new Scene().start();
     const [from] = scene.followers;
     scene.scheduled = { kind: 'move', from, to: 4 };
-    expect((await scene.replace(from))?.message).toMatch(/fewer hosts/);
+    expect(await scene.replace(from)).toMatchObject({
+      message: expect.stringMatching(/fewer hosts/) as string,
+      hint: expect.stringContaining('host') as string,
+    });
     scene.scheduled = undefined;
     expect(await scene.replace(from)).toBeUndefined();
     await scene.group.until(() => scene.voters.includes(4) && !scene.voters.includes(from));
