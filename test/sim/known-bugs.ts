@@ -25,7 +25,7 @@ const edit = (file: string, search: string, replace: string): Edit => ({
 /** A store that has not heard from PD since its start takes the timestamps of a primary commit for future ones. */
 const REFUSE_VALID_TIMESTAMPS = edit(
   'raftstore/write/write-queue.ts',
-  'timestamps?.isGiven(timestamp, order.nowMs()) === false',
+  'timestamps?.isIssued(timestamp, order.nowMs()) === false',
   "call.step === 'commit' && Buffer.compare(call.key, call.transaction.primary.key) === 0 && " +
     'timestamps?.isPlausible(timestamp, 0) === false',
 );
