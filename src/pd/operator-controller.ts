@@ -56,7 +56,7 @@ interface Running {
   isAccepted: boolean;
   /** The peer id of the new replica, or 0 until the target store has chosen it. */
   peerId: number;
-  /** The replica on the store `from` when the operator was planned. A later replica on that store is not meant. */
+  /** The peer id on the store `from` when the operator was planned, or 0. A removal names it, and so spares a later replica there. */
   readonly removedPeerId: number;
   problem: string;
 }
@@ -69,11 +69,13 @@ interface Ended {
   readonly endedMs: number;
 }
 
-/** The interval between requests to the region leader. The leader must accept the operator within the next limit. */
+/** The interval at which an operator is sent again, until the region's reports show that the change has begun. */
 const RESEND_MS = 2_000;
+/** An operator fails if the region leader has not accepted it within this time. */
 const ACCEPT_MS = 30_000;
+/** The timeout of a leader transfer. */
 const LEAD_MS = 5_000;
-/** The base timeout of an operator that needs a Raft snapshot. One second is added per MiB of the region. */
+/** The timeout of all other operators. One that needs a Raft snapshot gets another second per MiB of the region. */
 const SNAPSHOT_MS = 300_000;
 /** After an operator ends, its region gets no other operator for this long. The pause is longer after a failure. */
 const COOLDOWN_MS = 5_000;
@@ -88,7 +90,9 @@ export class OperatorController {
   /** The end of each region's cooldown in monotonic milliseconds, by region id. */
   readonly #cooldowns: Map<number, number>;
   readonly #counts = { done: 0, failed: 0 };
+  /** Operators of the last plan that must wait, because their stores are at a limit. They are kept only for reports and metrics. */
   #planned: readonly Operator[];
+  /** Operators that the last plan found necessary but impossible. */
   #refused: readonly Refusal[];
   /** Finished operators, newest first. */
   #ended: readonly Ended[];
@@ -304,6 +308,10 @@ const removalOf = (storeId: number, peerId: number): ChangePeerCall => {
 const roleOn = ({ members }: Route, storeId: number): string | undefined =>
   members.find((member) => member.storeId === storeId)?.role;
 
+/**
+ * True if the reported route shows the result of the operator. `from` and `to` are store ids, or 0 where the kind has none. A
+ * merge is done when the route of its source region disappears, which `#advance` detects.
+ */
 function isDone({ kind, from, to }: Operator, route: Route): boolean {
   if (kind === 'merge') return false;
   if (kind === 'lead') return route.leaderStore === to;
@@ -311,7 +319,10 @@ function isDone({ kind, from, to }: Operator, route: Route): boolean {
   return isGone && (to === 0 || roleOn(route, to) === 'voter');
 }
 
-/** True if the region has started the change and will complete it without further requests. */
+/**
+ * True if the operator must not be sent again, because the region has started the change and completes it by itself. A merge
+ * always counts as begun, so it is sent only once.
+ */
 function isBegun({ kind, from, to }: Operator, route: Route): boolean {
   if (kind === 'lead') return false;
   if (kind === 'merge') return true;

@@ -27,7 +27,10 @@ export interface PdLinkOptions {
   readonly addresses: readonly string[];
   /** Returns the identity and credentials of this store. It is a function because the cluster id can change after the start. */
   readonly identity: () => Omit<CallerIdentity, 'wantedStoreId' | 'address' | 'records'>;
-  /** Checks the cluster record of each member. Connections wait for it. */
+  /**
+   * The holder of this store's cluster record, against which each member's record is checked. No connection opens before it
+   * resolves.
+   */
   readonly records?: Promise<RecordHolder>;
   /** Receives the cluster record of the PD leader whenever it has accepted a report. */
   readonly onReported?: (record: ClusterRecord) => void;
@@ -35,16 +38,21 @@ export interface PdLinkOptions {
   readonly timestampMs?: number;
 }
 
-/** A write waits this long for PD before its region continues without PD. With less, a busy machine would count as a PD outage. */
+/**
+ * The default timeout of a timestamp request. After it, a region assigns the timestamp of a write without PD. With a shorter
+ * timeout, a busy machine would count as a PD outage.
+ */
 const TIMESTAMP_MS = 500;
 /**
  * After this long without a response, a request moves to another member. If no member is reachable, the request fails at that
  * point.
  */
 const SILENT_MS = 100;
+/** The timeout of reports and of all other requests except those for timestamps. */
 const REPORT_MS = 1_000;
 /** The pause before a retry while PD elects a leader or is busy. */
 const RETRY_MS = 10;
+/** A request moves to another member at once up to this many times in a row. Then it pauses for RETRY_MS. */
 const HOPS_MAX = 3;
 
 export class PdLink implements Pd, PdRequestOwner {
@@ -52,7 +60,7 @@ export class PdLink implements Pd, PdRequestOwner {
   readonly #timestampMs: number;
   readonly #connections: readonly PdConnection[];
   readonly #onReported: PdLinkOptions['onReported'];
-  /** Why PD refused the last report. Each reason is logged once. */
+  /** The message of PD's last NOKV_REFUSED response to any request. A refusal that repeats this message is not logged. */
   #refusal: string;
   #leader: PdConnection | undefined;
   /** The index of the member to try next while the leader is unknown. */
@@ -109,6 +117,7 @@ export class PdLink implements Pd, PdRequestOwner {
     return result.kind === 'numbers' ? result.first : 0;
   }
 
+  /** Sends the store's heartbeat. `oldest` is the oldest timestamp at which the store's clients still read, or 0. */
   async report(status: NodeStatus, oldest: number): Promise<SafePoints> {
     const { clock } = this.#env;
     const takenMs = clock.monotonicMs();
@@ -315,8 +324,9 @@ export class PdLink implements Pd, PdRequestOwner {
 }
 
 /**
- * A report can wait a second for a PD election, but PD takes its clock reading as current. A new PD leader that cannot trust its own clock
- * would start that much in the past, and reads at its timestamps would return expired rows.
+ * Adds the time that a report has waited to its wall clock reading. A report can wait a second for a PD election, but PD takes
+ * the reading as current. A new PD leader that cannot trust its own clock would otherwise start that much in the past, and reads
+ * at its timestamps would return expired rows.
  */
 function withClockAdvanced(status: NodeStatus, ms: number): NodeStatus {
   const { clock } = status;

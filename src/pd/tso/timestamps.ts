@@ -1,11 +1,12 @@
 /**
  * The timestamp oracle (TSO) of one PD term. Timestamps are unique and strictly increasing, whatever the clocks of the members
- * say.
+ * say. They also serve as MVCC versions, so a "version" here is a timestamp at which a region has written.
  *
  *   allocated ... last | free ... | until (persisted) | not available yet
  *
- * The next leader starts at `until`, so this leader may allocate only below it. Timestamps follow the time that the clocks of the
- * cluster confirm, and keep advancing while that time is behind them.
+ * The next leader starts at `until`, so this leader may allocate only below it. Timestamps follow the confirmed time: the latest
+ * time that a majority of the nodes' wall clocks has reached (raftstore/time/node-clocks.ts). While the confirmed time is behind
+ * the timestamps, they advance with the monotonic clock.
  */
 import { BusyError, NokvError } from '../../base/errors.js';
 import { EPOCH_MS, timestampOf, wallMsOf } from '../../raftstore/region/timestamp.js';
@@ -20,22 +21,24 @@ export interface TimestampDemand {
 
 /** The most timestamps that one request may allocate. */
 export const TIMESTAMPS_MAX = 1_000_000;
-/** `until` is raised this far ahead, which also bounds the jump of timestamps at a failover. */
+/** 500 ms as a difference of timestamps. `until` is raised this far ahead, which also bounds the jump of timestamps at a failover. */
 const AHEAD = timestampOf(EPOCH_MS + 500);
 /** A request may move the timestamps ahead by at most a day, so that one store with wrong versions cannot drag the cluster along. */
 const LEAP_MS_MAX = 86_400_000;
 /**
- * A millisecond holds 4096 timestamps. A request for more than MANY is refused as busy if it would get this far ahead of the
- * clock.
+ * One second as a difference of timestamps. A millisecond holds only 4096 timestamps, so large requests can outrun the clock. A
+ * request for more than MANY timestamps is refused as busy if it would get this far ahead of the clock.
  */
 const LEAD = timestampOf(EPOCH_MS + 1000);
 const MANY = 100;
 
 export class Timestamps {
+  /** The time that timestamps follow: the confirmed time, advanced by the versions that requests and reports name. */
   readonly #time: RegionClock;
   /**
-   * Like `#time`, but the versions that callers name do not advance it, so they cannot push the timestamps ahead a day at a time.
-   * After a leap it is ahead of the clocks, as the versions of all regions are.
+   * The time from which the limit of one day is measured. Unlike `#time`, it ignores `advancePast`, so callers cannot push the
+   * timestamps ahead a day at a time. It does follow the previous leader's bound and `resumeAbove`: if the cluster time has once
+   * leaped ahead of the wall clocks, the versions of all regions are that far ahead and must remain acceptable.
    */
   readonly #trusted: RegionClock;
   #last: number;
@@ -119,7 +122,11 @@ export class Timestamps {
     if (!this.#isTooLate(version)) this.#raiseTo(version);
   }
 
-  /** An earlier PD may have given out this timestamp. Later ones are above it, however far ahead of the clocks that is. */
+  /**
+   * Makes all later timestamps greater than `version`, without the limit of one day. A PD that has no persisted bound calls this
+   * with the highest timestamp in each store's report, because an earlier PD whose data is lost may have allocated that
+   * timestamp.
+   */
   resumeAbove(version: number): void {
     if (version > 0) this.#trusted.advanceTo(wallMsOf(version));
     this.#raiseTo(version);

@@ -1,4 +1,7 @@
-/** The one-way messages between stores. peer-codec.ts encodes them. */
+/**
+ * The one-way messages between stores. peer-codec.ts encodes them. The two parts of a region's epoch are `rangeVersion` (TiKV's
+ * `version`, raised by splits and merges) and `memberVersion` (TiKV's `conf_ver`, raised by configuration changes).
+ */
 import type { Message } from '../../raft/core/index.js';
 
 /** A Raft message with its region and the sender's epoch. The receiver drops a message that is addressed to another peer id. */
@@ -36,13 +39,17 @@ export interface RemovalMessage {
 }
 
 /**
- * Coordinates a prepared merge of the source `regionId` into the target `into` (raftstore/admin/merge.ts). The states are:
+ * Coordinates a prepared merge of the source `regionId` into the target `into` (raftstore/admin/merge.ts). Each store of the
+ * source sends one of the first three states to the other stores at every tick. Any store that knows the result replies. The
+ * states are:
  *
  *   ready    the sender has all rows of the source, and has the target at the expected epoch version
- *   waiting  the sender cannot confirm that
- *   over     the merge has timed out, so the target should raise its epoch version, which makes the merge impossible
+ *   waiting  the sender's replica of the target lags or is missing
+ *   over     the source's leader gives up, so the target should raise its epoch version, which makes the merge impossible
  *   taken    a reply: the merge was committed
  *   free     a reply: the merge can never be committed, so the source may roll it back
+ *
+ * An uninitialized replica also sends `waiting`, with `into` 0, to learn whether its region has been merged away.
  */
 export interface MergeMessage {
   readonly regionId: number;
@@ -61,12 +68,14 @@ export interface SnapshotPull {
   readonly regionId: number;
   /** The id of the snapshot, from the offer. */
   readonly ticket: number;
+  /** The index of a file in the snapshot. `at` is the byte offset in that file. */
   readonly file: number;
   readonly at: number;
   /** True if the snapshot has been installed or is no longer needed, so that the sender can delete it. */
   readonly isDone: boolean;
 }
 
+/** The reply to a SnapshotPull: `data` lies at the offset `at` of a file whose total size is `fileBytes`. */
 export interface SnapshotChunk {
   readonly regionId: number;
   readonly ticket: number;
@@ -95,8 +104,8 @@ export interface HibernateMessage {
 }
 
 /**
- * A store without a cluster identity requests it from another peer of a region, or gets the reply
- * (raftstore/cluster/identity-search.ts).
+ * A store that lacks the cluster identity requests it from another peer of a region, or gets the reply
+ * (raftstore/cluster/identity-search.ts). The identity is the random number in the cluster record, not the `clusterId` string.
  */
 export interface IdentityMessage {
   readonly regionId: number;
@@ -111,10 +120,11 @@ export interface IdentityMessage {
 /** The wall clock of the sender and the time offset of the cluster, in milliseconds (raftstore/time/clock-exchange.ts). */
 export interface ClockMessage {
   readonly wallMs: number;
+  /** The amount that every node adds to its wall clock to get the cluster time. `nokv stores realign-time` raises it. */
   readonly offsetMs: number;
 }
 
-/** A one-way message between stores. It may be lost. */
+/** A one-way message between stores. It may be lost. `note` is the payload; its type documents the kind. */
 export type PeerMessage =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
   | { readonly kind: 'first-start'; readonly note: BootstrapMessage }

@@ -1,6 +1,9 @@
 /**
  * The server side of a connection. It authenticates the caller, passes requests and peer messages to the StoreService, and sends
  * the responses. Its states are hello, proof (only with a secret), open and closed.
+ *
+ * A caller with store id 0 is a client; any other caller is a node. A node whose protocol has cluster records (the identity and
+ * version of its cluster, see ../messages/cluster-record.ts) must send its record first once the connection is open.
  */
 import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -73,6 +76,7 @@ export interface ServerState {
 
 /** Backpressure: when this many bytes of responses are unsent, the server stops reading requests from the connection. */
 const UNREAD_BYTES_MAX = 64 * MIB;
+/** A paused connection is closed if its unsent bytes do not shrink for this long. */
 const UNREAD_MS_MAX = 30_000;
 /** The same refusal of the same caller is logged at most once in this interval. */
 const SAME_LINE_MS = 60_000;
@@ -86,6 +90,7 @@ class Served {
   readonly bytes: number;
   readonly beganMs: number;
   kind: Call['kind'];
+  /** True once the caller has cancelled the request or disconnected. A cancelled request still gets a response. */
   isGone: boolean;
   answer: RpcResponse | undefined;
 
@@ -105,6 +110,7 @@ export class ServedConnection implements ChannelHost {
   readonly #openedMs: number;
   /** Undefined until the caller has completed the handshake. */
   #caller: Hello | undefined;
+  /** Set while the server waits for the caller's proof of the secret: the proof that must arrive, and the server's `own` in reply. */
   #expected: { readonly hello: Hello; readonly proof: Uint8Array; own: Uint8Array } | undefined;
   /** The cluster record that the welcome carried. */
   #welcomed: ClusterRecord | undefined;
@@ -115,6 +121,7 @@ export class ServedConnection implements ChannelHost {
   readonly #requests: Map<number, Served>;
   #answered: Served[];
   #pings: number[];
+  /** The peer messages of the current chunk of input. `received` delivers them as one batch at the end of the chunk. */
   #notes: PeerMessage[];
   /** When backpressure began or the caller last made progress (0 without backpressure), and the unsent bytes at that time. */
   #unreadMs: number;
@@ -194,6 +201,7 @@ export class ServedConnection implements ChannelHost {
       return;
     }
     if (kind !== KIND_HELLO) throw protocolViolation('a message before the connection is open');
+    // The proofs cover the whole hello message, including its header of 5 bytes (length and kind).
     const helloMessage = fields.bytes.slice(fields.at - 5, fields.end);
     const hello = readHello(fields);
     if (this.#isRefused(hello)) return;
