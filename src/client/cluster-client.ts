@@ -57,6 +57,7 @@ import { ClusterScan, ownValue } from './cluster-scan.js';
 import { ClusterWatch, type ClusterWatchOptions } from './watch/cluster-watch.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import type { Nodes } from './routing/nodes.js';
+import { RetryPause } from './routing/retry-pause.js';
 import { clearRange, countRows, estimateRows } from './ranges.js';
 import {
   type ClusterBeginOptions,
@@ -160,7 +161,7 @@ export class ClusterClient {
     try {
       if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
     } catch (error) {
-      if (!mayReadNewest(options, error)) throw error;
+      if (!isRegionBehind(options, error)) throw error;
     }
     const isPaged = keysWithin(keys, 0).length < keys.length;
     const reading = isPaged
@@ -252,14 +253,27 @@ export class ClusterClient {
     const { reverse: isReverse = false, keysOnly: isKeysOnly = false } = options;
     const plan = { ...keyRangeOf(options), family, isReverse, isKeysOnly, limit };
     let pages = 0;
-    const run = (call: ScanCall): Promise<Result> => {
-      const isFirst = pages++ === 0;
-      return this.#calls.run('scan', call, 0).catch((error: unknown) => {
-        if (!isFirst || !mayReadNewest(options, error)) throw error;
-        return this.#calls.run('scan', { ...call, at: undefined }, 0);
-      });
-    };
+    const run = (call: ScanCall): Promise<Result> => this.#scanPage(call, options, pages++ === 0);
     return new ClusterScan(run, plan, this.#snapshotOf(options), this.#env.simulation);
+  }
+
+  /**
+   * Fetches one page of a scan. If a region lags behind the time of a `staleMs` scan, the first page falls back to the latest state. A
+   * later page must stay at the snapshot of the earlier ones, so it waits until the region has reached that time.
+   */
+  async #scanPage(call: ScanCall, options: AsOf, isFirst: boolean): Promise<Result> {
+    const endMs = this.#calls.nowMs() + this.#calls.timeoutMs;
+    let pause: RetryPause | undefined;
+    for (;;) {
+      try {
+        return await this.#calls.run('scan', call, 0);
+      } catch (error) {
+        if (!isRegionBehind(options, error)) throw error;
+        if (isFirst) return this.#calls.run('scan', { ...call, at: undefined }, 0);
+        pause ??= new RetryPause(this.#env, 'scan', endMs);
+        await pause.wait(error as Error);
+      }
+    }
   }
 
   /**
@@ -478,11 +492,11 @@ function beginOptionsOf(
 }
 
 /**
- * True if a failed stale read may fall back to the latest state. The client computes the time of a `staleMs` read from the latest
- * cluster time that it has received. A region whose time lags behind rejects that as a time in the future, although the caller
- * has named no time. The read then returns the latest rows, as the client's first stale read does.
+ * True if a `staleMs` read has failed because a region's time lags behind. The client computes the time of such a read from the latest
+ * cluster time that it has received. The region rejects that as a time in the future, although the caller has named no time, so the
+ * error must not reach the caller.
  */
-function mayReadNewest({ staleMs }: AsOf, error: unknown): boolean {
+function isRegionBehind({ staleMs }: AsOf, error: unknown): boolean {
   return staleMs !== undefined && error instanceof NokvError && error.code === 'NOKV_INVALID';
 }
 

@@ -150,6 +150,25 @@ describe('a scan', () => {
     },
   );
 
+  it('lets its transaction run again when a prefetched page is refused while a get is in flight', async () => {
+    const world = await new SplitWorld(10, []).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ROWS));
+    let runs = 0;
+    intercept((call, handle) => {
+      const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
+      const isGet = call.kind === 'get' && call.keys.length > 0;
+      return runs === 1 && (isLater || isGet) ? refusal('NOKV_CHANGED') : handle();
+    });
+    const running = db.transaction(async (txn) => {
+      runs++;
+      await txn.scan().next();
+      await txn.get('a');
+      return runs;
+    });
+    expect(await world.settled(running)).toBe(2);
+  });
+
   it('gives each row once to reads that overlap', async () => {
     const world = await new SplitWorld(7, []).start();
     const db = await world.connect();
@@ -174,4 +193,23 @@ it('a read with staleMs returns the newest rows when a region takes its time for
   await expect(world.settled(db.get('u000', { asOf: 1 }))).rejects.toMatchObject({
     code: 'NOKV_INVALID',
   });
+});
+
+it('a later page of a scan with staleMs waits for a region whose time is behind', async () => {
+  const world = await new SplitWorld(9).start();
+  const db = await world.connect();
+  await world.settled(putAll(db, ROWS));
+  await world.settled(world.nap(4_000));
+  await world.settled(db.get('a'));
+  let refusals = 3;
+  intercept((call, handle) => {
+    const isLater = call.kind === 'scan' && text(call.start)?.startsWith('u099') === true;
+    if (isLater) expect(call.at?.version).toBe(0);
+    return isLater && refusals-- > 0 ? refusal('NOKV_INVALID') : handle();
+  });
+  const count = () => world.settled(db.count({ prefix: 'u', staleMs: 3_000 }));
+  expect(await count()).toBe(ROWS.length);
+  await world.settled(db.get('a'));
+  refusals = Infinity;
+  await expect(count()).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
 });

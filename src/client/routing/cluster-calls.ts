@@ -125,6 +125,11 @@ export class ClusterCalls {
     this.#reportedAtMs = this.nowMs();
   }
 
+  /** The time that one call may take, including its retries. */
+  get timeoutMs(): number {
+    return this.#queue.timeoutMs;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

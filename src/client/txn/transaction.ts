@@ -244,6 +244,8 @@ export class ClusterTransaction implements Attempted<object> {
         ? new ConflictError({ reason: 'history', key: null, startTs, conflictTs: 0 })
         : cause;
       if (error instanceof ConflictError && this.isOpen) this.#fail(error);
+      // Several reads may be in flight. All of them report the first conflict, because only that error leads to a retry.
+      this.#throwIfReadFailed();
       throw error;
     }
   }
@@ -480,9 +482,13 @@ export class ClusterTransaction implements Attempted<object> {
     }
   }
 
-  #mustBeOpen(call: string): void {
-    // A read that the caller did not await, such as a prefetch, may have met a conflict. The caller needs that error to retry.
+  /** A read that the caller did not await, such as a prefetch, may have met a conflict. The caller needs that error to retry. */
+  #throwIfReadFailed(): void {
     if (this.#state === 'failed' && this.#outcome === undefined) throw this.#failure;
+  }
+
+  #mustBeOpen(call: string): void {
+    this.#throwIfReadFailed();
     if (this.#state !== 'open') throw new TransactionDoneError(call, this.#state);
   }
 }
