@@ -151,11 +151,13 @@ export class RegionQueues {
           await this.#common.running;
           break;
         } catch (error) {
-          held.shift();
+          held.splice(held.indexOf(first), 1);
           first.reject(error);
         }
       } else {
         await caller.untilAnswered();
+        // Stranded commands may have been put in front meanwhile.
+        if (held[0] !== first) continue;
         const end = held.findIndex(({ regionId }) => regionId !== first.regionId);
         this.#queueOf(first.regionId).add(held.splice(0, end < 0 ? held.length : end));
       }
@@ -174,7 +176,16 @@ export class RegionQueues {
       entry.regionId = regionOf(entry, this.#host.calls);
       if (entry.regionId !== entry.caller.regionId) entry.caller.regionId = SEVERAL_REGIONS;
     }
-    this.#arrived = [...entries, ...this.#arrived];
+    // A client can be held for a command that it sent after the stranded ones, so these go in front of its held commands.
+    const ofHeld = new Map<Caller, QueueEntry[]>();
+    const others: QueueEntry[] = [];
+    for (const entry of entries) {
+      const { caller } = entry;
+      if (caller.held !== undefined && !ofHeld.has(caller)) ofHeld.set(caller, []);
+      (ofHeld.get(caller) ?? others).push(entry);
+    }
+    for (const [caller, earlier] of ofHeld) caller.holdInFront(earlier);
+    this.#arrived = [...others, ...this.#arrived];
     this.#dispatching ??= this.#dispatch();
   }
 

@@ -32,6 +32,13 @@ export class Caller {
     this.#onAnswer();
   }
 
+  /** Puts commands that had started, but had no effect, before the held ones. Requires that the client is held. */
+  holdInFront(entries: readonly QueueEntry[]): void {
+    const { held = [] } = this;
+    for (const entry of [...entries, ...held.splice(0)]) held.push(entry);
+    this.#onAnswer();
+  }
+
   /** Resolves when all commands except the held ones have been answered. */
   async untilAnswered(): Promise<void> {
     while (this.#waiting > (this.held?.length ?? 0)) {

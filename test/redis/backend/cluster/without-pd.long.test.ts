@@ -1,6 +1,9 @@
 /** Redis commands on a cluster of four regions whose control plane is away. */
-import { expect, it } from 'vitest';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { patch } from '../../../patch.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 
@@ -61,4 +64,38 @@ it('what needs several regions waits for the control plane, and only its own cli
   await Promise.all([both, behind, size]);
   expect(ends).toContain('behind 8');
   expect(ends.indexOf('both')).toBeLessThan(ends.indexOf('behind 8'));
+});
+
+it.each([
+  { later: 'several regions', keys: ['a', 'z'] },
+  { later: 'another region', keys: ['d'] },
+])('a command that turns out to need PD stays before a later one in $later', async ({ keys }) => {
+  const backend = await cluster.serve();
+  await increment(backend, 'a');
+  await cluster.stopPd();
+  const noticing = setBoth(backend, '7', {});
+  expect(await increment(backend, 'l', {})).toBe(1);
+  const client = {};
+  const ends: string[] = [];
+  let later: Promise<unknown> | undefined;
+  let isStranded = (): void => undefined;
+  const stranding = new Promise<void>((resolve) => (isStranded = resolve));
+  const undo = patch(Batch.prototype, 'run', (run) => {
+    return async function (this: Batch) {
+      // The later command arrives, and its client is held, while the first one is running.
+      await nextTurn();
+      later ??= backend.update(keys.map(bytes), () => undefined, client).then(() => ends.push('later'));
+      for (let turns = 0; turns < 3; turns++) await nextTurn();
+      const left = await run.call(this);
+      if (this.isStranded) isStranded();
+      return left;
+    };
+  });
+  onTestFinished(undo);
+  const readsUndeclared = backend.update([bytes('a')], (view) => view.get(bytes('z')), client);
+  const first = readsUndeclared.then(() => ends.push('first'));
+  await stranding;
+  await cluster.startPd();
+  await Promise.all([first, later, noticing]);
+  expect(ends).toEqual(['first', 'later']);
 });
