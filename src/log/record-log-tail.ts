@@ -23,8 +23,7 @@ import {
 
 /**
  * The kind of crash that may have ended the writer.
- * - 'process': the machine stayed up, so the operating system still has every written byte. The exception is a disk that was
- * rolled
+ * - 'process': the machine stayed up, so the operating system still has every written byte. The exception is a disk that was rolled
  *   back or reattached, on which unsynced blocks are missing or zeroed (lost-blocks.ts).
  * - 'power': any unsynced data may be lost, in any order.
  * - 'unknown': either of the two.

@@ -37,7 +37,7 @@ describe('the empty key', () => {
     const opened = await openSim({ valueThreshold: 64, memtable: 'skiplist' });
     const { db } = opened;
     await db.put('', 'one', { ifAbsent: true });
-    await expect(db.put('', 'two', { ifAbsent: true })).rejects.toThrow('has');
+    await expect(db.put('', 'two', { ifAbsent: true })).rejects.toThrow('expected value');
     const snapshot = db.snapshot();
     await db.put('', 'L'.repeat(100), { ifValue: 'one' });
     expect(text(db.get('', { snapshot }))).toBe('one');

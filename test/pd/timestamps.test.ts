@@ -66,7 +66,7 @@ describe('Timestamps', () => {
   it('are not pushed more than a day ahead', () => {
     const timestamps = begin();
     const above = timestampOf(SIM_START_MS + 25 * HOUR_MS);
-    expect(() => timestamps.take({ count: 1, above })).toThrow(/later day/);
+    expect(() => timestamps.take({ count: 1, above })).toThrow(/more than a day ahead/);
     timestamps.advancePast(above);
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS));
     // Time itself was so far ahead once.
@@ -77,7 +77,7 @@ describe('Timestamps', () => {
     const timestamps = begin();
     const after = (hours: number): number => timestampOf(SIM_START_MS + hours * HOUR_MS);
     timestamps.advancePast(after(20));
-    expect(() => timestamps.take({ count: 1, above: after(40) })).toThrow(/later day/);
+    expect(() => timestamps.take({ count: 1, above: after(40) })).toThrow(/more than a day ahead/);
   });
 
   it('follow versions that are slightly ahead after a leap of days', () => {
@@ -94,7 +94,7 @@ describe('Timestamps', () => {
     const timestamps = begin(clock);
     const many = { count: TIMESTAMPS_MAX, above: 0 };
     for (let i = 0; i < 4; i++) timestamps.take(many);
-    expect(() => timestamps.take(many)).toThrow(/4096 in a millisecond/);
+    expect(() => timestamps.take(many)).toThrow(/a millisecond holds only 4096/);
     expect(timestamps.take(one)).toBe(timestampOf(SIM_START_MS) + 4 * TIMESTAMPS_MAX);
     clock.advance(500);
     expect(timestamps.take(many)).toBeGreaterThan(0);

@@ -2,8 +2,8 @@
  * Percolator's lock resolution. A call that meets another transaction's lock does not depend on that transaction's client, which
  * may have died. It resolves the lock itself:
  *
- * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its locks
- * have expired.
+ * 1. It checks the transaction's status in the region of the primary key. That region rolls the transaction back if its locks have
+ *    expired.
  * 2. If the transaction has committed or rolled back, it applies the same decision in the region where it met the lock.
  * 3. If the transaction is still open, the caller backs off and tries again.
  *

@@ -3,7 +3,7 @@
  *
  * 1. The first read takes an MVCC snapshot, and all later reads use it. With several regions, that is a timestamp from PD.
  * 2. Writes are buffered in the client (write-buffer.ts), where the transaction's own reads see them. A serializable transaction
- * also records the keys and ranges that it reads (read-set.ts).
+ *    also records the keys and ranges that it reads (read-set.ts).
  * 3. The commit sends one write call with the buffered writes and the rows that must be unchanged since the snapshot.
  * routing/cluster-calls.ts commits it in one phase if it touches one region, and through two-phase-commit.ts otherwise.
  *

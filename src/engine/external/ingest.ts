@@ -4,14 +4,12 @@
  * 1. A job verifies the files and places them durably in the workdir under new file numbers (ingest-job.ts).
  * 2. Memtables that overlap the tables are flushed while writes continue, which shortens step 4.
  * 3. The write queue is paused: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made durable
- * and
- *    visible, so that the ingest cannot survive a power loss that they do not.
+ *    and visible, so that the ingest cannot survive a power loss that they do not.
  * 4. Overlapping memtables are flushed again. An ingested table can then go to any level without older data landing on top of it.
  * 5. The tables get sequence numbers above all others, their levels are chosen and claimed, and one manifest edit adds them all.
  *    Once the edit is durable, the tables are part of the current version, but not yet visible.
  * 6. In one turn of the event loop, the sequence numbers are published, the row cache is invalidated, open transactions learn of
- * the
- *    ranges, and writes resume.
+ *    the ranges, and writes resume.
  * 7. With `move`, the source files are removed.
  *
  * An abort through `signal` fails the ingest during step 1 and is ignored afterwards.

@@ -2,12 +2,12 @@
  * Hibernation: the peers of an idle region take no ticks and send no heartbeats, so that a store can hold very many regions.
  *
  * 1. A leader hibernates when it has been idle for a while and all followers have caught up. It sends each follower a hibernate
- * message with its term and last index, and repeats that message every 20 s.
+ *    message with its term and last index, and repeats that message every 20 s.
  * 2. A follower hibernates if it has the same term, and has applied exactly that index.
  * 3. In place of per-region heartbeats, the leader's store sends one keepalive message per heartbeat interval to each follower's
- * store.
+ *    store.
  * 4. Any request or Raft message wakes a peer. A follower also wakes if the leader's store falls silent, or if the hibernate
- * message is not repeated. It then hears from its leader within an election timeout, or starts an election.
+ *    message is not repeated. It then hears from its leader within an election timeout, or starts an election.
  */
 import type { Clock } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';

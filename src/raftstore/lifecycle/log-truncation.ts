@@ -3,7 +3,7 @@
  *
  * 1. When a region's log grows long, its leader proposes `keepFrom`, the first index that some follower still lacks (peer.ts).
  * 2. Each replica decides for itself how far to truncate. It keeps the entries from `keepFrom` on, unless the store exceeds its
- * hard limit.
+ *    hard limit.
  * 3. The store syncs the engine first, because it may truncate only entries whose effects are durable there.
  * 4. The log deletes the segments that no region needs.
  *

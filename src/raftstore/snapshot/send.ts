@@ -3,9 +3,9 @@
  * leader's side.
  *
  * 1. The Raft core asks for a snapshot. The sender pins the engine's state, and returns a ticket that the core sends in MsgSnap
- * (ticket.ts).
+ *    (ticket.ts).
  * 2. The sender exports the region's data to SST files, one part at a time. It deletes the files of a part before it writes the
- * next, so the transfer needs little disk space.
+ *    next, so the transfer needs little disk space.
  * 3. The follower pulls the files piece by piece (receive.ts), installs them (install.ts), and reports that it is done.
  * 4. The sender reports the result to the core, which continues with the entries after the snapshot.
  *

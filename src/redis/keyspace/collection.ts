@@ -8,7 +8,7 @@
  *
  * Rules for the types:
  * - Call `save` or `remove` after every change, even when the body stays the same. WATCH and the conflict detection between
- * gateways look only at the key.
+ *   gateways look only at the key.
  * - Use one object per key, because two objects do not see each other's changes to the body.
  * - Never modify bytes that were read, or that were passed to `put`.
  */

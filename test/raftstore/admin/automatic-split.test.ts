@@ -26,14 +26,14 @@ async function checkOnce(
   const [requests, events]: [string[], string[]] = [[], []];
   const log = { write: (_: string, event: string) => void events.push(event) };
   const traffic = { rates: () => ({ reads: 0, writes: 0 }) };
-  const row = {
+  const region = {
     rangeVersion: 1,
     stores: new Map([
       [11, 1],
       [12, 2],
     ]),
   };
-  const peers = [1, 2, 3].map((regionId) => ({ row, isLeader: true, regionId, traffic }));
+  const peers = [1, 2, 3].map((regionId) => ({ region, isLeader: true, regionId, traffic }));
   let lastId = 100;
   const splitter = new AutoSplitter({
     env: { ...world.clientEnv(), log },

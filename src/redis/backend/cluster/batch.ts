@@ -2,7 +2,7 @@
  * Executes a batch of commands with optimistic concurrency control.
  *
  * 1. The command closures run one after another against rows of one snapshot (decision.ts). If a closure needs a row that has not
- * been fetched, the batch fetches the missing rows and runs that closure again.
+ *    been fetched, the batch fetches the missing rows and runs that closure again.
  * 2. One write commits the changes of all commands, on the condition that the rows that they have read are unchanged.
  * 3. If the condition holds, the commands get their replies. Otherwise the batch runs again at a new snapshot.
  *

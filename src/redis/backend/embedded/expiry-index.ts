@@ -4,8 +4,8 @@
  *
  * 1. A write over a live key leaves the count unchanged, and deletes the index entry of the old value.
  * 2. A write over an absent or expired key adds one to the count, and leaves any index entry of the old value alone.
- * 3. An entry that is due is deleted, and subtracts one from the count. Its key need not be read: by rule 1, the entry stands for
- * a value that stayed live until it expired.
+ * 3. An entry that is due is deleted, and subtracts one from the count. Its key need not be read: by rule 1, the entry stands for a
+ *    value that stayed live until it expired.
  *
  * The index changes in the same batch as the keys, so the count is exact at any point.
  */

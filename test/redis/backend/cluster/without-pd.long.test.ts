@@ -84,7 +84,9 @@ it.each([
     return async function (this: Batch) {
       // The later command arrives, and its client is held, while the first one is running.
       await nextTurn();
-      later ??= backend.update(keys.map(bytes), () => undefined, client).then(() => ends.push('later'));
+      later ??= backend
+        .update(keys.map(bytes), () => undefined, client)
+        .then(() => ends.push('later'));
       for (let turns = 0; turns < 3; turns++) await nextTurn();
       const left = await run.call(this);
       if (this.isStranded) isStranded();
