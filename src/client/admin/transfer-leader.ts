@@ -42,10 +42,11 @@ export async function transferLeader(
   regionId: number,
   storeId: number,
 ): Promise<number> {
+  let cluster = await session.clusterStatus();
+  // The time limit starts only now, because a store that hangs can delay the statuses by the whole limit.
   const pause = session.poll(TRANSFER_TIMEOUT_MS, TRANSFER_POLL_MS);
   let firstLeader: number | undefined;
   for (;;) {
-    const cluster = await session.clusterStatus();
     cluster.checkRegionExists(regionId);
     const leader = cluster.leader(regionId);
     firstLeader ??= leader?.storeId;
@@ -63,5 +64,6 @@ export async function transferLeader(
       await session.command(leader.node, { kind: 'lead', storeId }, { regionId });
     }
     await pause.sleep();
+    cluster = await session.clusterStatus();
   }
 }
