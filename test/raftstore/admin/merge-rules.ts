@@ -56,7 +56,7 @@ const takeAnyTie = (): Undo => {
         const spoken = {
           regionId,
           isLeader,
-          row: { ...row, dependsOn: latest },
+          region: { ...row, dependsOn: latest },
           setMergeStalled: () => undefined,
         };
         if (isLeader) original.call(this, peer);
