@@ -8,6 +8,7 @@ import type { ChangePeerCall } from '../../rpc/messages/admin.js';
 import type { Member, RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import type { ClusterStatus } from './cluster-status.js';
+import { callPd, LIST_STORES } from './stores.js';
 
 const POLL_MS = 500;
 /** The operation tries for at least this long to submit the change, even if the caller does not want to wait for its completion. */
@@ -115,17 +116,48 @@ function removalOf(storeId: number): ChangePeerCall {
   return { kind: 'members', isAdded: false, storeId, peerId: 0, address: '' };
 }
 
+/**
+ * Returns the address of a running store according to PD, or '' if PD is absent, is unreachable or knows no such store. The other
+ * stores do not know a store that has never held a replica.
+ */
+async function addressFromPd(
+  session: AdminSession,
+  cluster: ClusterStatus,
+  storeId: number,
+): Promise<string> {
+  const relays = [...cluster.nodes].flatMap(([address, status]) =>
+    status === undefined ? [] : [address],
+  );
+  try {
+    const { stores } = await callPd(session, relays, LIST_STORES, 0);
+    const store = stores.find((one) => one.storeId === storeId);
+    if (store === undefined) return '';
+    return (await session.nodeStatus(store.address)).storeId === storeId ? store.address : '';
+  } catch (error) {
+    if (error instanceof NokvError) return '';
+    throw error;
+  }
+}
+
 /** Creates the peer on the new store, and returns the request that adds it. @throws NokvError NOKV_INVALID; as `createPeer` */
 async function prepareAddition(
   session: AdminSession,
   cluster: ClusterStatus,
   { region: regionId, store: storeId, addr = '', replaces }: PeerChange,
 ): Promise<ChangePeerCall> {
-  const address = addr === '' ? cluster.store(storeId)?.address : addr;
+  const known = cluster.store(storeId)?.address;
+  // The request carries an address only if the leader may not know it.
+  const announced =
+    addr === '' && known === undefined ? await addressFromPd(session, cluster, storeId) : addr;
+  const address = announced === '' ? known : announced;
   if (address === undefined) {
-    throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: its node does not answer`, {
-      hint: 'Start it with serve --join, and give its address with --addr HOST:PORT',
-    });
+    throw new NokvError(
+      'NOKV_INVALID',
+      `Cannot add store ${storeId}: it does not answer at any known address`,
+      {
+        hint: 'Start it with serve --join, and give its address with --addr HOST:PORT',
+      },
+    );
   }
   // A store that has not joined yet reports an empty cluster id.
   const ids = [...cluster.nodes.values()].map((status) => status?.clusterId ?? '');
@@ -135,6 +167,6 @@ async function prepareAddition(
   if (peerId === 0) {
     throw new NokvError('NOKV_INVALID', `Cannot add store ${storeId}: it has not created a peer`);
   }
-  const addition = { kind: 'members', isAdded: true, storeId, peerId, address: addr } as const;
+  const addition = { kind: 'members', isAdded: true, storeId, peerId, address: announced } as const;
   return replaces === undefined ? addition : { ...addition, replaces };
 }
