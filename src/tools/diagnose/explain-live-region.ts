@@ -23,8 +23,8 @@ export async function explainLiveRegion(
   if (explained !== undefined) return explained;
   const silent = [...statuses].filter(([, status]) => status === undefined);
   const names = silent.map(([address]) => address).join(', ');
-  const hint = `These nodes do not answer, and may hold the region: ${names}. Start them again`;
+  const hint = `These nodes do not answer, and may hold the region: ${names}. Restart them`;
   throw new NokvError('NOKV_NOT_FOUND', `No node that answers has a region ${regionId}`, {
-    hint: names === '' ? '"nokv regions" lists all' : hint,
+    hint: names === '' ? '"nokv regions" lists all regions' : hint,
   });
 }

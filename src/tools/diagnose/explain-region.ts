@@ -59,8 +59,8 @@ function explainUninitialized({ region }: RegionCase): Omit<Explanation, 'region
   const stores = region.replicas.map(({ storeId }) => storeId).join(', ');
   const isLate = region.replicas.every(({ status }) => status.problem === WAITS_TO_BE_ADDED);
   const text = isLate
-    ? 'It has no keys: it was drawn for a split that was not taken, or for members that have not been added yet.'
-    : `It has not begun yet: ${region.best.status.problem}. At its first start every member has to run.`;
+    ? 'The region has no keys: it was allocated for a split that did not happen, or its peers have not been added yet.'
+    : `The region is not initialized: ${region.best.status.problem}. All of its stores must be running for the first start.`;
   const summary = `waits on store ${stores}`;
   return { summary, findings: [{ kind: isLate ? 'note' : 'trouble', text, run: '' }] };
 }
@@ -94,8 +94,8 @@ function explainMerge({ region, members }: RegionCase): readonly Finding[] {
   if (mergesInto === 0) return [];
   const isWhole = members.every(({ condition }) => condition === 'well');
   const text =
-    `It is becoming part of region ${mergesInto}: until then nothing is written here. ` +
-    'That takes a moment, or is given up when a member of the two does not answer.';
+    `The region is merging into region ${mergesInto}, and accepts no writes until the merge ends. ` +
+    'A merge is normally brief. It is rolled back if a replica of either region does not answer.';
   return [{ kind: isWhole ? 'note' : 'trouble', text, run: '' }];
 }
 
@@ -104,8 +104,8 @@ function explainLocks({ region, request }: RegionCase): readonly Finding[] {
   const minutes = Math.floor((request.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
   if (oldestLock === 0 || minutes < 1) return [];
   const text =
-    `A transaction that began ${minutes} min ago still has locks here: who needs these rows waits, and old versions stay. ` +
-    'A client that lives holds them; of one that has died, a store removes them within half a minute, if the control plane answers.';
+    `A transaction that began ${minutes} min ago still has locks here. They block requests for these rows and the removal of old versions. ` +
+    'A running client keeps its locks. If the client has died, a store resolves them within 30 seconds, provided that PD is reachable.';
   return [{ kind: 'note', text, run: '' }];
 }
 
@@ -114,15 +114,15 @@ function explainSize({ region, members, request }: RegionCase): readonly Finding
   if (bytes <= 1.5 * request.regionBytes) return [];
   const isWhole = members.every(({ condition }) => condition !== 'silent');
   const why = isWhole
-    ? 'It is split by itself within seconds, where there is a control plane.'
-    : 'It is not split before all of its members answer.';
-  const text = `It is larger than ${sizeOf(request.regionBytes)}, where stores split a region unless --region-size says otherwise. ${why}`;
+    ? 'If the cluster has PD, the region splits automatically within seconds.'
+    : 'The region cannot split until all of its replicas answer.';
+  const text = `The region is larger than ${sizeOf(request.regionBytes)}, the split threshold unless --region-size sets another. ${why}`;
   return [{ kind: 'note', text, run: '' }];
 }
 
 function explainHistory({ region, request }: RegionCase): readonly Finding[] {
   if (!region.best.status.keepsHistory) return [];
-  const text = 'It keeps all versions that an application wrote before the migration.';
+  const text = 'The region keeps all versions that an application wrote before the migration.';
   const run = `nokv regions drop-history --region ${request.regionId} --cluster ${request.cluster}`;
   return [{ kind: 'note', text, run }];
 }

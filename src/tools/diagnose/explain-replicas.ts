@@ -24,13 +24,13 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   if (role === 'leader') {
     const heard = progress.filter(({ isActive }) => isActive).length;
     if (2 * heard > progress.length) return [];
-    const text = `It leads on store ${region.best.storeId}, which hears ${heard} of ${progress.length} members: nothing can be written.`;
-    return [trouble(`${text} Start the others, or mend the way to them.`)];
+    const text = `The leader on store ${region.best.storeId} reaches only ${heard} of ${progress.length} replicas, so writes cannot commit.`;
+    return [trouble(`${text} Start the other stores, or fix the network between them.`)];
   }
   const away = voters.filter((voter) => !canVote(voter));
   if (voters.length - away.length >= needed) {
     const text =
-      'It has no leader at the moment, and enough members to choose one: that takes a second or two. If it stays so, they do not reach ' +
+      'The region has no leader, but enough voters to elect one, which takes a second or two. If this persists, these stores cannot reach ' +
       `each other: ${voters.map(storeText).join(', ')}.`;
     return [
       trouble(text, `nokv regions --region ${request.regionId} --cluster ${request.cluster}`),
@@ -38,10 +38,11 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   }
   const reasons = away.map((voter) => `${storeText(voter)} ${CONDITION_TEXTS[voter.condition]}`);
   const text =
-    `It has no leader, because ${away.length} of its ${voters.length} voting members cannot take part, and ${needed} must: ` +
-    `${reasons.join(', ')}. Its keys can be neither read nor written until then.`;
+    `The region has no leader, because ${away.length} of its ${voters.length} voters are unavailable and an election needs ${needed}: ` +
+    `${reasons.join(', ')}. Its keys cannot be read or written until it has a leader.`;
   const silent = away.filter(({ condition }) => condition === 'silent');
-  const advice = silent.length === 0 ? '' : ' Start them again, on the disks that they had.';
+  const advice =
+    silent.length === 0 ? '' : ' Restart the stopped stores with their existing workdirs.';
   return [trouble(`${text}${advice}`)];
 }
 
@@ -49,9 +50,9 @@ const CONDITION_TEXTS: Readonly<Record<ReplicaHealth['condition'], string>> = {
   silent: 'does not answer',
   absent: 'has lost its replica',
   failed: 'has failed',
-  copying: 'gets its copy',
+  copying: 'is receiving a Raft snapshot',
   behind: 'is behind',
-  well: 'is there',
+  well: 'is healthy',
 };
 
 export function explainReplicas(found: RegionCase): readonly Finding[] {
@@ -79,22 +80,26 @@ function explainMember(
       // Without a leader, explainLeader has already named this store, and no command can change the configuration.
       if (!isLed) return [];
       const text =
-        `${name} does not answer. The others go on without it. ` +
-        'Start it again. If it is lost for good, the control plane gives its place to another store after a while, or you do so now.';
+        `${name} does not answer. The region continues with its other replicas. ` +
+        'Restart the store. If it is permanently lost, replace its replica, or wait for PD to do so after --dead-after.';
       return [trouble(text, replacement(found, member))];
     }
     case 'absent': {
       if (!isLed) return [];
       const text =
-        `${name} is a member, and has no replica: its disk was lost. ` +
-        'Remove it from the members, then add it again with add-peer.';
+        `${name} belongs to the region but has no replica, because its disk was lost. ` +
+        'Remove its peer, then add it again with add-peer.';
       return [trouble(text, `nokv regions remove-peer ${place} --cluster ${cluster}`)];
     }
     case 'failed':
-      return [trouble(`${name} takes no part: ${problem}.`)];
+      return [trouble(`${name} has a failed replica: ${problem}.`)];
     case 'copying': {
-      const why = problem === '' ? '' : ` The last try: ${problem}.`;
-      return [note(`${name} gets its copy, and votes when it has caught up.${why}`)];
+      const why = problem === '' ? '' : ` The last attempt reported: ${problem}.`;
+      return [
+        note(
+          `${name} is receiving a Raft snapshot, and becomes a voter once it has caught up.${why}`,
+        ),
+      ];
     }
     case 'behind':
       return [note(`${name} is ${behind} entries behind. ${howItCatchesUp(found, storeId)}`)];
@@ -105,8 +110,8 @@ function howItCatchesUp({ region }: RegionCase, storeId: number): string {
   const own = region.replicas.find((replica) => replica.storeId === storeId);
   const isInLog = region.best.status.firstIndex <= (own?.status.lastIndex ?? 0) + 1;
   return isInLog
-    ? 'It catches up from the log of the leader.'
-    : 'The logs of the others begin later: it gets a whole copy.';
+    ? "It catches up from the leader's Raft log."
+    : 'The leader has truncated the entries that it needs, so it receives a Raft snapshot.';
 }
 
 /** Returns the reachable stores without a replica of the region. Stores on machines that hold no replica come first. */
@@ -132,7 +137,7 @@ function explainCopies(found: RegionCase): readonly Finding[] {
   if (next === undefined) return [];
   if (members.length < REPLICAS_WANTED) {
     const some = members.length === 1 ? 'one replica' : 'two replicas';
-    const text = `It has ${some} only: the loss of one store stops it. Another store could have a third.`;
+    const text = `The region has only ${some}, so the loss of one store makes it unavailable. Add a replica on another store.`;
     const run = `nokv regions add-peer --region ${request.regionId} --store ${next} --cluster ${request.cluster}`;
     return [note(text, run)];
   }
@@ -143,7 +148,7 @@ function explainCopies(found: RegionCase): readonly Finding[] {
   const [twin] = members.filter((member) => members.some((other) => isSame(member, other)));
   const isElsewhere = twin !== undefined && ![...hostsOf(found)].includes(hosts.get(next) ?? '');
   if (!isElsewhere) return [];
-  const text = `Several of its replicas are on one machine, ${hosts.get(twin.storeId) ?? ''}: they may be lost together.`;
+  const text = `Several replicas of the region are on host ${hosts.get(twin.storeId) ?? ''}, so one failure can lose them together.`;
   return [note(text, replacement(found, twin))];
 }
 

@@ -3,18 +3,18 @@ import type { OperatorState, ReportedOperator } from '../../rpc/messages/pd.js';
 import type { Finding, RegionCase } from './region-case.js';
 
 const WHAT: Readonly<Record<ReportedOperator['kind'], (operator: ReportedOperator) => string>> = {
-  lead: ({ to }) => `let store ${to} lead it`,
+  lead: ({ to }) => `transfer leadership to store ${to}`,
   move: ({ from, to }) => `move a replica from store ${from} to store ${to}`,
-  add: ({ to }) => `give store ${to} a replica`,
-  remove: ({ from }) => `take the replica of store ${from} away`,
-  merge: ({ to }) => `make it part of region ${to}`,
+  add: ({ to }) => `add a replica on store ${to}`,
+  remove: ({ from }) => `remove the replica on store ${from}`,
+  merge: ({ to }) => `merge the region into region ${to}`,
 };
 
 const WHO: Readonly<Record<OperatorState, string>> = {
-  running: 'The control plane is about to',
-  planned: 'The control plane will',
-  refused: 'The control plane should, and cannot,',
-  failed: 'The control plane has failed, and tries again, to',
+  running: 'PD is running an operator to',
+  planned: 'PD plans to',
+  refused: 'PD needs to, but cannot,',
+  failed: 'PD will retry a failed operator to',
   done: '',
 };
 

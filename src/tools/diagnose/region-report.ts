@@ -128,7 +128,7 @@ function withLag(rows: readonly ReportedReplica[]): readonly ReportedReplica[] {
     const ahead = rows.filter((one) => one.applied > row.applied);
     const isLost = ahead.every((one) => one.first_index > row.last_index + 1);
     const problem =
-      isLost && row.problem === '' ? 'further behind than the logs reach: gets a whole copy' : '';
+      isLost && row.problem === '' ? 'behind the truncated Raft log: needs a snapshot' : '';
     return { ...row, behind, problem: row.problem || problem };
   });
 }

@@ -44,7 +44,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   [
     'a follower that is away',
     [[leader()], [follower()], undefined],
-    [/^trouble: Store 3 at s3 does not answer. The others go on without it[^>]*$/],
+    [/^trouble: Store 3 at s3 does not answer. The region continues with its other replicas[^>]*$/],
   ],
   [
     'the same where another store has room',
@@ -57,19 +57,21 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     'no majority',
     [[follower()], undefined, undefined, []],
     [
-      /^trouble: It has no leader, because 2 of its 3 voting members cannot take part, and 2 must: store 2 at s2 does not answer, store 3 at s3 does not answer.* Start them again/,
+      /^trouble: The region has no leader, because 2 of its 3 voters are unavailable and an election needs 2: store 2 at s2 does not answer, store 3 at s3 does not answer.* Restart the stopped stores/,
     ],
   ],
   [
     'an election',
     [[follower()], [follower()], undefined],
-    [/^trouble: It has no leader at the moment, .* > nokv regions --region 3 --cluster s1$/],
+    [
+      /^trouble: The region has no leader, but enough voters .* > nokv regions --region 3 --cluster s1$/,
+    ],
   ],
   [
     'a leader that hears nobody',
     [[{ ...leaderStatus(3, KEYS, ALL, [1]) }], undefined, undefined],
     [
-      /^trouble: It leads on store 1, which hears 1 of 3 members/,
+      /^trouble: The leader on store 1 reaches only 1 of 3 replicas/,
       /^trouble: Store 2 at s2 does not answer/,
       /^trouble: Store 3 at s3 does not answer/,
     ],
@@ -78,13 +80,13 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
     'a lost disk',
     [[leader()], [follower({ ...WAITS, problem: 'lost' })], [follower()]],
     [
-      /^trouble: Store 2 at s2 is a member, and has no replica.* > nokv regions remove-peer --region 3 --store 2 --cluster s1$/,
+      /^trouble: Store 2 at s2 belongs to the region but has no replica.* > nokv regions remove-peer --region 3 --store 2 --cluster s1$/,
     ],
   ],
   [
     'a replica that has failed',
     [[leader()], [follower({ role: 'failed', problem: 'broken' })], [follower()]],
-    ['trouble: Store 2 at s2 takes no part: broken.'],
+    ['trouble: Store 2 at s2 has a failed replica: broken.'],
   ],
   [
     'a learner',
@@ -94,23 +96,23 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
       [follower()],
     ],
     [
-      'note: Store 2 at s2 gets its copy, and votes when it has caught up. The last try: snapshot failed: no room.',
+      'note: Store 2 at s2 is receiving a Raft snapshot, and becomes a voter once it has caught up. The last attempt reported: snapshot failed: no room.',
     ],
   ],
   [
     'a member that is behind',
     [[leader({ applied: 900 })], [follower({ applied: 890 })], [follower({ applied: 90 })]],
-    ['note: Store 3 at s3 is 810 entries behind. It catches up from the log of the leader.'],
+    ["note: Store 3 at s3 is 810 entries behind. It catches up from the leader's Raft log."],
   ],
   [
     'one that is further behind',
     [[leader({ applied: 900, firstIndex: 800 })], [follower({ applied: 890 })], [follower()]],
-    [/^note: Store 3 at s3 is 891 entries behind. The logs of the others begin later/],
+    [/^note: Store 3 at s3 is 891 entries behind. The leader has truncated the entries/],
   ],
   [
     'a merge',
     [[leader({ mergesInto: 4 })], [follower()], [follower()]],
-    [/^note: It is becoming part of region 4/],
+    [/^note: The region is merging into region 4/],
   ],
   [
     'an old lock',
@@ -125,22 +127,24 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
   [
     'its size',
     [[leader({ bytes: 300 * MIB })], [follower()], [follower()]],
-    [/^note: It is larger than 96 MiB, .* It is split by itself/],
+    [/^note: The region is larger than 96 MiB, .* splits automatically/],
   ],
   [
     'its size, and what is in the way of a split',
     [[leader({ bytes: 300 * MIB })], [follower()], undefined],
-    [/^trouble: Store 3/, /^note: .* It is not split before all of its members answer/],
+    [/^trouble: Store 3/, /^note: .* The region cannot split until all of its replicas answer/],
   ],
   [
     'history of a migration',
     [[leader({ keepsHistory: true })], [follower()], [follower()]],
-    [/^note: It keeps all versions .* > nokv regions drop-history --region 3 --cluster s1$/],
+    [
+      /^note: The region keeps all versions .* > nokv regions drop-history --region 3 --cluster s1$/,
+    ],
   ],
   [
     'a region that is not born',
     [[follower({ ...WAITS, problem: WAITS_TO_BE_ADDED })], [], []],
-    [/^note: It has no keys/],
+    [/^note: The region has no keys/],
   ],
   [
     'a first start',
@@ -150,7 +154,7 @@ const CASES: readonly [string, Nodes, readonly (string | RegExp)[]][] = [
       undefined,
     ],
     [
-      'trouble: It has not begun yet: waiting for the other stores to bootstrap. At its first start every member has to run.',
+      'trouble: The region is not initialized: waiting for the other stores to bootstrap. All of its stores must be running for the first start.',
     ],
   ],
 ];
@@ -170,7 +174,7 @@ describe('regions explain', () => {
     const two = [leaderStatus(3, KEYS, pair)];
     const few = statusesOf(two, [regionStatus(3, KEYS, pair)], []);
     expect(findings(few)).toEqual([
-      'note: It has two replicas only: the loss of one store stops it. Another store could have a third. > ' +
+      'note: The region has only two replicas, so the loss of one store makes it unavailable. Add a replica on another store. > ' +
         'nokv regions add-peer --region 3 --store 3 --cluster s1',
     ]);
     const statuses = statusesOf([leader()], [follower()], [follower()], []);
@@ -179,7 +183,7 @@ describe('regions explain', () => {
       return [name, status && { ...status, host }] as const;
     });
     expect(findings(new Map(onOne))).toEqual([
-      'note: Several of its replicas are on one machine, rack-1: they may be lost together. > ' +
+      'note: Several replicas of the region are on host rack-1, so one failure can lose them together. > ' +
         `${REPLACE} --store 1 --new-store 4 --cluster s1`,
     ]);
   });
@@ -193,9 +197,9 @@ describe('regions explain', () => {
       { ...PLAN, regionId: 4 },
     ];
     expect(findings(statusesOf([leader()], [follower()], [follower()]), 3, operators)).toEqual([
-      'note: The control plane is about to move a replica from store 1 to store 4: store 4 has less.',
-      'note: The control plane should, and cannot, move a replica from store 1 to store 4: no store has room.',
-      'note: The control plane has failed, and tries again, to let store 4 lead it: store 4 has less; no answer.',
+      'note: PD is running an operator to move a replica from store 1 to store 4: store 4 has less.',
+      'note: PD needs to, but cannot, move a replica from store 1 to store 4: no store has room.',
+      'note: PD will retry a failed operator to transfer leadership to store 4: store 4 has less; no answer.',
     ]);
   });
 

@@ -34,7 +34,7 @@ describe('the report of the regions of a cluster', () => {
     const [region] = reportRegions(statusesOf([overruled], [leader], [waiting]));
     expect(region).toMatchObject({ leader: 's2', members: [{ storeId: 2 }, { storeId: 3 }] });
     expect(region?.replicas).toMatchObject([
-      { behind: 5, problem: 'further behind than the logs reach: gets a whole copy' },
+      { behind: 5, problem: 'behind the truncated Raft log: needs a snapshot' },
       { behind: 0, problem: '' },
       { behind: 9, problem: 'waits' },
     ]);
