@@ -36,7 +36,8 @@ export default class Check extends InspectingCommand<typeof Check> {
       progress.stop();
     }
     await this.#show(report);
-    await this.showFindings(report.findings, flags['key-format']);
+    const hint = 'Restore a backup, or run "nokv repair" to save the readable rows';
+    await this.showFindings(report.findings, flags['key-format'], hint);
     return report;
   }
 

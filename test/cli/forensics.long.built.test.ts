@@ -126,6 +126,11 @@ describe('inspecting commands', () => {
     const checked = nokv(['check', '--workdir', workdir]);
     expect(checked.status).toBe(6);
     expect(checked.stdout).toContain('damage  CURRENT: file is missing');
+    expect(checked.stderr).toContain('hint: Restore a backup, or run "nokv repair"');
+    const repaired = nokv(['repair', '--workdir', workdir, '--out', join(base, 'with-current')]);
+    expect(repaired.status).toBe(6);
+    expect(repaired.stderr).toContain('every row in its data files was read');
+    expect(repaired.stderr).not.toContain('missing rows');
   });
 
   it('all end with the status of a refused format when a file is newer and nothing else is wrong', () => {

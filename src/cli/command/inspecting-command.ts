@@ -11,10 +11,11 @@ import type { KeyFormat } from '../format/key-format.js';
 import { type Column, type Row, tableLines } from '../format/table.js';
 
 export abstract class InspectingCommand<T extends typeof Command> extends BaseCommand<T> {
-  /** Prints the findings and sets the exit status. Call it after the rest of the report. */
+  /** Prints the findings and sets the exit status. Call it after the rest of the report. `hint` replaces the usual hint for corruption. */
   protected async showFindings(
     findings: readonly ShownFinding[],
     keyFormat: KeyFormat = 'auto',
+    hint?: string,
   ): Promise<void> {
     if (!this.jsonEnabled() && findings.length > 0) {
       await this.output.line('');
@@ -23,7 +24,7 @@ export abstract class InspectingCommand<T extends typeof Command> extends BaseCo
         await this.output.line(line);
     }
     await this.output.flush();
-    const error = corruptionError(findings) ?? newerFormatError(findings);
+    const error = corruptionError(findings, hint) ?? newerFormatError(findings);
     if (error !== undefined) this.failWith(error);
   }
 
@@ -53,7 +54,10 @@ function newerFormatError(findings: readonly ShownFinding[]): NokvError | undefi
 }
 
 /** Returns the error for the first corrupt or missing file, if there is one. */
-function corruptionError(findings: readonly ShownFinding[]): NokvError | undefined {
+function corruptionError(
+  findings: readonly ShownFinding[],
+  hint: string | undefined,
+): NokvError | undefined {
   const bad = findings.filter(({ kind }) => kind === 'damage' || kind === 'missing');
   const [first] = bad;
   if (first === undefined) return undefined;
@@ -63,6 +67,7 @@ function corruptionError(findings: readonly ShownFinding[]): NokvError | undefin
     'NOKV_CORRUPTION',
     `Damage found in ${file} at offset ${offset}: ${what}${more}`,
     {
+      ...(hint === undefined ? {} : { hint }),
       details: { file, offset, what, findings: bad.length },
     },
   );

@@ -10,13 +10,34 @@ interface ShownSalvage {
   readonly findings: readonly ShownFinding[];
 }
 
-/** Returns the error for a command that skipped corrupt data, or undefined if nothing was lost. */
-export function salvageError({ lost_values, findings }: ShownSalvage): NokvError | undefined {
+/** Matches the files that only list other files, and hold no rows. */
+const MANIFEST_FILE = /^(CURRENT|MANIFEST-\d+)$/;
+
+/** Returns the error for a command that found corruption, or undefined if it found none. */
+export function salvageError({
+  doubtful_rows,
+  lost_values,
+  findings,
+}: ShownSalvage): NokvError | undefined {
   const bad = findings.filter(({ kind }) => ['damage', 'missing', 'format'].includes(kind));
   if (bad.length === 0 && lost_values === 0) return undefined;
+  const details = { findings: bad.length, lost_values };
+  const isOnlyManifest = bad.every(
+    ({ kind, file }) => kind !== 'format' && MANIFEST_FILE.test(file),
+  );
+  if (isOnlyManifest && lost_values === 0 && doubtful_rows === 0) {
+    return new NokvError(
+      'NOKV_CORRUPTION',
+      'The workdir is damaged, but every row in its data files was read',
+      {
+        hint: 'Use the copy in place of the workdir. It is complete unless data files were deleted too',
+        details,
+      },
+    );
+  }
   return new NokvError('NOKV_CORRUPTION', 'Not everything could be read: the workdir is damaged', {
     hint: 'Restore the missing rows from a backup, if you have one',
-    details: { findings: bad.length, lost_values },
+    details,
   });
 }
 
