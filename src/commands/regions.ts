@@ -117,7 +117,11 @@ export default class Regions extends InspectingCommand<typeof Regions> {
     const silent = [...statuses].filter(([, status]) => status === undefined);
     if (silent.length > 0) {
       const names = silent.map(([address]) => address).join(', ');
-      this.failWith(new NokvError('NOKV_UNHEALTHY', `Some nodes do not answer: ${names}`));
+      const hint =
+        'Start them. If a store was removed, delete it from the topology file or --peer flags of the other stores, and restart those';
+      this.failWith(
+        new NokvError('NOKV_UNHEALTHY', `Some nodes do not answer: ${names}`, { hint }),
+      );
     }
     return {
       regions: regions.map(clusterJsonOf),

@@ -90,3 +90,34 @@ it('regions verify names a replica that differs, and one that does not answer', 
   expect(silent.stdout).toContain('NOKV_UNHEALTHY');
   expect(replicaOf(silent, 3)).toMatchObject({ digest: null, problem: 'does not answer' });
 });
+
+it('names a stopped store once, however many regions it has, and says what to do', async () => {
+  const ports = await freePorts(3);
+  const stores = ports.map((port, i) => ({ storeId: i + 1, address: `127.0.0.1:${port}` }));
+  const middle = new TextEncoder().encode('m');
+  const regions = [
+    { regionId: 1, start: undefined, end: middle, members: [1, 2, 3] },
+    { regionId: 2, start: middle, end: undefined, members: [1, 2, 3] },
+  ];
+  for (const [i, port] of ports.entries()) {
+    const place = { workdir: join(base, `two-${i}`), listen: { host: '127.0.0.1', port } };
+    const options = {
+      ...place,
+      clusterId: 'c',
+      storeId: i + 1,
+      stores,
+      regions,
+      isFirstStart: true,
+    };
+    nodes.push(await startNode(createNodeEnv({ log: SILENT_LOG }), options));
+  }
+  const at = ['--cluster', `127.0.0.1:${ports[0]}`, '--json'];
+  for (const key of ['a', 'z']) expect((await nokv('put', key, '1', ...at)).status).toBe(0);
+  await nodes.at(-1)?.close();
+  expect(JSON.parse((await nokv('regions', 'verify', ...at)).stdout)).toMatchObject({
+    error: { message: `Cannot compare all replicas: 127.0.0.1:${ports[2]}` },
+  });
+  expect(JSON.parse((await nokv('regions', ...at)).stdout)).toMatchObject({
+    error: { code: 'NOKV_UNHEALTHY', hint: expect.stringContaining('topology file') as string },
+  });
+});

@@ -111,7 +111,7 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     const different = replicas.filter(({ difference }) => difference !== undefined);
     const unknown = replicas.filter(({ problem }) => problem !== '');
     const namesOf = (some: readonly NodeDigest[]): string =>
-      some.map(({ node }) => node).join(', ');
+      [...new Set(some.map(({ node }) => node))].join(', ');
     if (different.length > 0) {
       this.failWith(new NokvError('NOKV_DIFFERENT', `Replicas differ: ${namesOf(different)}`));
     } else if (unknown.length > 0) {

@@ -83,7 +83,9 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
     if (pdProblem !== '') reasons.push(`the control plane cannot be asked (${pdProblem})`);
     if (reasons.length === 0) return;
     throw new NokvError('NOKV_REFUSED', `Cannot ${what}: ${reasons.join('; ')}`, {
-      hint: 'Upgrade and start these nodes, or remove those that are gone for good. See docs/operations/upgrading.md',
+      hint:
+        'Upgrade and start these nodes. If a store is permanently lost, run "nokv stores remove", delete it from the topology file or ' +
+        '--peer flags of the other stores, and restart those. See docs/operations/upgrading.md',
       details: { nodes: blockers.map(({ name }) => name).join(', ') },
     });
   });
