@@ -7,8 +7,8 @@ import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
-const FILE = 'WITH A TOPOLOGY FILE';
-const WITHOUT_FILE = 'WITHOUT A FILE';
+const FILE = 'TOPOLOGY FILE';
+const MANUAL = 'MANUAL TOPOLOGY';
 const SCHEDULING = 'SCHEDULING';
 
 export default class Pd extends BaseCommand<typeof Pd> {
@@ -61,13 +61,13 @@ export default class Pd extends BaseCommand<typeof Pd> {
         'address to listen on, which other nodes also connect to (default 127.0.0.1:20270)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
     }),
     peer: string({
       description: 'id and address of another member; give it twice or not at all (default none)',
       env: 'NOKV_PD_PEERS',
       helpValue: 'ID=HOST:PORT',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
       multiple: true,
       delimiter: ',',
     }),
@@ -75,7 +75,7 @@ export default class Pd extends BaseCommand<typeof Pd> {
       description:
         'cluster id, the same as on the stores (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
     }),
     'metrics-addr': string({
       aliases: ['http-addr'],

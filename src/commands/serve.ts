@@ -7,8 +7,8 @@ import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
-const FILE = 'WITH A TOPOLOGY FILE';
-const WITHOUT_FILE = 'WITHOUT A FILE';
+const FILE = 'TOPOLOGY FILE';
+const MANUAL = 'MANUAL TOPOLOGY';
 
 export default class Serve extends BaseCommand<typeof Serve> {
   static override summary = 'Run a store node of a cluster.';
@@ -60,13 +60,13 @@ export default class Serve extends BaseCommand<typeof Serve> {
         'address to listen on, which other nodes also connect to (default 127.0.0.1:20160)',
       env: 'NOKV_LISTEN_ADDR',
       helpValue: 'HOST:PORT',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
     }),
     peer: string({
       description: 'id and address of another store; repeatable (default none)',
       env: 'NOKV_STORE_PEERS',
       helpValue: 'ID=HOST:PORT',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
       multiple: true,
       delimiter: ',',
     }),
@@ -74,7 +74,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       description:
         'id that distinguishes this cluster from others (default: the id in the workdir, or nokv for a new one)',
       env: 'NOKV_CLUSTER_ID',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
     }),
     host: string({
       description:
@@ -105,7 +105,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       description: 'addresses of PD, required with more than one region (default none)',
       env: 'NOKV_PD',
       helpValue: 'HOST:PORT[,...]',
-      helpGroup: WITHOUT_FILE,
+      helpGroup: MANUAL,
       multiple: true,
       delimiter: ',',
     }),

@@ -1,6 +1,6 @@
 /**
  * Flags shared by the `migrate` commands. Their `--cluster` goes together with `--workdir`, and has its own variable, so that an
- * exported NOKV_CLUSTER does not change what they do.
+ * exported NOKV_CLUSTER does not change what they do. Only a required `--cluster` falls back to NOKV_CLUSTER; see variables.ts.
  */
 import { integer, string } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from './common-flags.js';
@@ -13,13 +13,16 @@ const {
   'tls-key': key,
 } = clusterFlags;
 
+/** Lists the flag under its own heading in the help. */
+const asCredential = <T extends object>(flag: T): T => ({ ...flag, helpGroup: 'CREDENTIAL' });
+
 /** The credentials that a node may require. */
 export const credentialFlags = {
-  secret,
-  'secret-file': secretFile,
-  'tls-ca': ca,
-  'tls-cert': cert,
-  'tls-key': key,
+  secret: asCredential(secret),
+  'secret-file': asCredential(secretFile),
+  'tls-ca': asCredential(ca),
+  'tls-cert': asCredential(cert),
+  'tls-key': asCredential(key),
 };
 
 /** The flags of `migrate status` and `migrate report`. */
@@ -49,7 +52,8 @@ export const statusFlags = {
 export const replicaChangeFlags = {
   cluster: string({
     aliases: ['addr'],
-    description: 'address of a node of the cluster',
+    description:
+      'address of a node of the cluster; the first address in NOKV_CLUSTER is the fallback',
     env: 'NOKV_NODE_ADDR',
     helpValue: 'HOST:PORT',
     required: true,

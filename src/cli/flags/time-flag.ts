@@ -54,6 +54,7 @@ export const readTimeFlag = custom<number>({
 /** `--as-of` for the commands that compute a digest. Unlike the time of a read, it may be in the future. */
 export const digestTimeFlag = timeFlag({
   description:
-    'include the rows that are live at this time: a date, milliseconds since 1970, or an offset such as 2h (default: now)',
+    'include the rows that are live at this time: a date, milliseconds since 1970, or an offset from now, such as ' +
+    '2h for the future or -5m for the past (default: now)',
   env: 'NOKV_VERIFY_AS_OF',
 });

@@ -74,12 +74,14 @@ function bound(flag: Flag): Flag {
 }
 
 /** Returns the name of the variable that sets the flag. An empty variable counts as not set. */
-function variableOf({ env: own }: Flag): string | undefined {
+function variableOf({ env: own, required }: Flag): string | undefined {
   if (own === undefined) return undefined;
   const shared = Object.keys(SHARED_VARIABLES).filter((name) =>
     SHARED_VARIABLES[name]?.includes(own),
   );
-  return [own, ...shared].find((name) => (process.env[name] ?? '') !== '');
+  // A `migrate` command that cannot run without --cluster falls back to the variable of all other commands.
+  const last = own === 'NOKV_NODE_ADDR' && required === true ? ['NOKV_CLUSTER'] : [];
+  return [own, ...shared, ...last].find((name) => (process.env[name] ?? '') !== '');
 }
 
 /**
@@ -100,6 +102,9 @@ export function applyVariables(parsed: Parsed, flags: FlagInput): string[] {
     if (flag.type === 'boolean') checkBoolean(variable, text);
     else if (flag.multiple === true)
       parsed.flags[name] = listOf(parsed.flags[name], flag.delimiter);
+    // NOKV_CLUSTER may list several nodes, but the `migrate` commands take one and discover the others.
+    else if (variable === 'NOKV_CLUSTER' && flag.env !== variable)
+      parsed.flags[name] = listOf(text, ',')[0];
     if (SELECTING.has(flag.env ?? '')) {
       notes.push(`${variable} selects rows: it is applied as --${name} ${JSON.stringify(text)}`);
     }

@@ -17,6 +17,8 @@ export default class MigrateRun extends BaseCommand<typeof MigrateRun> {
     'The command checks the workdir, converts it in place into the first replica, serves it, and adds a replica on every other ' +
     'node while clients keep working. If it is interrupted, run it again. Without --nodes, the other nodes are local processes, as ' +
     'with `nokv cluster up`. See docs/operations/migration.md.';
+  // oclif cannot render two flags that exclude the same third one.
+  static override usage = 'migrate run --workdir DIR [FLAGS]';
   static override examples = [
     '<%= config.bin %> migrate run --workdir ./data --detach',
     '<%= config.bin %> migrate run --workdir ./data --addr 10.0.0.1:20160 --nodes 10.0.0.2:20160,10.0.0.3:20160',
