@@ -22,7 +22,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
     await ClusterAdmin.fromFlags(this.flags).stores({ kind: 'stores', step: 'remove', storeId });
     await this.text(`store ${storeId} is forgotten`);
     this.note(
-      `If a topology file or the --peer flags of other stores name store ${storeId}, delete it there and restart those stores one at a time`,
+      `If a topology file or the --peer flags of other stores name store ${storeId}, delete it there and restart them one by one`,
     );
     return { removed: storeId };
   }

@@ -104,7 +104,8 @@ function explainLocks({ region, request }: RegionCase): readonly Finding[] {
   const minutes = Math.floor((request.nowMs - wallMsOf(oldestLock)) / OLD_LOCK_MS);
   if (oldestLock === 0 || minutes < 1) return [];
   const text =
-    `A transaction that began ${minutes} min ago still has locks here. They block requests for these rows and the removal of old versions. ` +
+    `A transaction that began ${minutes} min ago still has locks here. ` +
+    'They block requests for these rows and the removal of old versions. ' +
     'A running client keeps its locks. If the client has died, a store resolves them within 30 seconds, provided that PD is reachable.';
   return [{ kind: 'note', text, run: '' }];
 }

@@ -24,14 +24,18 @@ export function explainLeader(found: RegionCase): readonly Finding[] {
   if (role === 'leader') {
     const heard = progress.filter(({ isActive }) => isActive).length;
     if (2 * heard > progress.length) return [];
-    const text = `The leader on store ${region.best.storeId} reaches only ${heard} of ${progress.length} replicas, so writes cannot commit.`;
-    return [trouble(`${text} Start the other stores, or fix the network between them.`)];
+    const text = `The leader on store ${region.best.storeId} reaches only ${heard} of ${progress.length} replicas.`;
+    return [
+      trouble(
+        `${text} Writes cannot commit. Start the other stores, or fix the network between them.`,
+      ),
+    ];
   }
   const away = voters.filter((voter) => !canVote(voter));
   if (voters.length - away.length >= needed) {
     const text =
-      'The region has no leader, but enough voters to elect one, which takes a second or two. If this persists, these stores cannot reach ' +
-      `each other: ${voters.map(storeText).join(', ')}.`;
+      'The region has no leader, but enough voters to elect one, which takes a second or two. ' +
+      `If this persists, these stores cannot reach each other: ${voters.map(storeText).join(', ')}.`;
     return [
       trouble(text, `nokv regions --region ${request.regionId} --cluster ${request.cluster}`),
     ];
