@@ -199,6 +199,7 @@ describe('a watcher', () => {
     const { token } = watch;
     await world.settled(watch.return());
     await first;
+    expect(watch.token).toBe(token);
     const again = db.watch({ gte: 'a', lt: 'p', after: token ?? '' });
     await world.settled(db.put('h', '1'));
     expect(await take(world, again, 1)).toEqual(['h=1']);

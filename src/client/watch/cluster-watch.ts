@@ -173,6 +173,7 @@ export class ClusterWatch implements Watch, Watcher {
 
   /** Ends the watch, and with it any `for await` loop over it. It may be called repeatedly. */
   return(): Promise<IteratorResult<Change, undefined>> {
+    this.#token = this.token;
     this.#rows = [];
     this.#at = 0;
     this.#to = undefined;
