@@ -216,8 +216,8 @@ export interface Backend {
     caller?: object,
   ): T | typeof CHANGED | Promise<T | typeof CHANGED>;
 
-  /** Returns the current stamp of a key. `updateUnchanged` expects it under the map key `watchName(key)`. */
-  stamp(key: Uint8Array): Stamp | Promise<Stamp>;
+  /** Returns the stamp of a key after the earlier closures of `caller`. `updateUnchanged` expects it under the map key `watchName(key)`. */
+  stamp(key: Uint8Array, caller?: object): Stamp | Promise<Stamp>;
 
   /** The channel to other gateways. Present only if several gateways can serve the same keys. */
   readonly relay?: Relay;

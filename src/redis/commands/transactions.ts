@@ -27,7 +27,7 @@ function watch(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> 
   if (transaction.isOpen) return new RedisError('ERR WATCH inside MULTI is not allowed');
   const keys = args.slice(1).map((arg) => rowKeyOf(client.db, arg));
   const names = keys.map((key) => watchName(key));
-  const stamps = keys.map((key) => server.backend.stamp(key));
+  const stamps = keys.map((key) => server.backend.stamp(key, client));
   // A WATCH that fails must watch nothing: a stamp that arrived after its reply would abort a later transaction.
   const keep = (all: readonly Stamp[]): Reply => {
     for (const [i, stamp] of all.entries()) transaction.watch(names[i] as string, stamp);

@@ -219,6 +219,8 @@ export class Dispatcher {
       reply = this.#server.errorReply(error);
     }
     if (!(reply instanceof Promise)) this.#replies.answer(reply, entry);
+    // A command over all keys runs beside later commands, and could be overtaken by them when it has to start again.
+    else if (command.kind === 'keyspace') this.#waitFor(reply, entry);
     else this.#replies.promise(reply, entry, heldBytesOf(args));
   }
 

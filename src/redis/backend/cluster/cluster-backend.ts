@@ -100,12 +100,13 @@ export class ClusterBackend implements Backend {
     return new Promise((resolve, reject) => {
       const request = { keys: [], closure, watched: undefined };
       const end = resolve as (result: unknown) => void;
-      const job = new Job(request, new Caller(), SEVERAL_REGIONS, end, reject);
+      const known = caller === undefined ? new Caller() : this.#callerOf(caller);
+      const job = new Job(request, known, SEVERAL_REGIONS, end, reject);
       const run = async (onSnapshot: () => void): Promise<void> => {
         const left = await new Batch(this.#host, [job], onSnapshot).run();
         if (left.length > 0) this.#queues.push(task);
       };
-      const task = { caller: new Caller(), regionId: SEVERAL_REGIONS, run, reject };
+      const task = { caller: known, regionId: SEVERAL_REGIONS, run, reject: job.reject.bind(job) };
       this.#queues.push(task);
     });
   }
@@ -126,34 +127,41 @@ export class ClusterBackend implements Backend {
 
   /** Queues a command. Commands without a `caller` are ordered as if they came from one client. */
   #enqueue(request: CommandRequest, isOnAll: boolean, caller: object = this): Promise<unknown> {
-    let known = this.#callers.get(caller);
-    if (known === undefined) {
-      known = new Caller();
-      this.#callers.set(caller, known);
-    }
+    const known = this.#callerOf(caller);
     const regionId = isOnAll ? SEVERAL_REGIONS : regionOf(request, this.#host.calls);
     return new Promise((resolve, reject) => {
       this.#queues.push(new Job(request, known, regionId, resolve, reject));
     });
   }
 
+  #callerOf(client: object): Caller {
+    let known = this.#callers.get(client);
+    if (known === undefined) {
+      known = new Caller();
+      this.#callers.set(client, known);
+    }
+    return known;
+  }
+
   /** Runs a read as a task after all earlier commands. Later commands wait only until its snapshot is fixed. */
   #runAlone<T>(
     read: (onSnapshot: () => void) => Promise<T>,
     regionId = SEVERAL_REGIONS,
+    caller = new Caller(),
   ): Promise<T> {
-    return new Promise((resolve, reject) => {
+    caller.onJob(regionId);
+    return new Promise<T>((resolve, reject) => {
       const fail = (error: unknown): void => {
         if (error instanceof PdUnavailable) this.#queues.push(task);
         else reject(error);
       };
       const run = (onSnapshot: () => void): Promise<void> => read(onSnapshot).then(resolve, fail);
-      const task = { caller: new Caller(regionId), regionId, run, reject };
+      const task = { caller, regionId, run, reject };
       this.#queues.push(task);
-    });
+    }).finally(() => caller.onAnswer());
   }
 
-  stamp(key: Uint8Array): Promise<Stamp> {
+  stamp(key: Uint8Array, caller?: object): Promise<Stamp> {
     return this.#runAlone(
       async () => {
         const reads = await this.#read(key);
@@ -161,6 +169,7 @@ export class ClusterBackend implements Backend {
         return stampOf(reads.at?.version ?? 0, found?.expiresAt ?? NO_EXPIRY);
       },
       regionOf({ keys: [key], watched: undefined }, this.#host.calls),
+      caller && this.#callerOf(caller),
     );
   }
 

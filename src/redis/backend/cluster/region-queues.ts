@@ -78,8 +78,12 @@ export class RegionQueues {
         break;
       }
       for (const { running } of this.#queues.values()) await running;
-      this.#common.add(this.#takeArrived());
+      const entries = this.#takeArrived();
+      this.#common.add(entries);
       await this.#untilDone(this.#common);
+      if (this.#common.running === undefined) continue;
+      // The region queues now run beside the common queue, so the later commands of these clients must be held.
+      for (const { caller } of entries) caller.regionId = SEVERAL_REGIONS;
     }
     this.#dispatching = undefined;
   }

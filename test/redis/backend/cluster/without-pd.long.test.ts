@@ -1,6 +1,7 @@
 /** Redis commands on a cluster of four regions whose control plane is away. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
+import { ALL_KEYS, watchName } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { patch } from '../../../patch.js';
@@ -100,4 +101,44 @@ it.each([
   await cluster.startPd();
   await Promise.all([first, later, noticing]);
   expect(ends).toEqual(['first', 'later']);
+});
+
+it('a command does not overtake an earlier one that is still in the common queue', async () => {
+  const backend = await cluster.serve();
+  await cluster.stopPd();
+  let resume = (): void => undefined;
+  const paused = new Promise<void>((resolve) => (resume = resolve));
+  let batches = 0;
+  const undo = patch(Batch.prototype, 'run', (run) => {
+    return async function (this: Batch) {
+      if (batches++ === 0) await paused;
+      return run.call(this);
+    };
+  });
+  onTestFinished(undo);
+  const client = {};
+  const both = setBoth(backend, '7', {});
+  const first = increment(backend, 'b', client);
+  while (batches === 0) await nextTurn();
+  const second = increment(backend, 'b', client);
+  await increment(backend, 'b', {});
+  await cluster.startPd();
+  resume();
+  expect(await Promise.all([first, second, both])).toEqual([2, 3, undefined]);
+});
+
+it('WATCH and a command over all keys stay behind the held commands of their client', async () => {
+  const backend = await cluster.serve();
+  await cluster.stopPd();
+  const client = {};
+  const both = setBoth(backend, '7', client);
+  const behind = increment(backend, 'b', client);
+  const size = backend.update(ALL_KEYS, (view) => view.size(0), client);
+  const stamp = backend.stamp(bytes('a'), client);
+  await increment(backend, 'l', {});
+  await cluster.startPd();
+  await Promise.all([both, behind]);
+  expect(await size).toBe(4);
+  const watched = new Map([[watchName(bytes('a')), await stamp]]);
+  expect(await backend.updateUnchanged(watched, () => 'done')).toBe('done');
 });
