@@ -40,8 +40,8 @@ export interface YcsbRun {
 }
 
 /**
- * Returns the rows of all rounds in execution order. `runOne` runs one engine once, in this process or a child. @throws
- * LockedError or NokvError NOKV_INVALID, before anything runs, if a directory is in use or holds other data
+ * Returns the rows of all rounds in execution order. `runOne` runs one engine once, in this process or a child.
+ * @throws LockedError or NokvError NOKV_INVALID, before anything runs, if a directory is in use or holds other data
  */
 export async function runYcsb(
   request: YcsbRequest,

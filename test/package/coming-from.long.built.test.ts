@@ -4,7 +4,7 @@
  */
 import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { beforeAll, describe, expect, it } from 'vitest';
 import { ROOT } from '../cli/spawn.js';
 import { hasOptional } from '../requires.js';
 import { Project } from './project.js';
@@ -36,6 +36,11 @@ describe.each([
       .map((line) => line.slice(1));
   const [before, after] = [linesWith(/^[ -]/), linesWith(/^[ +]/)];
 
+  // The program that uses Keyv still imports it after the port.
+  beforeAll(() => {
+    if (path !== undefined) symlinkSync(path, join(project.path, 'node_modules', name));
+  });
+
   it('counts the changed lines', () => {
     const [removed, added] = [linesWith(/^-/).length, linesWith(/^\+/).length];
     expect(page).toContain(`removes ${removed} of ${before.length} lines and adds ${added}.`);
@@ -48,7 +53,6 @@ describe.each([
   it.runIf(hasOptional(name, path !== undefined))(
     'prints the same before the port, and moves its rows',
     () => {
-      symlinkSync(path as string, join(project.path, 'node_modules', name));
       const directory = newDirectory();
       expect(outputOf(before.join('\n'), directory)).toBe(block('text'));
       const moved = /console\.log\(.*\); \/\/ (.*\n)/.exec(block('js'))?.[1];

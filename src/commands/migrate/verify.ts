@@ -1,4 +1,4 @@
-import { DigestCommand } from '../../cli/command/digest-command.js';
+import { DigestCommand } from '../regions/verify.js';
 import { clusterFlags, hiddenFlags, optionalWorkdirFlag } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
 

@@ -1,6 +1,136 @@
-import { DigestCommand } from '../../cli/command/digest-command.js';
+import type { Command } from '@oclif/core/command';
+import { NokvError } from '../../base/errors.js';
+import { formatBytes, formatCount, formatTime } from '../../cli/format/units.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { formatKey } from '../../cli/format/key-format.js';
+import { type Progress, startProgress } from '../../cli/io/progress.js';
+import { digestText } from '../../engine/digest/row-digest.js';
+import { openDb } from '../../engine/db.js';
+import { createNodeEnv } from '../../index.js';
+import type { KeySpan } from '../../client/admin/compare-replicas.js';
+import { digestDatabase } from '../../api/digest-database.js';
+import { FAMILIES, type FamilyTotals, sumOfFamilies } from '../../engine/digest/family-totals.js';
+import type { ClusterFlags } from '../../client/connect-to.js';
+import type { ClusterDigest, NodeDigest } from '../../client/admin/digest-regions.js';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { digestTimeFlag } from '../../cli/flags/time-flag.js';
+
+/** The flags that DigestCommand reads. Exactly one of `workdir` and `cluster` is set. */
+interface DigestFlags extends ClusterFlags {
+  readonly workdir?: string | undefined;
+  readonly 'as-of': number | undefined;
+  readonly quiet: boolean;
+}
+
+/** The base of `regions verify` and `migrate verify`. Both print a digest of all live rows, and the former compares replicas. */
+export abstract class DigestCommand<T extends typeof Command> extends InspectingCommand<T> {
+  /** Prints the digest of the workdir or of the cluster. Returns the result for --json. */
+  protected async digest(flags: DigestFlags): Promise<object> {
+    const { workdir, quiet: isQuiet } = flags;
+    const progress = await startProgress({ label: 'Reading', format: formatBytes, isQuiet });
+    try {
+      return workdir === undefined
+        ? await this.#digestCluster(flags, progress)
+        : await this.#digestWorkdir(workdir, flags, progress);
+    } finally {
+      progress.stop();
+    }
+  }
+
+  async #digestWorkdir(workdir: string, flags: DigestFlags, progress: Progress): Promise<object> {
+    const nowMs = Date.now();
+    const asOf = flags['as-of'] ?? nowMs;
+    if (asOf < nowMs) {
+      this.note('--as-of is in the past: rows that have expired since then may be gone already');
+    }
+    const db = await openDb(createNodeEnv(), workdir, { readOnly: true });
+    try {
+      const families = await digestDatabase(db, asOf, (bytes) => {
+        progress.update(bytes);
+        return this.checkInterrupt();
+      });
+      progress.stop();
+      return await this.#show(families, asOf);
+    } finally {
+      await db.close();
+    }
+  }
+
+  async #digestCluster(flags: DigestFlags, progress: Progress): Promise<object> {
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const asOf = flags['as-of'];
+    const found = await ClusterAdmin.fromFlags(flags).digest({
+      asOf,
+      signal: this.signal,
+      onProgress: (bytes) => progress.update(bytes),
+    });
+    progress.stop();
+    if (!found.isOneMoment) {
+      this.note(
+        'The check took longer than old versions are kept. Each range was compared at one snapshot, but there is no overall digest',
+      );
+    }
+    const shown = await this.#show(found.isOneMoment ? found.families : undefined, found.asOf);
+    await this.#showReplicas(found);
+    return { ...shown, replicas: found.replicas.map((one) => jsonOf(one, found.isOneMoment)) };
+  }
+
+  async #show(families: FamilyTotals | undefined, asOf: number): Promise<object> {
+    const total = families && sumOfFamilies(families);
+    await this.text(`digest       ${total === undefined ? '-' : digestText(total)}`);
+    await this.text(`as of        ${formatTime(asOf)}`);
+    if (families === undefined || total === undefined) return { digest: null, as_of: asOf };
+    await this.text(`max version  ${total.maxVersion}`);
+    await this.text('');
+    await this.table(
+      [{ name: 'FAMILY' }, { name: 'ROWS', align: 'right' }, { name: 'SIZE', align: 'right' }],
+      [...FAMILIES.map((name) => [name, families[name]] as const), ['all', total] as const].map(
+        ([name, { rows, bytes }]) => [name, formatCount(rows), formatBytes(bytes)],
+      ),
+    );
+    const counts = FAMILIES.map((name) => {
+      const { rows, bytes } = families[name];
+      return [name, { rows, bytes }] as const;
+    });
+    return {
+      digest: digestText(total),
+      as_of: asOf,
+      rows: total.rows,
+      bytes: total.bytes,
+      max_version: total.maxVersion,
+      families: Object.fromEntries(counts),
+    };
+  }
+
+  async #showReplicas({ replicas, isOneMoment }: ClusterDigest): Promise<void> {
+    await this.text('');
+    await this.table(
+      ['REGION', 'NODE', 'DIGEST', 'STATE'].map((name) => ({ name })),
+      replicas.map((one) => {
+        return [one.region, one.node, digestOf(one, isOneMoment) ?? '-', this.#stateOf(one)];
+      }),
+    );
+    const different = replicas.filter(({ difference }) => difference !== undefined);
+    const unknown = replicas.filter(({ problem }) => problem !== '');
+    const namesOf = (some: readonly NodeDigest[]): string =>
+      [...new Set(some.map(({ node }) => node))].join(', ');
+    if (different.length > 0) {
+      this.failWith(new NokvError('NOKV_DIFFERENT', `Replicas differ: ${namesOf(different)}`));
+    } else if (unknown.length > 0) {
+      const message = `Cannot compare all replicas: ${namesOf(unknown)}`;
+      this.failWith(new NokvError('NOKV_UNHEALTHY', message));
+    }
+  }
+
+  #stateOf({ difference, problem }: NodeDigest): string {
+    if (difference === undefined) return problem === '' ? 'same' : problem;
+    const { family, start, end } = difference;
+    const isTerminal = process.stdout.isTTY;
+    const from = start === undefined ? '' : ` from ${formatKey(start, 'auto', isTerminal)}`;
+    const to = end === undefined ? '' : ` to before ${formatKey(end, 'auto', isTerminal)}`;
+    return `DIFFERS in ${family}${from}${to}`;
+  }
+}
 
 export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
   static override summary = 'Check that all replicas of each region hold the same rows.';
@@ -21,4 +151,26 @@ export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
   override run(): Promise<object> {
     return this.digest(this.flags);
   }
+}
+
+/** Returns undefined if the replica's digest is incomplete, or was computed from more than one snapshot. */
+function digestOf({ families, problem }: NodeDigest, isOneMoment: boolean): string | undefined {
+  return problem === '' && isOneMoment ? digestText(sumOfFamilies(families)) : undefined;
+}
+
+function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
+  const { region, node, storeId, difference, problem } = replica;
+  return {
+    region,
+    node,
+    store_id: storeId,
+    digest: digestOf(replica, isOneMoment) ?? null,
+    difference: difference === undefined ? null : spanOf(difference),
+    problem,
+  };
+}
+
+/** Converts a key range to JSON. `from` is inclusive, `to` is exclusive, and null means unbounded. */
+function spanOf({ family, start, end }: KeySpan): object {
+  return { family, from: start ?? null, to: end ?? null };
 }

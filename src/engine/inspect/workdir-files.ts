@@ -42,8 +42,8 @@ export const EVERYWHERE: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Lists all files by name, skipping any that vanish meanwhile. An inaccessible foreign directory counts as one file. @throws
- * IoError
+ * Lists all files by name, skipping any that vanish meanwhile. An inaccessible foreign directory counts as one file.
+ * @throws IoError
  */
 export function listWorkdir(fs: Fs, workdir: string): WorkdirFile[] {
   const files: WorkdirFile[] = [];
@@ -59,8 +59,8 @@ export function workdirIsFile(workdir: string): NokvError {
 }
 
 /**
- * For a workdir without CURRENT: returns an error if other files show that it held a database, and otherwise undefined. @throws
- * IoError
+ * For a workdir without CURRENT: returns an error if other files show that it held a database, and otherwise undefined.
+ * @throws IoError
  */
 export function lostCurrent(fs: Fs, workdir: string): CorruptionError | undefined {
   const cutOff = cutOffRestore(fs, workdir);

@@ -317,6 +317,7 @@ interface List {
 /** Enough for the index of a 1 GiB table with blocks of 4 KiB. Larger scratch memory is not kept. */
 const SCRATCH_BYTES_MAX = 5 * MIB;
 
+// eslint-disable-next-line no-restricted-syntax -- scratch memory of this thread; no content outlives the decoding of one index
 let scratch = new ArrayBuffer(0);
 
 /**
@@ -338,8 +339,8 @@ function scratchArrays(count: number): Omit<List, 'count' | 'prefix'> {
 }
 
 /**
- * Parses and validates an index payload. It uses one pass because the first call runs in V8's interpreter. @throws
- * CorruptionError
+ * Parses and validates an index payload. It uses one pass because the first call runs in V8's interpreter.
+ * @throws CorruptionError
  */
 function parse(
   payload: Uint8Array,

@@ -35,8 +35,8 @@ export class RecentChanges {
 
   /**
    * Builds the cache from the end of the applied log. It stops at the last change of the range, because before that, other
-   * regions wrote some of these keys. An entry has a higher version than all earlier ones, which gives `from`. @throws
-   * CorruptionError, IoError
+   * regions wrote some of these keys. An entry has a higher version than all earlier ones, which gives `from`.
+   * @throws CorruptionError, IoError
    */
   static read(log: RegionLog, region: RegionMeta, bytesMax: number): RecentChanges {
     const recent = new RecentChanges(region.maxVersion);

@@ -100,8 +100,8 @@ export class TransactionHistory {
   }
 
   /**
-   * Checks the history against `written`, all versions of all rows. Returns the number of transactions that wrote. @throws
-   * Violation
+   * Checks the history against `written`, all versions of all rows. Returns the number of transactions that wrote.
+   * @throws Violation
    */
   check(written: Iterable<WrittenRow>, isSerializable: boolean): number {
     const versions = new Versions(written);

@@ -59,8 +59,8 @@ export class SimUser {
   }
 
   /**
-   * Runs the bank workload alongside `run`, if the client has transactions. Calls `onCommit` when a commit begins. @throws
-   * Violation
+   * Runs the bank workload alongside `run`, if the client has transactions. Calls `onCommit` when a commit begins.
+   * @throws Violation
    */
   async trade(random: Prng, onCommit: () => void): Promise<void> {
     const { bank } = this.#client;
