@@ -158,12 +158,17 @@ export class ClusterClient {
     const keys = given.map((key) => this.#keyBytes(family, key));
     if (keys.length === 0) return [];
     const at = this.#snapshotOf(options);
+    const isPaged = keysWithin(keys, 0).length < keys.length;
     try {
-      if (at !== undefined) return (await this.#readAt(name, family, keys, at)).values;
+      if (at !== undefined) {
+        const past = isPaged
+          ? this.#readPastPages(name, family, keys, at)
+          : this.#readAt(name, family, keys, at);
+        return (await past).values;
+      }
     } catch (error) {
       if (!isRegionBehind(options, error)) throw error;
     }
-    const isPaged = keysWithin(keys, 0).length < keys.length;
     const reading = isPaged
       ? this.#readFirst(name, family, keys)
       : this.#readAt(name, family, keys, undefined);
@@ -204,6 +209,26 @@ export class ClusterClient {
       const rest = await this.#readAt(name, family, keys.slice(first.values.length), first.at);
       return { values: first.values.concat(rest.values), at: first.at };
     }
+  }
+
+  /**
+   * Reads keys that need several requests at a wall time. Each request may lie in one region although the read spans several. If that
+   * turns out only during the read, because the cached routes were old, the read starts again.
+   */
+  async #readPastPages(
+    name: string,
+    family: number,
+    keys: readonly Uint8Array[],
+    at: ReadSnapshot,
+  ): Promise<ReadValues> {
+    const isInOneRegion = (): boolean =>
+      new Set(keys.map((key) => this.#calls.regionOf(key))).size === 1;
+    if (isInOneRegion()) {
+      const read = await this.#readAt(name, family, keys, at);
+      if (isInOneRegion()) return read;
+    }
+    this.#calls.scopes.markSpanning(at);
+    return this.#readAt(name, family, keys, at);
   }
 
   /**

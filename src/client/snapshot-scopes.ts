@@ -13,9 +13,26 @@ import type { Route } from './routing/routes.js';
 
 export class SnapshotScopes {
   readonly #routes: WeakMap<ReadSnapshot, Route>;
+  /** The snapshots given as a wall time whose read spans regions, possibly over several requests. */
+  readonly #spanning: WeakSet<ReadSnapshot>;
 
   constructor() {
     this.#routes = new WeakMap();
+    this.#spanning = new WeakSet();
+  }
+
+  /** Records that the read at a snapshot spans regions, even if some of its requests go to a single one. */
+  markSpanning(at: ReadSnapshot): void {
+    if (at.version === 0) this.#spanning.add(at);
+  }
+
+  /**
+   * Binds a snapshot given as a wall time to the one region that the whole read touches. That region may then serve a time at which
+   * PD was down. A read that spans regions is never bound, because their versions have no common order at such a time.
+   */
+  bindToRegion(at: ReadSnapshot | undefined, route: Route | undefined): ReadSnapshot | undefined {
+    if (at?.version !== 0 || this.#spanning.has(at)) return at;
+    return { ...at, regionId: route?.regionId ?? 0 };
   }
 
   /** Records the route of the region that has named a snapshot. */

@@ -213,3 +213,48 @@ it('a later page of a scan with staleMs waits for a region whose time is behind'
   refusals = Infinity;
   await expect(count()).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
 });
+
+describe('a read at a time when one region ordered its writes without PD', () => {
+  /** The keys fill exactly one request of `getMany`. */
+  const fullPage = (prefix: string): string[] =>
+    Array.from({ length: 4096 }, (_, i) => `${prefix}${i}`.padEnd(1024 - 8, '.'));
+
+  async function afterOutage() {
+    const world = await new SplitWorld(10, ['n']).start();
+    const db = await world.connect();
+    await world.settled(putAll(db, ['a0', 'z']));
+    world.kill('pd');
+    await world.settled(db.put('z', '1'));
+    await world.settled(world.nap(1_000));
+    const asOf = world.clientEnv().clock.nowMs();
+    await world.settled(world.nap(1_000));
+    await world.settled(db.put('z', '2'));
+    await world.settled(world.startPd());
+    await world.settled(world.nap(3_000));
+    await world.settled(putAll(db, ['a0', 'z']));
+    return { world, db, asOf };
+  }
+
+  it.each<[string, (db: ClusterClient, asOf: number) => Promise<unknown>]>([
+    ['one request', (db, asOf) => db.getMany(['a0', 'z'], { asOf })],
+    ['a scan without rows in its first region', (db, asOf) => db.count({ gte: 'b', asOf })],
+    [
+      'a getMany whose last page has its own region',
+      (db, asOf) => db.getMany([...fullPage('a'), 'z'], { asOf }),
+    ],
+    [
+      'a getMany whose first page has its own region',
+      (db, asOf) => db.getMany([...fullPage('z'), 'a0'], { asOf }),
+    ],
+  ])('is refused if it spans regions: %s', async (_what, read) => {
+    const { world, db, asOf } = await afterOutage();
+    await expect(world.settled(read(db, asOf))).rejects.toThrow(/no consistent snapshot/);
+  });
+
+  it('is served if it stays within the region', async () => {
+    const { world, db, asOf } = await afterOutage();
+    expect(await world.settled(db.count({ gte: 'n', asOf }))).toBe(1);
+    const values = await world.settled(db.getMany([...fullPage('z'), 'z'], { asOf }));
+    expect(text(values.at(-1))).toBe('1');
+  });
+});

@@ -286,7 +286,13 @@ export class ClusterCalls {
   async #get(name: string, call: GetCall, bytes: number, endMs: number): Promise<Result> {
     const { routes } = this.#nodes;
     const sendToOne = (route: Route | undefined): Promise<Result> =>
-      this.#send(name, { ...call, at: bindToRegion(call.at, route) }, bytes, route, endMs);
+      this.#send(
+        name,
+        { ...call, at: this.scopes.bindToRegion(call.at, route) },
+        bytes,
+        route,
+        endMs,
+      );
     if (!routes.isSplit) return sendToOne(routes.list[0]);
     const groups = new Map<Route | undefined, Uint8Array[]>();
     const regions: (Route | undefined)[] = [];
@@ -329,11 +335,14 @@ export class ClusterCalls {
       const route = await this.#routeOfScan(name, { ...call, start, end }, endMs);
       const part = partIn(route, start, end);
       const isWhole = part.start === start && part.end === end;
-      if (at === undefined && !isWhole) at = snapshotAt(await this.timestamps.next(0, endMs));
+      if (!isWhole) {
+        at ??= snapshotAt(await this.timestamps.next(0, endMs));
+        this.scopes.markSpanning(at);
+      }
       const limits = {
         rowsMax: call.rowsMax - rows.length,
         bytesMax: call.bytesMax - bytes,
-        at: isWhole && rows.length === 0 && at === call.at ? bindToRegion(at, route) : at,
+        at: this.scopes.bindToRegion(at, route),
       };
       const response = await this.#send(name, { ...call, ...part, ...limits }, 0, route, endMs);
       const page = resultOf('scan', response);
@@ -489,14 +498,6 @@ const isStaleEpoch = (error: unknown): boolean =>
 const snapshotAt = (timestamp: number): ReadSnapshot => {
   return { version: timestamp, timeMs: wallMsOf(timestamp), regionId: 0 };
 };
-
-/** Binds a snapshot given as a wall time to the one region that the read touches, which then resolves the time to its own version. */
-function bindToRegion(
-  at: ReadSnapshot | undefined,
-  route: Route | undefined,
-): ReadSnapshot | undefined {
-  return at?.version === 0 ? { ...at, regionId: route?.regionId ?? 0 } : at;
-}
 
 /** Returns the part of a key range that lies within a region. */
 function partIn(
