@@ -234,13 +234,18 @@ export interface Backend {
   /**
    * Calls `visit` in byte order for every live key of one snapshot, taken during the call, until `visit` returns false. Other
    * closures run meanwhile, so the caller must hold back its own later commands. If the scan has to restart on a newer snapshot,
-   * it first calls `forget`, which must discard the keys visited so far.
+   * it first calls `forget`, which must discard the keys visited so far. The snapshot follows the earlier closures of `caller`.
    * @throws NokvError (rejects) when a write that the scan may have seen fails to commit
    */
-  visitKeys?(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void>;
+  visitKeys?(
+    db: number,
+    visit: (key: Uint8Array) => boolean,
+    forget: () => void,
+    caller?: object,
+  ): Promise<void>;
 
   /** Like `KeyspaceView.randomKey`, for backends on which a view of all keys is expensive. */
-  drawKey?(db: number, random: () => number): Promise<Uint8Array | undefined>;
+  drawKey?(db: number, random: () => number, caller?: object): Promise<Uint8Array | undefined>;
 
   /** Returns possibly stale key counts for each database, for backends on which an exact count is slow. */
   aboutCounts?(): Promise<readonly KeyCounts[]>;

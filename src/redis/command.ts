@@ -80,14 +80,14 @@ export interface KeyspaceCommand extends CommandSpec {
   readonly kind: 'keyspace';
   /**
    * An asynchronous variant of `run` that is used outside transactions, so that a long command does not block other clients.
-   * `args` remain valid while it runs. It may stop early once `isWanted` returns false.
+   * `args` remain valid while it runs. It runs after the earlier commands of `client`, and may stop early once that is closed.
    */
   readonly runSlowly?: (
     backend: Backend,
     db: number,
     args: readonly Buffer[],
     random: () => number,
-    isWanted: () => boolean,
+    client: { readonly isClosed: boolean },
   ) => Promise<Reply> | undefined;
   /** See KeyCommand.run. */
   run(keyspace: Keyspace, args: readonly Buffer[]): Reply;

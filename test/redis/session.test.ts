@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import type { MemClient } from '../../src/sim/env/mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
@@ -52,6 +52,23 @@ describe('order of replies', () => {
     await fixture.settled();
     expect(client.takeReceived().toString()).toBe('+OK\r\n'.repeat(16));
     expect(client.writes).toBe(1);
+  });
+
+  it('a command over all keys holds back the later commands of its client, and of no other', async () => {
+    const fixture = new GatewayFixture();
+    const client = fixture.connect();
+    // As on a cluster, the closure runs later, and so would see the writes that were let through meanwhile.
+    const update = fixture.backend.update.bind(fixture.backend);
+    let start = (): void => undefined;
+    const started = new Promise<void>((resolve) => (start = resolve));
+    vi.spyOn(fixture.backend, 'update').mockImplementationOnce((keys, body) =>
+      started.then(() => update(keys, body)),
+    );
+    expect(await fixture.ask(client, 'DBSIZE', 'SET a 1')).toBe('');
+    expect(await fixture.ask(fixture.connect(), 'SET b 1', 'GET a')).toBe('+OK\r\n$-1\r\n');
+    start();
+    await fixture.settled();
+    expect(await fixture.ask(client, 'DBSIZE')).toBe(':1\r\n+OK\r\n:2\r\n');
   });
 
   it('a turn of input is answered in one write', async () => {

@@ -41,16 +41,16 @@ function keysSlowly(
   db: number,
   args: readonly Buffer[],
   _random: () => number,
-  isWanted: () => boolean,
+  client: { readonly isClosed: boolean },
 ): Promise<Reply> | undefined {
   const pattern = patternOf(arg(args, 1));
   const found: Uint8Array[] = [];
   const visit = (row: Uint8Array): boolean => {
     const key = keyOfRow(row);
     if (pattern === undefined || matchesGlob(pattern, key)) found.push(key);
-    return isWanted();
+    return !client.isClosed;
   };
-  return backend.visitKeys?.(db, visit, () => (found.length = 0)).then(() => found);
+  return backend.visitKeys?.(db, visit, () => (found.length = 0), client).then(() => found);
 }
 
 /**
@@ -62,8 +62,9 @@ function randomSlowly(
   db: number,
   _args: readonly Buffer[],
   random: () => number,
+  client: object,
 ): Promise<Reply> | undefined {
-  if (backend.drawKey !== undefined) return backend.drawKey(db, random).then(keyReply);
+  if (backend.drawKey !== undefined) return backend.drawKey(db, random, client).then(keyReply);
   return backend.visitKeys === undefined ? undefined : randomKey(backend, db, random);
 }
 

@@ -166,13 +166,7 @@ export class Dispatcher {
   #runSlowly(command: KeyspaceCommand, args: readonly Buffer[]): Promise<Reply> | undefined {
     const client = this.#client;
     const { backend, randomFraction } = this.#server;
-    return command.runSlowly?.(
-      backend,
-      client.db,
-      ownArguments(args),
-      randomFraction,
-      () => !client.isClosed,
-    );
+    return command.runSlowly?.(backend, client.db, ownArguments(args), randomFraction, client);
   }
 
   /** Runs a command synchronously on the embedded backend, without allocating functions or promises. */

@@ -146,9 +146,10 @@ export class ClusterBackend implements Backend {
   /** Runs a read as a task after all earlier commands. Later commands wait only until its snapshot is fixed. */
   #runAlone<T>(
     read: (onSnapshot: () => void) => Promise<T>,
-    regionId = SEVERAL_REGIONS,
-    caller = new Caller(),
+    regionId: number,
+    client: object | undefined,
   ): Promise<T> {
+    const caller = client === undefined ? new Caller() : this.#callerOf(client);
     caller.onJob(regionId);
     return new Promise<T>((resolve, reject) => {
       const fail = (error: unknown): void => {
@@ -169,7 +170,7 @@ export class ClusterBackend implements Backend {
         return stampOf(reads.at?.version ?? 0, found?.expiresAt ?? NO_EXPIRY);
       },
       regionOf({ keys: [key], watched: undefined }, this.#host.calls),
-      caller && this.#callerOf(caller),
+      caller,
     );
   }
 
@@ -183,9 +184,14 @@ export class ClusterBackend implements Backend {
     return reads;
   }
 
-  visitKeys(db: number, visit: (key: Uint8Array) => boolean, forget: () => void): Promise<void> {
+  visitKeys(
+    db: number,
+    visit: (key: Uint8Array) => boolean,
+    forget: () => void,
+    caller?: object,
+  ): Promise<void> {
     const { clock } = this.#host;
-    return this.#runAlone(async (onSnapshot) => {
+    const read = async (onSnapshot: () => void): Promise<void> => {
       const endMs = clock.monotonicMs() + RETRY_MS_MAX;
       for (;;) {
         try {
@@ -198,7 +204,8 @@ export class ClusterBackend implements Backend {
           await clock.sleep(RETRY_MS);
         }
       }
-    });
+    };
+    return this.#runAlone(read, SEVERAL_REGIONS, caller);
   }
 
   async #visitAll(
@@ -212,8 +219,8 @@ export class ClusterBackend implements Backend {
     await this.#host.reader.visit(spansOf(db), undefined, Infinity, reads, ({ key }) => visit(key));
   }
 
-  drawKey(db: number, random: () => number): Promise<Uint8Array | undefined> {
-    return this.update(ALL_KEYS, (view) => view.randomKey(db, random));
+  drawKey(db: number, random: () => number, caller?: object): Promise<Uint8Array | undefined> {
+    return this.update(ALL_KEYS, (view) => view.randomKey(db, random), caller);
   }
 
   async listRows(span: BoundedSpan, rowsMax: number): Promise<RowPage> {

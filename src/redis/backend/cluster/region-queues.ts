@@ -37,7 +37,7 @@ export class RegionQueues {
   #arrived: QueueEntry[];
   #dispatching: Promise<void> | undefined;
   /** One promise for each held client, which resolves when the client is released. */
-  readonly #held: Set<Promise<void>>;
+  readonly #held: Map<Caller, Promise<void>>;
 
   constructor(host: BatchHost) {
     this.#host = host;
@@ -50,7 +50,7 @@ export class RegionQueues {
     this.#common = new RegionQueue(this.#queueHost);
     this.#arrived = [];
     this.#dispatching = undefined;
-    this.#held = new Set();
+    this.#held = new Map();
   }
 
   push(entry: QueueEntry): void {
@@ -77,7 +77,12 @@ export class RegionQueues {
         this.#spread(this.#takeArrived());
         break;
       }
-      for (const { running } of this.#queues.values()) await running;
+      // A held client may add to a queue that this pass has already seen idle. If it is then released, its next command would
+      // overtake that one, so the pass is repeated. No client becomes held meanwhile, which bounds the repetitions.
+      for (let held = Infinity; this.#held.size < held;) {
+        held = this.#held.size;
+        for (const { running } of this.#queues.values()) await running;
+      }
       const entries = this.#takeArrived();
       this.#common.add(entries);
       await this.#untilDone(this.#common);
@@ -125,10 +130,7 @@ export class RegionQueues {
       }
     }
     for (const [regionId, group] of groups) this.#queueOf(regionId).add(group);
-    for (const caller of held) {
-      const serving = this.#serve(caller).finally(() => this.#held.delete(serving));
-      this.#held.add(serving);
-    }
+    for (const caller of held) this.#held.set(caller, this.#serve(caller));
   }
 
   #queueOf(regionId: number): RegionQueue {
@@ -167,6 +169,7 @@ export class RegionQueues {
       }
     }
     caller.held = undefined;
+    this.#held.delete(caller);
     for (const entry of held) this.push(entry);
   }
 
@@ -198,7 +201,7 @@ export class RegionQueues {
     const { tasks } = this.#queueHost;
     for (;;) {
       const queues = [this.#common, ...this.#queues.values()].map(({ running }) => running);
-      const all = [this.#dispatching, ...queues, ...this.#held, ...tasks];
+      const all = [this.#dispatching, ...queues, ...this.#held.values(), ...tasks];
       const waiting = all.filter((one) => one !== undefined);
       if (waiting.length === 0) return;
       await Promise.all(waiting);

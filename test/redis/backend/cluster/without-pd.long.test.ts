@@ -1,9 +1,12 @@
 /** Redis commands on a cluster of four regions whose control plane is away. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ALL_KEYS, watchName } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
+import { SharedSnapshots } from '../../../../src/redis/backend/cluster/shared-snapshots.js';
+import { KEYSPACE_COMMANDS } from '../../../../src/redis/commands/keyspace.js';
+import type { KeyspaceCommand } from '../../../../src/redis/command.js';
 import { patch } from '../../../patch.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
@@ -141,4 +144,75 @@ it('WATCH and a command over all keys stay behind the held commands of their cli
   expect(await size).toBe(4);
   const watched = new Map([[watchName(bytes('a')), await stamp]]);
   expect(await backend.updateUnchanged(watched, () => 'done')).toBe('done');
+});
+
+/** Pauses each of the next `count` batches until its function in the returned list is called. Every batch that starts adds one. */
+function pauseBatches(count: number): (() => void)[] {
+  const started: (() => void)[] = [];
+  const undo = patch(Batch.prototype, 'run', (run) => {
+    return async function (this: Batch) {
+      await new Promise<void>((resume) => {
+        if (started.push(resume) > count) resume();
+      });
+      return run.call(this);
+    };
+  });
+  onTestFinished(undo);
+  return started;
+}
+
+/** The next dispatch finds PD unavailable, and all later ones find it available. */
+function missPdOnce(): void {
+  const spy = vi.spyOn(SharedSnapshots.prototype, 'isUnavailable', 'get').mockReturnValueOnce(true);
+  onTestFinished(() => spy.mockRestore());
+}
+
+it.each(['keys', 'randomkey'])('%s stays behind the held commands of its client', async (name) => {
+  const backend = await cluster.serve();
+  const client = { isClosed: false };
+  missPdOnce();
+  const read = (): Promise<unknown> =>
+    backend.update([bytes('a')], (view) => view.get(bytes('a')), client);
+  // The regions alternate, so each of these commands waits for the reply to the one before it.
+  const earlier = ['l', 'z', 'l', 'z'].flatMap((key) => [
+    read(),
+    backend.update([bytes(key)], () => 0, client),
+  ]);
+  earlier.push(increment(backend, 'd', client));
+  await nextTurn();
+  const command = KEYSPACE_COMMANDS.find((one) => one.name === name) as KeyspaceCommand;
+  const args = [Buffer.from(name), Buffer.from('*')];
+  const found = await command.runSlowly?.(backend, 0, args, () => 0.5, client);
+  await Promise.all(earlier);
+  expect(
+    [found]
+      .flat()
+      .map((key) => key && Buffer.from(key as Uint8Array).toString())
+      .join(),
+  ).toBe('d');
+});
+
+it('a client that is released while the region queues drain does not overtake its own command', async () => {
+  const backend = await cluster.serve();
+  // The queues are drained in the order of their creation.
+  for (const key of ['b', 'e', 'y']) await increment(backend, key);
+  const started = pauseBatches(3);
+  const client = {};
+  missPdOnce();
+  const others = [increment(backend, 'y', {}), increment(backend, 'd', client)];
+  const first = increment(backend, 'a', client);
+  while (started.length < 2) await nextTurn();
+  const both = backend.update([bytes('e'), bytes('y')], () => undefined, {});
+  await nextTurn();
+  // The client's last held command enters a queue that has been found idle, and the client is released.
+  started[1]?.();
+  while (started.length < 3) await nextTurn();
+  const second = increment(backend, 'a', client);
+  started[0]?.();
+  await Promise.all(others);
+  await nextTurn();
+  // If the second command has started too early, it finishes first.
+  if (started.length > 3) await second;
+  started[2]?.();
+  expect(await Promise.all([first, second, both])).toEqual([1, 2, undefined]);
 });
