@@ -6,7 +6,7 @@ import { hasCode, type NokvError } from '../../../base/errors.js';
 import { type ClusterCalls, isSnapshotUnavailable } from '../../../client/routing/cluster-calls.js';
 import type { ReadSnapshot } from '../../../rpc/messages/kv.js';
 
-/** PD counts as unavailable if it gives no timestamp within this time. */
+/** PD counts as unavailable if it gives no timestamp within this time, unless it is known to be slow. */
 const TIMEOUT_MS = 500;
 /** The timeout of each probe while PD is unavailable. */
 const PROBE_MS = 1_000;
@@ -15,11 +15,14 @@ export class SharedSnapshots {
   readonly #calls: ClusterCalls;
   #isUnavailable: boolean;
   #isProbing: boolean;
+  /** How long `next` waits for PD. */
+  #patienceMs: number;
 
   constructor(calls: ClusterCalls) {
     this.#calls = calls;
     this.#isUnavailable = false;
     this.#isProbing = false;
+    this.#patienceMs = TIMEOUT_MS;
   }
 
   get isUnavailable(): boolean {
@@ -29,7 +32,7 @@ export class SharedSnapshots {
   /** Returns a snapshot of the present, or undefined if the cluster has a single region. @throws (rejects) PdUnavailable */
   async next(): Promise<ReadSnapshot | undefined> {
     try {
-      return await this.#request(TIMEOUT_MS);
+      return await this.#timedRequest(this.#patienceMs);
     } catch (error) {
       this.#isUnavailable = true;
       if (!this.#isProbing) void this.#probe();
@@ -44,6 +47,17 @@ export class SharedSnapshots {
     return snapshot;
   }
 
+  /**
+   * Requests a snapshot, and allows the next request twice as long as this one took. With a fixed limit and a slow PD, a command
+   * would be held and released forever: PD answers `untilAvailable`, but never `next`.
+   */
+  async #timedRequest(timeoutMs?: number): Promise<ReadSnapshot | undefined> {
+    const startMs = this.#calls.nowMs();
+    const snapshot = await this.#request(timeoutMs);
+    this.#patienceMs = Math.max(TIMEOUT_MS, 2 * (this.#calls.nowMs() - startMs));
+    return snapshot;
+  }
+
   /** Probes PD until it responds. */
   async #probe(): Promise<void> {
     this.#isProbing = true;
@@ -54,7 +68,7 @@ export class SharedSnapshots {
 
   /** Resolves when PD responds. @throws (rejects) TimeoutError after the timeout of a client call */
   async untilAvailable(): Promise<void> {
-    await this.#request();
+    await this.#timedRequest();
   }
 }
 

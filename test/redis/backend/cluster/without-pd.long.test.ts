@@ -1,6 +1,8 @@
 /** Redis commands on a cluster of four regions whose control plane is away. */
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { TimeoutError } from '../../../../src/base/errors.js';
+import { CallQueue } from '../../../../src/client/routing/call-queue.js';
 import { ALL_KEYS, watchName } from '../../../../src/redis/backend.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
@@ -215,4 +217,32 @@ it('a client that is released while the region queues drain does not overtake it
   if (started.length > 3) await second;
   started[2]?.();
   expect(await Promise.all([first, second, both])).toEqual([1, 2, undefined]);
+});
+
+it('a command across regions completes when PD is slow but answers', async () => {
+  const backend = await cluster.serve();
+  let requests = 0;
+  const undo = patch(CallQueue.prototype, 'run', (run) => {
+    return async function (
+      this: CallQueue,
+      name,
+      call,
+      bytes,
+      regionId,
+      endMs = Infinity,
+      ...rest
+    ) {
+      // A timestamp takes 600 ms. From the eighth on they are fast, so that a command that loops fails the test and does not hang.
+      if (call.kind === 'timestamp' && ++requests < 8) {
+        const leftMs = endMs - this.nowMs();
+        await sleep(Math.min(600, leftMs));
+        if (leftMs < 600) throw new TimeoutError('PD is slow', { outcome: 'none' });
+      }
+      return run.call(this, name, call, bytes, regionId, endMs, ...rest);
+    };
+  });
+  onTestFinished(undo);
+  const keys = [bytes('a'), bytes('z')];
+  await backend.update(keys, (view) => keys.map((key) => view.get(key)));
+  expect(requests).toBeLessThan(8);
 });
