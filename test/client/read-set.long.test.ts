@@ -69,3 +69,26 @@ it('lets a serializable transaction commit across regions after more reads than 
   second!.put('b', 'again');
   await expect(world.settled(second!.commit())).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
 });
+
+async function serializableTransaction() {
+  const world = await new SplitWorld(1, ['n']).start();
+  const db = await world.connect();
+  return { world, db, txn: db.begin({ isolation: 'serializable' }) };
+}
+
+it('changing the key of a scanned row does not change the read set', async () => {
+  const { world, db, txn } = await serializableTransaction();
+  await world.settled(db.put('k5', 'old'));
+  (await world.settled(txn.scan({ prefix: 'k' }).next()))?.key.fill(0);
+  await world.settled(db.put('k5', 'new'));
+  txn.put('a', 'v');
+  await expect(world.settled(txn.commit())).rejects.toMatchObject({ code: 'NOKV_CONFLICT' });
+});
+
+it('changing a large value that was read back does not change the buffered write', async () => {
+  const { world, db, txn } = await serializableTransaction();
+  txn.put('a', new Uint8Array(70_000));
+  (await world.settled(txn.get('a')))?.fill(1);
+  await world.settled(txn.commit());
+  expect((await world.settled(db.get('a')))?.[0]).toBe(0);
+});

@@ -32,6 +32,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   #next: Row | undefined;
   #isStoredOver: boolean;
   #left: number;
+  /** A copy of the last returned key. The caller owns the row and may change it. */
   #last: Uint8Array | undefined;
   #isClosed: boolean;
   /** Throws if the scan was ended by the end of its transaction. */
@@ -69,7 +70,7 @@ export class TransactionScan implements AsyncIterable<Row> {
       if (own === undefined && stored === undefined) this.#end(true);
       if (row === undefined) continue;
       this.#left--;
-      this.#last = row.key;
+      this.#last = detach(row.key, 0, row.key.length);
       return row;
     }
     this.#mustNotBeAborted();

@@ -203,7 +203,9 @@ export class ClusterTransaction implements Attempted<object> {
     let next = 0;
     return own.map((write) => {
       if (write === undefined) return values[next++];
-      return write.type === 'del' ? undefined : { value: write.value, expiresAt: write.expiresAt };
+      if (write.type === 'del') return undefined;
+      // The caller owns the value and may change it, which must not change the buffered write.
+      return { value: detach(write.value, 0, write.value.length), expiresAt: write.expiresAt };
     });
   }
 
