@@ -219,8 +219,8 @@ describe('a read at a time when one region ordered its writes without PD', () =>
   const fullPage = (prefix: string): string[] =>
     Array.from({ length: 4096 }, (_, i) => `${prefix}${i}`.padEnd(1024 - 8, '.'));
 
-  async function afterOutage() {
-    const world = await new SplitWorld(10, ['n']).start();
+  async function afterOutage(started?: SplitWorld) {
+    const world = started ?? (await new SplitWorld(10, ['n']).start());
     const db = await world.connect();
     await world.settled(putAll(db, ['a0', 'z']));
     world.kill('pd');
@@ -249,6 +249,17 @@ describe('a read at a time when one region ordered its writes without PD', () =>
   ])('is refused if it spans regions: %s', async (_what, read) => {
     const { world, db, asOf } = await afterOutage();
     await expect(world.settled(read(db, asOf))).rejects.toThrow(/no consistent snapshot/);
+  });
+
+  it('is refused if a paged getMany learns only between its pages that it spans regions', async () => {
+    const world = await new SplitWorld(10, ['n']).start();
+    const idle = await world.connect();
+    await world.settled(idle.put('z', '0'));
+    const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
+    await world.settled(admin.split(Buffer.from('t')));
+    const { asOf } = await afterOutage(world);
+    const reading = idle.getMany([...fullPage('o'), 'z'], { asOf });
+    await expect(world.settled(reading)).rejects.toThrow(/no consistent snapshot/);
   });
 
   it('is served if it stays within the region', async () => {
