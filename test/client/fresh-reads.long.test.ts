@@ -1,6 +1,6 @@
 /** A read that takes several requests sees every write that was acknowledged before it began, and no row that had expired by then. */
 import { describe, expect, it } from 'vitest';
-import type { ClusterClient } from '../../src/client/index.js';
+import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/routing/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
@@ -253,8 +253,11 @@ describe('a read at a time when one region ordered its writes without PD', () =>
 
   it('is refused if a paged getMany learns only between its pages that it spans regions', async () => {
     const world = await new SplitWorld(10, ['n']).start();
-    const idle = await world.connect();
+    // This client is connected to every store before the split, so no new connection tells it the new routes.
+    await world.settled(world.nap(1_000));
+    const idle = await world.settled(connectWithEnv(world.clientEnv(), world.addresses));
     await world.settled(idle.put('z', '0'));
+    await world.settled(world.nap(1_000));
     const admin = new ClusterAdmin(world.addresses, { env: world.clientEnv() });
     await world.settled(admin.split(Buffer.from('t')));
     const { asOf } = await afterOutage(world);
