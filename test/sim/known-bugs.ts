@@ -60,7 +60,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
       edit(
         'client/txn/two-phase-commit.ts',
         'if (decision !== undefined) this.#resolveSecondaries(decision);',
-        "this.#resolveSecondaries({ state: 'rolled-back', version: 0 });",
+        "this.#resolveSecondaries({ state: 'rolled-back', commitTs: 0 });",
       ),
     ],
   },
