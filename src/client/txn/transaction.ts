@@ -25,6 +25,7 @@ import {
   familyOf,
   isLimit,
   type Key,
+  rejectedWith,
   type Value,
   valueBytes,
 } from '../../engine/requests.js';
@@ -375,15 +376,20 @@ export class ClusterTransaction implements Attempted<object> {
    * @throws (rejects) ConflictError if nothing was written and the transaction can be run again; the errors of
    * `ClusterClient.batch`, whose `outcome` says whether the writes may have been applied
    */
-  async commit(options: object = {}): Promise<void> {
-    this.#mustBeOpen('commit');
-    checkNames(options, new Set(['durability']));
+  commit(options: object = {}): Promise<void> {
+    try {
+      this.#mustBeOpen('commit');
+      checkNames(options, new Set(['durability']));
+    } catch (error) {
+      return rejectedWith(error);
+    }
     this.#state = 'committing';
     this.#abortScans();
     this.#outcome = this.#commit();
     // `ClusterClient.transaction` gets the outcome from `conclude`, even if its function does not await this commit.
+    // This method is not async, because it would then return another promise, whose rejection would be unhandled.
     if (this.#isRun) this.#outcome.catch(() => undefined);
-    await this.#outcome;
+    return this.#outcome;
   }
 
   async #commit(): Promise<void> {
