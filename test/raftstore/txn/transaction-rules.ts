@@ -181,7 +181,7 @@ export const RULES: readonly Rule[] = [
         'take',
         (original) =>
           function (this: WriteQueue, pending) {
-            const call = { ...pending.request.call, isOverdue: true };
+            const call = { ...pending.request.call, isExpired: true };
             original.call(this, { ...pending, request: { ...pending.request, call } });
           },
       ),

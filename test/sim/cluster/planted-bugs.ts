@@ -70,6 +70,7 @@ function switchOff(story: RegExp): Undo {
 export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: 'versions do not follow the control plane',
+    seed: 11,
     faults: ['pd', 'kill'],
     plant: () => switchOff(/^a snapshot does not show a later write/),
   },
@@ -134,6 +135,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'a read asks no quorum',
+    seed: 24,
     faults: ['freeze'],
     plant: () => plantInCore('a read is answered without asking a quorum'),
   },
