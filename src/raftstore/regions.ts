@@ -26,6 +26,7 @@ import type { ClusterState } from './cluster/cluster-state.js';
 import { regionPut } from './lifecycle/initial-metadata.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
+import { Alarms } from './status/alarms.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
 
 export interface RegionsHost extends PeerHost {
@@ -51,6 +52,7 @@ export interface PendingReplica {
 }
 
 export class Regions {
+  readonly alarms: Alarms;
   readonly cluster: ClusterState;
   readonly logShare: LogBudget;
   readonly clocks: PeerHost['clocks'];
@@ -62,6 +64,7 @@ export class Regions {
 
   constructor(host: RegionsHost) {
     this.#host = host;
+    this.alarms = new Alarms(host.env);
     this.cluster = host.cluster;
     this.logShare = host.logShare;
     this.clocks = host.clocks;

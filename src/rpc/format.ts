@@ -19,6 +19,8 @@ export const VERSION_OF_EMPTY_KEY = 3;
 export const VERSION_OF_CLUSTER_RECORD = 4;
 /** From this version on nodes send their wall clocks, and a store can realign the cluster time. */
 export const VERSION_OF_CLOCKS = 4;
+/** From this version on, a status ends with the clocks and the alarms of the node. */
+export const VERSION_OF_STATUS_TRAILER = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

@@ -100,9 +100,10 @@ describe('the codec of messages', () => {
     }
   });
 
-  it('leaves the clocks of a node out for protocol version 3', () => {
+  it('leaves the clocks and alarms of a node out for protocol version 3', () => {
     const older = statusOf(1, []);
-    const status = { ...older, clock: { wallMs: 1, offsetMs: 2, timeMs: 3 } };
+    const alarms = [{ kind: 'disk-full', regionId: 0, detail: 'ENOSPC', ageMs: 4 }];
+    const status = { ...older, clock: { wallMs: 1, offsetMs: 2, timeMs: 3 }, alarms };
     const messages = new RandomMessages(1);
     const [request, answer] = [messages.request(), messages.answer()];
     const writer = new FrameWriter();

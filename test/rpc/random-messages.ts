@@ -246,7 +246,15 @@ export class RandomMessages {
     const [host, freeBytes] = [this.#oneOf(['', 'host-1']), this.#int()];
     const status = { clusterId: 'c-1', storeId: this.#int(), host, freeBytes, stores, regions };
     const clock = { wallMs: this.#int(), offsetMs: this.#int(), timeMs: this.#int() };
-    return this.#random.chance(1, 2) ? status : { ...status, clock };
+    const alarms = this.#list(() => {
+      return { kind: 'disk-full', regionId: this.#int(), detail: 'ENOSPC', ageMs: this.#int() };
+    });
+    return this.#oneOf([
+      status,
+      { ...status, clock },
+      { ...status, alarms },
+      { ...status, clock, alarms },
+    ]);
   }
 
   request(): Request {

@@ -69,6 +69,7 @@ export function nodeStatus(from: StatusHost): NodeStatus {
     stores,
     regions: [...running, ...waiting],
     clock: from.nodeClock(),
+    alarms: regions.alarms.list,
   };
 }
 

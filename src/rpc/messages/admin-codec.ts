@@ -4,7 +4,7 @@ import type { FieldReader } from './field-reader.js';
 import type { AdminCall, AdminResult, DigestTotals, ChangePeerCall } from './admin.js';
 import { readRecord, writeRecord } from './cluster-record.js';
 import { readSnapshot, writeSnapshot, writeRange } from './kv-codec.js';
-import { readStatus, withNodeClock, writeStatus } from './status-codec.js';
+import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
   CALL_DIGEST,
   CALL_DROP_HISTORY,
@@ -162,7 +162,7 @@ export function writeAdminResult(writer: FrameWriter, result: AdminResult): void
 export function readAdminResult(reader: FieldReader, tag: number): AdminResult | undefined {
   switch (tag) {
     case RESULT_STATUS:
-      return { kind: 'status', status: withNodeClock(readStatus(reader), reader) };
+      return { kind: 'status', status: withStatusTrailer(readStatus(reader), reader) };
     case RESULT_DIGEST:
       return { kind: 'digest', totals: readTotals(reader), next: reader.optional() };
     case RESULT_RECORD:

@@ -11,7 +11,7 @@ import type {
   StoresStep,
   StoreState,
 } from './pd.js';
-import { readStatus, withNodeClock, writeStatus } from './status-codec.js';
+import { readStatus, withStatusTrailer, writeStatus } from './status-codec.js';
 import {
   CALL_IDS,
   CALL_REPORT,
@@ -76,7 +76,7 @@ export function readPdCall(reader: FieldReader, tag: number): PdCall | undefined
       return { kind: 'ids', count: reader.read() };
     case CALL_REPORT: {
       const [status, oldest] = [readStatus(reader), reader.read()];
-      return { kind: 'report', status: withNodeClock(status, reader), oldest };
+      return { kind: 'report', status: withStatusTrailer(status, reader), oldest };
     }
     case CALL_STORES:
       return { kind: 'stores', step: reader.oneOf(STORES_STEPS), storeId: reader.read() };

@@ -7,7 +7,7 @@ import { readChangesCall, writeChangesCall } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import { readPdCall, writePdCall } from './pd-codec.js';
-import { writeNodeClock } from './status-codec.js';
+import { writeStatusTrailer } from './status-codec.js';
 import { CALL_CHANGES } from './tags.js';
 import { readTxnCall, writeTxnCall } from './txn-codec.js';
 
@@ -33,7 +33,7 @@ export function writeRequest(
     writer.bool(requestId.isRepeated);
   }
   writeCall(writer, request.call);
-  if (request.call.kind === 'report') writeNodeClock(writer, request.call.status, protocol);
+  if (request.call.kind === 'report') writeStatusTrailer(writer, request.call.status, protocol);
   writer.end();
 }
 

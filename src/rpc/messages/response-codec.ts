@@ -8,7 +8,7 @@ import { readChanges, writeChanges } from './changes-codec.js';
 import type { FieldReader } from './field-reader.js';
 import { readKvResult, writeKvResult } from './kv-codec.js';
 import { readPdResult, writePdResult } from './pd-codec.js';
-import { writeNodeClock } from './status-codec.js';
+import { writeStatusTrailer } from './status-codec.js';
 import { RESULT_CHANGES, RESULT_FAILURE } from './tags.js';
 import { readTxnResult, writeTxnResult } from './txn-codec.js';
 
@@ -38,7 +38,8 @@ export function writeResponse(
   writer.varint(response.term);
   if (response.result === undefined) writeFailure(writer, response.failure ?? NO_FAILURE);
   else writeResult(writer, response.result);
-  if (response.result?.kind === 'status') writeNodeClock(writer, response.result.status, protocol);
+  if (response.result?.kind === 'status')
+    writeStatusTrailer(writer, response.result.status, protocol);
   writer.end();
 }
 

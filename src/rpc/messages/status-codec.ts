@@ -1,7 +1,8 @@
 /** The wire format of a node's status (docs/internals/formats/rpc.md). */
+import type { Alarm } from './alarms.js';
 import type { Member, NodeStatus, RegionStatus, Traffic } from './status.js';
 import type { FieldReader } from './field-reader.js';
-import { VERSION_OF_CLOCKS } from '../format.js';
+import { VERSION_OF_STATUS_TRAILER } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
 
 /** In these lists, the index is the value on the wire. */
@@ -30,17 +31,46 @@ export function writeStatus(writer: FrameWriter, status: NodeStatus): void {
   for (const region of status.regions) writeRegion(writer, region);
 }
 
-/** Ends a message that carries a status: the clocks of the node follow its other fields, if the receiver can read them. */
-export function writeNodeClock(writer: FrameWriter, { clock }: NodeStatus, protocol: number): void {
-  if (clock === undefined || protocol < VERSION_OF_CLOCKS) return;
-  for (const ms of [clock.wallMs, clock.offsetMs, clock.timeMs]) writer.varint(ms);
+/** Ends a message that carries a status. The fields that protocol 4 added follow all others, if the receiver can read them. */
+export function writeStatusTrailer(
+  writer: FrameWriter,
+  { clock, alarms }: NodeStatus,
+  protocol: number,
+): void {
+  if (protocol < VERSION_OF_STATUS_TRAILER || (clock === undefined && alarms === undefined)) return;
+  writer.bool(clock !== undefined);
+  if (clock !== undefined)
+    for (const ms of [clock.wallMs, clock.offsetMs, clock.timeMs]) writer.varint(ms);
+  writer.bool(alarms !== undefined);
+  if (alarms === undefined) return;
+  writer.varint(alarms.length);
+  for (const { kind, regionId, detail, ageMs } of alarms) {
+    writer.text(kind);
+    writer.varint(regionId);
+    writer.text(detail);
+    writer.varint(ageMs);
+  }
 }
 
-/** Returns the status with the clocks that end the message, if there are any. */
-export function withNodeClock(status: NodeStatus, reader: FieldReader): NodeStatus {
+/** Returns the status with the fields of the trailer that ends the message, if there is one. */
+export function withStatusTrailer(status: NodeStatus, reader: FieldReader): NodeStatus {
   if (reader.isDone) return status;
-  const clock = { wallMs: reader.read(), offsetMs: reader.read(), timeMs: reader.read() };
-  return { ...status, clock };
+  return {
+    ...status,
+    ...(reader.bool() && {
+      clock: { wallMs: reader.read(), offsetMs: reader.read(), timeMs: reader.read() },
+    }),
+    ...(reader.bool() && { alarms: reader.list(readAlarm) }),
+  };
+}
+
+function readAlarm(reader: FieldReader): Alarm {
+  return {
+    kind: reader.text(),
+    regionId: reader.read(),
+    detail: reader.text(),
+    ageMs: reader.read(),
+  };
 }
 
 function writeRegion(writer: FrameWriter, region: RegionStatus): void {

@@ -1,4 +1,5 @@
 /** The status of a node and of its replicas. Clients route by it, admin tools show it, and stores report it to PD. */
+import type { Alarm } from './alarms.js';
 
 /** One peer of a region. */
 export interface Member {
@@ -118,4 +119,6 @@ export interface NodeStatus {
   readonly regions: readonly RegionStatus[];
   /** Absent for PD and for stores of older releases. */
   readonly clock?: NodeClock | undefined;
+  /** The faults that the node has noticed about itself. Absent for nodes of older releases. */
+  readonly alarms?: readonly Alarm[] | undefined;
 }

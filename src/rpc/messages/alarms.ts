@@ -1,0 +1,96 @@
+/**
+ * Alarms are the faults that a node has noticed about itself. A node sends them with its status. Doctor, `/health`, the cluster page and
+ * the metric `nokv_alarm` all take their wording from the table in this file.
+ */
+
+export interface AlarmRule {
+  /** What the alarm means, as a sentence that follows the name of the node. */
+  readonly meaning: string;
+  /** What an operator can do. */
+  readonly help: string;
+  /** `failure`: the node cannot do part of its work, and `/health` answers 503. `warning`: the node works, but needs attention. */
+  readonly severity: 'failure' | 'warning';
+}
+
+export const ALARM_RULES = {
+  'corrupt-replica': {
+    meaning: 'has a corrupt replica',
+    help: 'The store fetches the replica again by itself. Follow the repair with: nokv regions explain REGION',
+    severity: 'failure',
+  },
+  'corrupt-store': {
+    meaning: 'has a corrupt file that belongs to no single replica',
+    help: 'Stop the node, and inspect its workdir with: nokv check --workdir WORKDIR',
+    severity: 'failure',
+  },
+  'replica-mismatch': {
+    meaning: 'has found replicas with different rows',
+    help: 'Find the rows that differ with: nokv regions verify REGION',
+    severity: 'failure',
+  },
+  'lost-replica': {
+    meaning: 'has lost data that a replica had acknowledged',
+    help: 'The cluster replaces the replica by itself. Follow the repair with: nokv regions explain REGION',
+    severity: 'failure',
+  },
+  'duplicate-store': {
+    meaning: 'has seen two processes with one store id',
+    help: 'Stop the second process. The address of the first is listed by: nokv stores',
+    severity: 'warning',
+  },
+  'disk-full': {
+    meaning: 'has a full disk',
+    help: 'Free or add disk space, or move the replicas away with: nokv stores drain STORE',
+    severity: 'failure',
+  },
+  'disk-slow': {
+    meaning: 'has a disk that is much slower than those of its peers',
+    help: 'Check the disk. Before you replace it, move the replicas away with: nokv stores drain STORE',
+    severity: 'warning',
+  },
+  'disk-error': {
+    meaning: 'gets errors from its disk',
+    help: 'Check the kernel log of the machine. Before you replace the disk, move the replicas away with: nokv stores drain STORE',
+    severity: 'failure',
+  },
+  descriptors: {
+    meaning: 'is short of file descriptors',
+    help: 'Raise the limit (ulimit -n, or LimitNOFILE in a systemd unit), and restart the node',
+    severity: 'warning',
+  },
+  'pd-unreachable': {
+    meaning: 'cannot reach the placement driver',
+    help: 'Check the network between the store and PD, and the members of PD with: nokv doctor --cluster ADDRESSES',
+    severity: 'warning',
+  },
+  overloaded: {
+    meaning: 'refuses requests because it is overloaded',
+    help: 'Send less, or add stores. Find the busy regions with: nokv top --cluster ADDRESSES',
+    severity: 'warning',
+  },
+} as const satisfies Record<string, AlarmRule>;
+
+export type AlarmKind = keyof typeof ALARM_RULES;
+
+export const ALARM_KINDS = Object.keys(ALARM_RULES) as readonly AlarmKind[];
+
+export interface Alarm {
+  /** An AlarmKind, unless the alarm comes from a later release. */
+  readonly kind: string;
+  /** The affected region, or 0 if the alarm concerns the whole node. */
+  readonly regionId: number;
+  /** The particulars, such as the file or the error message. */
+  readonly detail: string;
+  /** The time since the alarm was raised. */
+  readonly ageMs: number;
+}
+
+const UNKNOWN_RULE: AlarmRule = {
+  meaning: 'has an alarm that this release does not know',
+  help: 'Run the doctor of the release that the node runs',
+  severity: 'warning',
+};
+
+export function ruleOf(kind: string): AlarmRule {
+  return Object.hasOwn(ALARM_RULES, kind) ? ALARM_RULES[kind as AlarmKind] : UNKNOWN_RULE;
+}
