@@ -405,8 +405,10 @@ export class ClusterCalls {
       const operations = [{ type: 'del', family: cleared.family, key } as const];
       return this.#write(name, { ...call, operations }, bytes, endMs, sent);
     }
-    // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. 0 requests a new timestamp.
-    const start = sent.hasUsedReadTs ? 0 : (call.startTs ?? 0);
+    // A startTs identifies one commit attempt, so the timestamp of the reads serves only once. TTLs count from startTs, so
+    // a write with a TTL needs a current one. 0 requests a new timestamp.
+    const hasTtl = call.operations.some((one) => one.type === 'put' && one.ttlMs > 0);
+    const start = sent.hasUsedReadTs || hasTtl ? 0 : (call.startTs ?? 0);
     sent.hasUsedReadTs = true;
     const unmet = await twoPhaseCommit(this.#twoPhase, call, parts, endMs, start);
     return { kind: 'write', unmet };

@@ -23,6 +23,7 @@ import { locksOf } from '../../engine/key.js';
 import type { Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, RowKey } from '../../rpc/messages/txn.js';
 import { containsKey } from '../region/contains.js';
+import { wallMsOf } from '../region/timestamp.js';
 import { encodeLock, type LockRecord } from '../region/transaction-rows.js';
 import { rowName } from '../row-name.js';
 import { expiryOf } from '../write/write-evaluator.js';
@@ -47,17 +48,27 @@ export function prewrite(context: TxnContext, call: PrewriteCall): Result {
   if (unmet >= 0) return { kind: 'lock', unmet, version: 0 };
   const untilMs = draft.timeMs + LOCK_TTL_MS;
   const owner = { startTs, primaryFamily: primary.family, primaryKey: primary.key, untilMs };
+  const ttlFromMs = ttlOrigin(call, draft.timeMs);
   for (const operation of writes.operationsOf(call, draft, region)) {
     const isPut = operation.type === 'put';
     putLock(context, operation, {
       ...owner,
       value: isPut ? operation.value : undefined,
-      expiresAt: isPut ? expiryOf(operation, draft.timeMs) : 0,
+      expiresAt: isPut ? expiryOf(operation, ttlFromMs) : 0,
     });
   }
   const { clears = [] } = call;
   if (clears.length > 0) context.locks.ranges.add(transaction, clears, untilMs);
   return { kind: 'lock', unmet, version: draft.version };
+}
+
+/**
+ * Returns the time from which the TTLs of a prewrite count. All regions count from startTs, so that the rows of a transaction expire
+ * together. The client takes a new startTs for that purpose. An older client may use the timestamp of its reads instead, which can
+ * be minutes old; its TTLs count from `nowMs`.
+ */
+function ttlOrigin({ transaction, startTs: readTs }: PrewriteCall, nowMs: number): number {
+  return transaction.startTs === readTs ? nowMs : wallMsOf(transaction.startTs);
 }
 
 /** Adds a lock to the entry, or replaces a lock of the same transaction. */

@@ -24,7 +24,10 @@ export interface PutOperation {
   readonly family: number;
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The time to live in milliseconds, counted from when the leader accepts the write. 0 means that `expiresAt` applies. */
+  /**
+   * The time to live in milliseconds. It counts from when the leader accepts the write, or from the startTs of a prewrite. 0 means
+   * that `expiresAt` applies.
+   */
   readonly ttlMs: number;
   /** The expiry time in milliseconds since 1970. If both fields are 0, the row does not expire. */
   readonly expiresAt: number;
