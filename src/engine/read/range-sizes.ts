@@ -4,16 +4,17 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
-import { entryKeyLength, entryKeyStart } from '../entry.js';
+import { entryKeyLength, entryKeyStart, entryKind, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
 import { FAMILY_SYSTEM } from '../key.js';
-import type { Memtable } from '../memtable/memtable.js';
+import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { ReadState } from './read-view.js';
 import type { TableReader } from '../sst/table-reader.js';
 import { dataBytes, type TableMeta, valueLogBytes } from '../table-meta.js';
+import { pointerLength } from '../vlog/value-pointer.js';
 
 /** Samples per table. This gives a resolution of 2 MiB for a 64 MiB table. */
 const SAMPLES = 32;
-/** A memtable contributes one sample per this many bytes. */
+/** A memtable contributes one sample per this many bytes, which include its values in the value log. */
 const SAMPLE_BYTES = 256 * KIB;
 
 interface Sample {
@@ -104,14 +105,20 @@ function samplesOf(meta: TableMeta, reader: TableReader): readonly Sample[] {
 }
 
 function samplesIn({ samples, data, view }: Memtable): readonly Sample[] {
-  let next = SAMPLE_BYTES;
+  let [previous, pending] = [0, 0];
   return samples.flatMap((at) => {
-    if (at < next) return [];
-    next += SAMPLE_BYTES;
+    pending += at - previous;
+    previous = at;
+    if (entryKind(view, at) === KIND_VALUE_POINTER) {
+      pending += SAMPLE_ENTRIES * pointerLength(data, entryValueStart(view, at));
+    }
+    if (pending < SAMPLE_BYTES) return [];
+    const bytes = pending;
+    pending = 0;
     const start = entryKeyStart(view, at);
     const encoded = data.subarray(start, start + entryKeyLength(view, at));
     const isOfUser = (encoded[0] as number) < FAMILY_SYSTEM;
-    return isOfUser ? [{ key: userKeyIn(encoded), bytes: SAMPLE_BYTES }] : [];
+    return isOfUser ? [{ key: userKeyIn(encoded), bytes }] : [];
   });
 }
 

@@ -49,3 +49,21 @@ it.each(['art', 'skiplist'] as const)(
     await db.db.close();
   },
 );
+
+it('sizes of ranges include the separated values of a memtable', async () => {
+  const env = createSimEnv(1, undefined, { startJob });
+  env.fs.makeDirectory(WORKDIR);
+  writeMode(env.fs, WORKDIR, { mode: 'cluster' });
+  const db = await openClusterDb(env, WORKDIR, { valueThreshold: 1024 });
+  const value = new Uint8Array(16 * 1024);
+  for (let i = 0; i < 640; i++) {
+    const key = utf8.encode(`k${String(i).padStart(3, '0')}`);
+    const row = { kind: KIND_PUT, family: FAMILY_DEFAULT, key, value, expiresAt: 0 } as const;
+    await db.db.commit([{ ...row, version: i + 1 }], 'os');
+  }
+  const sizes = db.sizes();
+  const middle = sizes.middleOf(undefined, undefined);
+  expect(sizes.bytesIn(undefined, undefined) / MIB).toBeCloseTo(9.5, 0);
+  expect(sizes.bytesIn(undefined, middle) / MIB).toBeCloseTo(5, 0);
+  await db.db.close();
+});
