@@ -7,7 +7,7 @@
  * Projects start in the order of their names. The simulations are a project of their own so that they start before the many short
  * unit tests; at the end of a run they would leave the other cores idle.
  *
- * Starting a process and loading the sources for each file would take half of the quick tier's time. Its unit tests therefore share their
+ * Starting a process and loading the sources for each file would take half of the quick tier's time. Unit tests therefore share their
  * processes, except for the files that mock, or that change or measure their process.
  */
 import { readdirSync, readFileSync } from 'node:fs';
@@ -23,7 +23,7 @@ const ISOLATED = readdirSync(join(import.meta.dirname, 'test'), {
   encoding: 'utf8',
 })
   .map((name) => `test/${name.replaceAll('\\', '/')}`)
-  .filter((file) => /(?<!\.long|\.built)\.test\.ts$/.test(file) && !file.startsWith('test/sim/'))
+  .filter((file) => /(?<!\.built)\.test\.ts$/.test(file) && !file.startsWith('test/sim/'))
   .filter((file) =>
     /\b(vi|process)\.|pprof|node:v8/.test(readFileSync(join(import.meta.dirname, file), 'utf8')),
   );
@@ -54,9 +54,12 @@ function projectsOf(tier: 'quick' | 'long'): TestProjectInlineConfiguration[] {
       name: `${tier}-unit`,
       include: [`test/**/*${suffix}.test.ts`],
       exclude: [...otherTier, BUILT, SIM, ...ISOLATED],
-      isolate: tier === 'long',
+      isolate: false,
     },
-    ...(tier === 'quick' ? [{ name: 'quick-isolated', include: ISOLATED }] : []),
+    {
+      name: `${tier}-isolated`,
+      include: ISOLATED.filter((file) => file.includes('.long.') === (tier === 'long')),
+    },
   ];
   return kinds.map((kind) => ({ test: { ...shared, ...kind } }));
 }

@@ -4,7 +4,13 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import { KIB } from '../../base/limits.js';
-import { entryKeyLength, entryKeyStart, entryKind, entryValueStart, KIND_VALUE_POINTER } from '../entry.js';
+import {
+  entryKeyLength,
+  entryKeyStart,
+  entryKind,
+  entryValueStart,
+  KIND_VALUE_POINTER,
+} from '../entry.js';
 import { FAMILY_SYSTEM } from '../key.js';
 import { type Memtable, SAMPLE_ENTRIES } from '../memtable/memtable.js';
 import type { ReadState } from './read-view.js';
