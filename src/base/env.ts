@@ -3,6 +3,7 @@
  * background executor and log come in through this interface, so that a whole database runs
  * from one seed in a test. src/env holds the real implementations and the simulated disk.
  */
+import type { MemorySize } from './memory-size.js';
 import type { SimulationHooks } from './simulation.js';
 
 /** Time. The wall clock may jump; the monotonic one does not. */
@@ -144,6 +145,8 @@ export interface Host {
   readonly name: string;
   /** Files and sockets that the process may have open; absent when the platform does not say. */
   readonly openFilesMax?: number | undefined;
+  /** The memory that the process may use. If it is absent, AMPLE_MEMORY applies. */
+  readonly memory?: MemorySize | undefined;
 }
 
 /** Where to listen. Port 0: any free one. `path`: a Unix socket (on Windows a named pipe). */

@@ -16,8 +16,12 @@ export type Knob =
   | 'scanPageRows'
   /** How long old versions are kept. The safe point moves in steps of a tenth of this time. */
   | 'historyMs'
-  /** The size of a region's deduplication table. */
+  /** The number of request ids that a store keeps. */
   | 'deduplicatedWritesMax'
+  /** How long a store keeps a request id. */
+  | 'requestIdLifetimeMs'
+  /** The size of the writes, and of the reads, that a store admits at a time. */
+  | 'admittedBytesMax'
   /** The rows that one write may clear in a region. */
   | 'clearRowsMax'
   /** The calls that one client has in flight. */
@@ -30,6 +34,7 @@ export const RARE_BRANCHES = [
   'commit in doubt',
   'commit in doubt meets a new epoch',
   'scan moves to a timestamp',
+  'request id has expired',
 ] as const;
 export type RareBranch = (typeof RARE_BRANCHES)[number];
 

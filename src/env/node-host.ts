@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import type { Host } from '../base/env.js';
+import { memorySize } from './process-facts.js';
 
 export function createNodeHost(): Host {
   return {
@@ -9,6 +10,7 @@ export function createNodeHost(): Host {
     pid: process.pid,
     name: hostname(),
     openFilesMax: readOpenFilesMax(),
+    memory: memorySize(),
   };
 }
 

@@ -2,6 +2,7 @@
 // The library uses only a part of this file. With named imports, rollup would warn every application about the unused ones.
 import * as os from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import type { MemorySize } from '../base/memory-size.js';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
 
 export interface MemoryFigures {
@@ -36,6 +37,11 @@ export function memoryFigures(): MemoryFigures {
 export function availableMemory(): number {
   const limit = process.constrainedMemory();
   return limit > 0 ? Math.min(limit, os.totalmem()) : os.totalmem();
+}
+
+export function memorySize(): MemorySize {
+  const totalBytes = availableMemory();
+  return { heapBytes: Math.min(getHeapStatistics().heap_size_limit, totalBytes), totalBytes };
 }
 
 /** The used share of the heap, plus the share of all memory that buffers take. */

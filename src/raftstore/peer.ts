@@ -38,6 +38,7 @@ import {
   type Reply,
 } from './responses.js';
 import { loadDeduplicationTable, type DeduplicationTable } from './write/deduplication.js';
+import type { RequestIds } from './write/request-ids.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { LockView } from './txn/lock-view.js';
 import type { NodeClocks } from './time/node-clocks.js';
@@ -78,6 +79,7 @@ export interface PeerHost {
   readonly times: RaftTimes;
   /** The store's size budget for Raft logs. */
   readonly logShare: LogBudget;
+  readonly requestIds: RequestIds;
   /** Reads older changes from the engine, for changefeeds that have to catch up. */
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
@@ -153,8 +155,8 @@ export class Peer {
     );
     this.#deduplication =
       parent === undefined
-        ? loadDeduplicationTable(log, region, env)
-        : parent.#deduplication.copy();
+        ? loadDeduplicationTable(host.requestIds, log, region, env.clock)
+        : parent.#deduplication.split();
     this.#proposals = new Proposals();
     this.#order = new TimestampAssigner(this.clock);
     this.#safePoint = new SafePoint(env.simulation);
@@ -219,6 +221,7 @@ export class Peer {
       },
       proposals: this.#proposals,
       deduplication: this.#deduplication,
+      simulation: this.#host.env.simulation,
       traffic: this.traffic,
       order: this.#order,
       writes,

@@ -55,6 +55,7 @@ export class Regions {
   readonly alarms: Alarms;
   readonly cluster: ClusterState;
   readonly logShare: LogBudget;
+  readonly requestIds: PeerHost['requestIds'];
   readonly clocks: PeerHost['clocks'];
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
@@ -67,6 +68,7 @@ export class Regions {
     this.alarms = new Alarms(host.env);
     this.cluster = host.cluster;
     this.logShare = host.logShare;
+    this.requestIds = host.requestIds;
     this.clocks = host.clocks;
     this.timestamps = host.timestamps;
     this.#peers = new Map();

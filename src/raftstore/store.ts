@@ -43,7 +43,7 @@ import { Bootstrap, type BootstrapHost } from './lifecycle/bootstrap.js';
 import { Destroyer } from './lifecycle/destroy.js';
 import { Hibernation } from './lifecycle/hibernate.js';
 import { Joiner } from './lifecycle/join.js';
-import { DEFAULT_LOG_LIMITS, type LogLimits, LogBudget } from './lifecycle/log-budget.js';
+import { type LogLimits, LogBudget, logLimitsFor } from './lifecycle/log-budget.js';
 import { LogSyncer } from './lifecycle/log-syncer.js';
 import { LogTruncator } from './lifecycle/log-truncation.js';
 import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
@@ -62,6 +62,7 @@ import { StoreSizes } from './status/store-sizes.js';
 import { ClockExchange, storedTimeOffset } from './time/clock-exchange.js';
 import { NodeClocks } from './time/node-clocks.js';
 import { StoreTimestamps } from './time/store-timestamps.js';
+import { RequestIds } from './write/request-ids.js';
 
 export interface StoreOptions {
   /** If empty, the store uses the cluster id in its workdir. */
@@ -184,7 +185,7 @@ export class Store implements StoreService {
 
   #newRegions(cluster: ClusterState): Regions {
     const [env, db] = [this.#env, this.#db];
-    const { storeId, times, pd, limits = DEFAULT_LOG_LIMITS } = this.options;
+    const { storeId, times, pd, limits = logLimitsFor(env.host.memory) } = this.options;
     return new Regions({
       env,
       db,
@@ -193,6 +194,7 @@ export class Store implements StoreService {
       times,
       timestamps: pd === undefined ? undefined : new StoreTimestamps(pd, env.clock),
       logShare: new LogBudget(limits),
+      requestIds: new RequestIds(env),
       stored: new StoredChanges(db, env.clock),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
       createSnapshot: (leader) => this.#sender.offer(leader),
@@ -609,6 +611,7 @@ export class Store implements StoreService {
     }
     this.#merges.tick();
     this.#orphanedData.tick();
+    this.regions.requestIds.expire(this.#env.clock.monotonicMs());
     this.#runMaintenance();
     this.#background(this.#truncator.truncate(this.peers));
     this.#wake();

@@ -28,6 +28,7 @@ const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   deduplicatedWritesMax: [2, 20],
   clearRowsMax: [2, 3, 5],
   runningCallsMax: [4, 16, 64],
+  requestIdLifetimeMs: [50, 300, 1500],
 };
 
 /** The judge of recorded transactions reads all versions from the disks, so only seeds without it `mayDropHistory`. */

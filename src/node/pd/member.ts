@@ -8,6 +8,7 @@ import { pdRegion } from '../../pd/own-region.js';
 import { pdStoreId } from '../../rpc/pd-region.js';
 import { PdService } from '../../pd/pd-service.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from '../../pd/schedule/snapshot.js';
+import { SLOT_BYTES } from '../../raft/log/region-log.js';
 import { openStore, type OpenedStore } from '../../raftstore/lifecycle/open-store.js';
 import type { RaftTimes } from '../../raftstore/peer.js';
 import { pinnedTo } from '../../rpc/messages/cluster-record.js';
@@ -48,7 +49,7 @@ const ENGINE: OpenOptions = {
   indexCacheBytes: 8 * MIB,
 };
 const RAFT_LOG = { segmentBytes: 8 * MIB, cacheBytes: 4 * MIB };
-const LIMITS = { keptBytes: MIB, keptBytesMax: 16 * MIB };
+const LIMITS = { keptBytes: MIB, keptBytesMax: 16 * MIB, entryBytes: SLOT_BYTES };
 /** PD waits this long for a busy store, because a request that times out may still be executed. */
 const STORE_TIMEOUT_MS = 10_000;
 

@@ -62,6 +62,12 @@ export const DEFAULT_RAFT_LOG_OPTIONS: RaftLogOptions = {
 
 /** An old segment is freed by rewriting its live entries if they take at most this many bytes. */
 const COPY_BYTES_MAX = MIB;
+/**
+ * The cache holds this many entries, and some more for each region. A cached entry takes about 500 bytes of heap beside its data, and
+ * may keep a network buffer alive, so a limit on data alone would let small entries fill the memory.
+ */
+const CACHED_ENTRIES = 2048;
+const CACHED_ENTRIES_PER_REGION = 4;
 /** This many segments are tolerated without counting as waste. */
 const SPARE_SEGMENTS = 8;
 
@@ -399,9 +405,14 @@ export class RaftLog {
   }
 
   #evict(): void {
-    let cached = 0;
-    for (const region of this.#regions.values()) cached += region.cachedBytes;
-    if (cached <= this.#options.cacheBytes) return;
+    let bytes = 0;
+    let entries = 0;
+    for (const region of this.#regions.values()) {
+      bytes += region.cachedBytes;
+      entries += region.cachedEntries;
+    }
+    const entriesMax = CACHED_ENTRIES + CACHED_ENTRIES_PER_REGION * this.#regions.size;
+    if (bytes <= this.#options.cacheBytes && entries <= entriesMax) return;
     for (const region of this.#regions.values()) region.evictHalf(region.lastIndex());
   }
 

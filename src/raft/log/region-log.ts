@@ -33,6 +33,9 @@ export interface SegmentUse {
   entryBytes: number;
 }
 
+/** The heap that an entry takes until it is truncated: its Slot, and the RecordPlace if its record holds no other entry. */
+export const SLOT_BYTES = 160;
+
 export interface Slot {
   readonly type: EntryType;
   readonly term: number;
@@ -65,6 +68,8 @@ export class RegionLog implements RaftStorage {
   #cachedFrom: number;
   /** The bytes of entry data that are cached in memory. */
   cachedBytes: number;
+  /** The number of entries that are cached in memory. */
+  cachedEntries: number;
   /** The bytes of data in all entries. */
   dataBytes: number;
   readonly #read: (slot: Slot) => Uint8Array;
@@ -79,6 +84,7 @@ export class RegionLog implements RaftStorage {
     this.#slots = [];
     this.#cachedFrom = 0;
     this.cachedBytes = 0;
+    this.cachedEntries = 0;
     this.dataBytes = 0;
     this.#read = read;
   }
@@ -130,17 +136,22 @@ export class RegionLog implements RaftStorage {
     return this.#offsetTerm;
   }
 
+  /** The number of entries. */
+  get length(): number {
+    return this.#slots.length;
+  }
+
   /** True if the entry at `index` has `term`. The entry just before the first one counts too. */
   matches(index: number, term: number): boolean {
     return index >= this.#offset && index <= this.lastIndex() && this.term(index) === term;
   }
 
-  /** Returns the last index of the longest prefix whose data fits in `bytes`. */
-  indexWithin(bytes: number): number {
+  /** Returns the last index of the longest prefix that fits in `bytes`, if each entry counts `overheadBytes` beside its data. */
+  indexWithin(bytes: number, overheadBytes = 0): number {
     let left = bytes;
     let at = 0;
     for (; at < this.#slots.length; at++) {
-      left -= (this.#slots[at] as Slot).dataLength;
+      left -= (this.#slots[at] as Slot).dataLength + overheadBytes;
       if (left < 0) break;
     }
     return this.#offset + at;
@@ -173,7 +184,7 @@ export class RegionLog implements RaftStorage {
     for (const slot of added) {
       this.#slots.push(slot);
       use(slot, 1);
-      this.cachedBytes += slot.dataLength;
+      this.#countCached(slot, 1);
       this.dataBytes += slot.dataLength;
     }
     return added;
@@ -207,7 +218,7 @@ export class RegionLog implements RaftStorage {
       found.push({ slot, entry });
       if (slot.entry !== undefined) return;
       slot.entry = entry;
-      this.cachedBytes += slot.dataLength;
+      this.#countCached(slot, 1);
       this.#cachedFrom = Math.min(this.#cachedFrom, i);
     });
     return found;
@@ -223,7 +234,7 @@ export class RegionLog implements RaftStorage {
       const slot = this.#slots[this.#cachedFrom] as Slot;
       if (slot.entry === undefined) continue;
       slot.entry = undefined;
-      this.cachedBytes -= slot.dataLength;
+      this.#countCached(slot, -1);
     }
   }
 
@@ -241,7 +252,12 @@ export class RegionLog implements RaftStorage {
   #release(slot: Slot): void {
     use(slot, -1);
     this.dataBytes -= slot.dataLength;
-    if (slot.entry !== undefined) this.cachedBytes -= slot.dataLength;
+    if (slot.entry !== undefined) this.#countCached(slot, -1);
+  }
+
+  #countCached({ dataLength }: Slot, sign: 1 | -1): void {
+    this.cachedBytes += sign * dataLength;
+    this.cachedEntries += sign;
   }
 }
 

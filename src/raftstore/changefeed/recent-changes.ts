@@ -19,7 +19,8 @@ export interface ChangedRows {
   readonly bytes: number;
 }
 
-const ROW_COST = 100;
+/** The heap that the objects of one row take. */
+const ROW_COST = 400;
 
 export class RecentChanges {
   /** The cache has every change whose version is above this one. */

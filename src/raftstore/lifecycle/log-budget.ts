@@ -3,17 +3,28 @@
  * startup. While the store is below its limits no region is truncated. Above them, each region gets an equal share.
  */
 import { GIB, MIB } from '../../base/limits.js';
-import type { RegionLog } from '../../raft/log/region-log.js';
+import { AMPLE_MEMORY, type MemorySize } from '../../base/memory-size.js';
+import { type RegionLog, SLOT_BYTES } from '../../raft/log/region-log.js';
 
-/** Limits on the bytes of entry data of all regions of a store together. */
+/** Limits on the size of the entries of all regions of a store together. */
 export interface LogLimits {
   /** The amount of log that is kept for followers that lag a little. Truncation starts at twice this size. */
   readonly keptBytes: number;
   /** The amount of log that is kept for followers that are down. A follower that lags further needs a Raft snapshot. */
   readonly keptBytesMax: number;
+  /** The size that each entry counts beside its data, for the heap that it takes. Default: 0. */
+  readonly entryBytes?: number;
 }
 
-export const DEFAULT_LOG_LIMITS: LogLimits = { keptBytes: 64 * MIB, keptBytesMax: GIB };
+/** The share of the heap that the entries of the longest permitted log may take. */
+const HEAP_SHARE = 1 / 8;
+
+/** Returns the default limits. The smaller the heap is, the more each entry counts, so that fewer entries reach the limits. */
+export function logLimitsFor({ heapBytes }: MemorySize = AMPLE_MEMORY): LogLimits {
+  const keptBytesMax = GIB;
+  const entriesMax = Math.min(keptBytesMax, heapBytes * HEAP_SHARE) / SLOT_BYTES;
+  return { keptBytes: 64 * MIB, keptBytesMax, entryBytes: Math.ceil(keptBytesMax / entriesMax) };
+}
 
 export class LogBudget {
   readonly #limits: LogLimits;
@@ -29,12 +40,17 @@ export class LogBudget {
   /** Recomputes the number of regions and the total size. */
   refresh(logs: Iterable<RegionLog>): void {
     let [regions, bytes] = [0, 0];
-    for (const { dataBytes } of logs) {
+    for (const log of logs) {
       regions++;
-      bytes += dataBytes;
+      bytes += this.sizeOf(log);
     }
     this.#regions = Math.max(1, regions);
     this.#bytes = bytes;
+  }
+
+  /** The size of a log as the limits count it. */
+  sizeOf({ dataBytes, length }: RegionLog): number {
+    return dataBytes + length * (this.#limits.entryBytes ?? 0);
   }
 
   /** Each region's share of `keptBytes`. */
@@ -43,18 +59,19 @@ export class LogBudget {
   }
 
   /** True if the log is near truncation, so that its leader should publish how far the slowest follower is. */
-  isLong({ dataBytes }: RegionLog): boolean {
+  isLong(log: RegionLog): boolean {
     const { keptBytes } = this.#limits;
-    return this.#bytes > keptBytes && dataBytes > keptBytes / this.#regions;
+    return this.#bytes > keptBytes && this.sizeOf(log) > keptBytes / this.#regions;
   }
 
   /** The index through which the log may be truncated, or 0. `keepFrom` is the first index that some follower may lack. */
   truncationOf(log: RegionLog, keepFrom: number): number {
-    const { keptBytes, keptBytesMax } = this.#limits;
+    const { keptBytes, keptBytesMax, entryBytes } = this.#limits;
+    const size = this.sizeOf(log);
     const share = keptBytes / this.#regions;
-    if (this.#bytes <= 2 * keptBytes || log.dataBytes <= 2 * share) return 0;
-    const within = log.indexWithin(log.dataBytes - share);
-    const isTooLong = this.#bytes > keptBytesMax && log.dataBytes > keptBytesMax / this.#regions;
+    if (this.#bytes <= 2 * keptBytes || size <= 2 * share) return 0;
+    const within = log.indexWithin(size - share, entryBytes);
+    const isTooLong = this.#bytes > keptBytesMax && size > keptBytesMax / this.#regions;
     return isTooLong ? within : Math.min(within, keepFrom - 1);
   }
 }

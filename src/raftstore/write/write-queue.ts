@@ -16,6 +16,7 @@
 import { assert, AssertionError } from '../../base/assert.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
+import type { SimulationHooks } from '../../base/simulation.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Call, Request, Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, ResolveCall } from '../../rpc/messages/txn.js';
@@ -94,6 +95,7 @@ export interface WriteQueueHost {
   readonly writes: WriteEvaluator;
   readonly locks: LockView;
   readonly db: ClusterDb;
+  readonly simulation: SimulationHooks | undefined;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
   /** Schedules a turn of the store for this peer. */
@@ -394,7 +396,8 @@ export class WriteQueue implements AdminProposer {
       };
       return true;
     }
-    if (requestId.sentMs > deduplication.evictedMs) return false;
+    if (deduplication.covers(requestId.sentMs)) return false;
+    this.#host.simulation?.reach('request id has expired');
     write.resolve(FORGOTTEN);
     return true;
   }

@@ -1,10 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import type { RegionLog } from '../../../src/raft/log/region-log.js';
-import { LogBudget } from '../../../src/raftstore/lifecycle/log-budget.js';
+import { MIB } from '../../../src/base/limits.js';
+import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
+import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { type RegionLog, SLOT_BYTES } from '../../../src/raft/log/region-log.js';
+import { createSimEnv } from '../../../src/sim/env/sim-env.js';
+import { LogBudget, logLimitsFor } from '../../../src/raftstore/lifecycle/log-budget.js';
 
 /** With entries of one byte each. */
 const logOf = (dataBytes: number): RegionLog =>
-  ({ dataBytes, indexWithin: (bytes: number) => bytes }) as unknown as RegionLog;
+  ({ dataBytes, length: dataBytes, indexWithin: (bytes: number) => bytes }) as unknown as RegionLog;
 
 function shared(...sizes: readonly number[]): { share: LogBudget; logs: readonly RegionLog[] } {
   const share = new LogBudget({ keptBytes: 100, keptBytesMax: 1000 });
@@ -38,5 +42,38 @@ describe('LogShare', () => {
     const full = shared(600, 300, 200, 10);
     expect(full.share.truncationOf(logOf(600), 7)).toBe(575);
     expect(full.share.truncationOf(logOf(200), 7)).toBe(6);
+  });
+});
+
+describe('a log of small entries', () => {
+  const data = new Uint8Array(48).fill(7);
+
+  function logWith(count: number): RegionLog {
+    const log = RaftLog.open(createSimEnv(1), '/', undefined);
+    for (let first = 1; first <= count; first += 100) {
+      const entries = Array.from(
+        { length: 100 },
+        (_, i) => new Entry(ENTRY_NORMAL, 1, first + i, data),
+      );
+      log.append(1, entries, undefined);
+      log.write();
+    }
+    return log.region(1);
+  }
+
+  it('is truncated before it takes more than an eighth of the heap, even while a follower is down', () => {
+    const heapBytes = 16 * MIB;
+    const budget = new LogBudget(logLimitsFor({ heapBytes, totalBytes: 1024 * MIB }));
+    const log = logWith(heapBytes / 8 / SLOT_BYTES + 1);
+    budget.refresh([log]);
+    expect(log.dataBytes).toBeLessThan(MIB);
+    expect(budget.truncationOf(log, 1)).toBeGreaterThan(0.9 * log.length);
+  });
+
+  it('caches few of them, and reads the others from disk', () => {
+    const log = logWith(10_000);
+    expect(log.cachedEntries).toBeLessThan(2100);
+    expect(log.cachedBytes).toBe(log.cachedEntries * data.length);
+    expect(log.entries(1, 2, Infinity)[0]?.data).toEqual(data);
   });
 });

@@ -1,0 +1,140 @@
+/**
+ * The request ids of the writes that the replicas of one store have applied recently, with their results. A request id names one
+ * write in the whole cluster, so all regions share this table, and a split or merge moves no ids.
+ *
+ * Ids are evicted oldest first, when they reach their lifetime or the table is full. The table is a ring of typed arrays, which costs
+ * the garbage collector nothing. Each id has a sequence number, and links to the previous id of its hash bucket. A lookup stops at the
+ * first evicted sequence number, so an eviction unlinks nothing.
+ */
+import type { Env } from '../../base/env.js';
+import { AMPLE_MEMORY } from '../../base/memory-size.js';
+import type { RequestRecord } from '../region/entry.js';
+
+/** A client resends a write only until its timeout, which is 10 s by default. */
+const LIFETIME_MS = 300_000;
+const IDS_MAX = 2 ** 21;
+/** The size of one id in all arrays of a Ring. */
+const ID_BYTES = 44;
+/** The share of the process's memory that the table may take. */
+const MEMORY_SHARE = 1 / 32;
+const CAPACITY_MIN = 64;
+
+/** The id with sequence number `seq` is at the index `seq % capacity`. Sequence numbers start at 1. */
+class Ring {
+  /** A power of two. */
+  readonly capacity: number;
+  readonly clients: Float64Array;
+  readonly numbers: Float64Array;
+  readonly results: Int32Array;
+  /** The monotonic time at which each id was applied. */
+  readonly times: Float64Array;
+  /** For each id, the sequence number of the previous id in its bucket, or 0. */
+  readonly previous: Float64Array;
+  /** For each bucket, the sequence number of its newest id, or 0. */
+  readonly newest: Float64Array;
+
+  constructor(capacity: number) {
+    this.capacity = capacity;
+    this.clients = new Float64Array(capacity);
+    this.numbers = new Float64Array(capacity);
+    this.results = new Int32Array(capacity);
+    this.times = new Float64Array(capacity);
+    this.previous = new Float64Array(capacity);
+    this.newest = new Float64Array(capacity);
+  }
+
+  indexOf(seq: number): number {
+    return seq & (this.capacity - 1);
+  }
+
+  /** Client ids are random, so the consecutive numbers of each client fill consecutive buckets from a random start. */
+  bucketOf(client: number, number: number): number {
+    return (Math.imul(client, 0x9e37_79b1) + (number | 0)) & (this.capacity - 1);
+  }
+
+  set(seq: number, client: number, number: number, result: number, timeMs: number): void {
+    const at = this.indexOf(seq);
+    const bucket = this.bucketOf(client, number);
+    this.clients[at] = client;
+    this.numbers[at] = number;
+    this.results[at] = result;
+    this.times[at] = timeMs;
+    this.previous[at] = this.newest[bucket] as number;
+    this.newest[bucket] = seq;
+  }
+}
+
+export class RequestIds {
+  /** The monotonic time at which the newest evicted id was applied. */
+  evictedMs: number;
+  readonly #idsMax: number;
+  readonly #lifetimeMs: number;
+  #ring: Ring;
+  /** The table holds the sequence numbers from `#first` up to but excluding `#end`. */
+  #first: number;
+  #end: number;
+
+  constructor({ host, simulation }: Pick<Env, 'host' | 'simulation'>) {
+    const fitting = ((host.memory ?? AMPLE_MEMORY).totalBytes * MEMORY_SHARE) / ID_BYTES;
+    const idsMax = Math.min(IDS_MAX, 2 ** Math.floor(Math.log2(fitting)));
+    this.evictedMs = Number.NEGATIVE_INFINITY;
+    this.#idsMax = simulation?.knob('deduplicatedWritesMax', idsMax) ?? idsMax;
+    this.#lifetimeMs = simulation?.knob('requestIdLifetimeMs', LIFETIME_MS) ?? LIFETIME_MS;
+    this.#ring = new Ring(CAPACITY_MIN);
+    this.#first = 1;
+    this.#end = 1;
+  }
+
+  get count(): number {
+    return this.#end - this.#first;
+  }
+
+  /** The memory that the table takes. */
+  get bytes(): number {
+    return this.#ring.capacity * ID_BYTES;
+  }
+
+  /** Returns the result of a known request: the index of its failed condition, or -1 if it was written. */
+  find(client: number, number: number): number | undefined {
+    const ring = this.#ring;
+    let seq = ring.newest[ring.bucketOf(client, number)] as number;
+    while (seq >= this.#first) {
+      const at = ring.indexOf(seq);
+      if (ring.numbers[at] === number && ring.clients[at] === client) return ring.results[at];
+      seq = ring.previous[at] as number;
+    }
+    return undefined;
+  }
+
+  add({ client, number, unmet }: RequestRecord, nowMs: number): void {
+    if (this.count >= this.#idsMax) this.#evictOldest();
+    else if (this.count === this.#ring.capacity) this.#resize(2 * this.#ring.capacity);
+    this.#ring.set(this.#end++, client, number, unmet, nowMs);
+  }
+
+  /** Evicts the ids that have reached their lifetime, and releases memory that is no longer needed. */
+  expire(nowMs: number): void {
+    while (this.count > 0 && this.#oldestMs <= nowMs - this.#lifetimeMs) this.#evictOldest();
+    const { capacity } = this.#ring;
+    if (capacity > CAPACITY_MIN && this.count < capacity / 8) this.#resize(capacity / 2);
+  }
+
+  get #oldestMs(): number {
+    return this.#ring.times[this.#ring.indexOf(this.#first)] as number;
+  }
+
+  #evictOldest(): void {
+    this.evictedMs = Math.max(this.evictedMs, this.#oldestMs);
+    this.#first++;
+  }
+
+  #resize(capacity: number): void {
+    const old = this.#ring;
+    this.#ring = new Ring(capacity);
+    for (let seq = this.#first; seq < this.#end; seq++) {
+      const at = old.indexOf(seq);
+      const [client, number] = [old.clients[at] as number, old.numbers[at] as number];
+      this.#ring.set(seq, client, number, old.results[at] as number, old.times[at] as number);
+    }
+  }
+}
