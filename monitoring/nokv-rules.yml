@@ -153,3 +153,104 @@ groups:
         annotations:
           summary: 'Nobody leads the control plane {{ $labels.job }}'
           description: 'There are no timestamps: transactions over several regions wait.'
+
+  # The alarms of nodes and the repair of replicas: docs/operations/self-healing.md
+  - name: nokv-self-healing
+    rules:
+      - alert: NokvReplicaRepair
+        expr: max_over_time(nokv_alarm{kind=~"corrupt-replica|lost-replica"}[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has had the alarm {{ $labels.kind }}'
+          description: 'The cluster replaces the replica by itself. Check the disk, and follow the repair with "nokv doctor --cluster".'
+      - alert: NokvRepairStalled
+        expr: nokv_alarm{kind=~"corrupt-replica|lost-replica|replica-mismatch"} > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The alarm {{ $labels.kind }} of {{ $labels.instance }} does not end'
+          description: 'A repair needs a majority of healthy replicas. "nokv doctor --cluster" names the regions.'
+      - alert: NokvOperatorsFail
+        expr: increase(nokv_pd_operators_total{outcome="failed"}[30m]) > 3
+        labels:
+          severity: warning
+        annotations:
+          summary: 'PD fails to move or replace replicas'
+          description: '"nokv pd operators" lists the reasons.'
+      - alert: NokvRegionsDegraded
+        expr: nokv_pd_regions_missing_member > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} regions have a replica that does not answer its leader'
+          description: 'One more failure may stop them. "nokv doctor --cluster" names the regions.'
+      - alert: NokvRegionsUnserved
+        expr: nokv_pd_regions_without_leader > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'No store reports that it leads {{ $value }} regions'
+          description: 'Their keys may be unavailable. "nokv doctor --cluster" probes them.'
+      - alert: NokvStoreCorrupt
+        expr: nokv_alarm{kind="corrupt-store"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has a corrupt file that belongs to no single replica'
+          description: 'Its page /health names the file and the command that helps.'
+      - alert: NokvDuplicateStore
+        expr: nokv_alarm{kind="duplicate-store"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has seen two processes with one store id'
+          description: 'Stop the second process. "nokv stores" lists the address of the first.'
+      - alert: NokvNodeDiskFull
+        expr: nokv_alarm{kind="disk-full"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The disk of node {{ $labels.instance }} is full'
+          description: 'Free or add disk space, or move the replicas away with "nokv stores drain".'
+      - alert: NokvDiskErrors
+        expr: nokv_alarm{kind="disk-error"} > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} gets errors from its disk'
+          description: 'Check the kernel log. Before you replace the disk, run "nokv stores drain".'
+      - alert: NokvDiskSlow
+        expr: nokv_alarm{kind="disk-slow"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is much slower than those of its peers'
+          description: 'Check the disk. Before you replace it, run "nokv stores drain".'
+      - alert: NokvFewDescriptors
+        expr: max_over_time(nokv_alarm{kind="descriptors"}[15m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} is short of file descriptors'
+          description: 'Raise the limit with "ulimit -n" or LimitNOFILE, and restart the node.'
+      - alert: NokvPdUnreachable
+        expr: nokv_alarm{kind="pd-unreachable"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} cannot reach PD'
+          description: 'Check the network, and the members of PD with "nokv doctor --cluster".'
+      - alert: NokvOverloaded
+        expr: nokv_alarm{kind="overloaded"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} refuses requests because it is overloaded'
+          description: 'Send less, or add stores. "nokv top" shows the busy regions.'

@@ -53,7 +53,18 @@ export interface StoreSurvey extends DiskSurvey, Load {
   readonly bytes: number;
 }
 
-export type RegionTrouble = 'no-leader' | 'down-peer' | 'lagging' | 'few-replicas' | 'old-lock';
+/**
+ * `cut-off-peer`: a voter runs, but does not answer its leader. `few-voters`: a voter is missing, and the learner that replaces it has
+ * not caught up yet.
+ */
+export type RegionTrouble =
+  | 'no-leader'
+  | 'down-peer'
+  | 'cut-off-peer'
+  | 'few-voters'
+  | 'lagging'
+  | 'few-replicas'
+  | 'old-lock';
 
 export interface RegionSurvey extends Load {
   readonly id: number;
@@ -78,8 +89,31 @@ export interface ClusterSurvey {
   /** Descriptions of the moves that PD needs to make but cannot. */
   readonly blockedMoves: readonly string[];
   readonly clocks: ClockSurvey;
+  /** The alarms of the stores and PD members that answer. */
+  readonly alarms: readonly AlarmSurvey[];
+  readonly stalledRepairs: readonly StalledRepair[];
+  /** The regions that have a leader and still failed their probe, with the reason. */
+  readonly failedProbes: readonly { readonly regionId: number; readonly reason: string }[];
+  /** Descriptions of what the survey could not check. */
+  readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */
   explain(regionId: number): readonly string[];
+}
+
+/** An alarm of a node, as rpc/messages/alarm-text.ts words it. */
+export interface AlarmSurvey {
+  readonly kind: string;
+  readonly severity: 'failure' | 'warning';
+  readonly meaning: string;
+  readonly text: string;
+  readonly help: string;
+  readonly commands: readonly string[];
+  readonly ageMs: number;
+}
+
+export interface StalledRepair {
+  readonly regionId: number;
+  readonly reason: string;
 }
 
 /** Only differences of more than a few seconds count. Stores of older releases do not report their clocks. */

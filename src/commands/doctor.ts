@@ -14,7 +14,8 @@ import { startProgress } from '../cli/io/progress.js';
 export default class Doctor extends InspectingCommand<typeof Doctor> {
   static override summary = 'Diagnose a workdir, a running process or a cluster.';
   static override description =
-    'Each finding comes with evidence and advice. The command writes nothing and takes no lock, so a workdir may be in use. It ' +
+    'Each finding comes with evidence and advice. The command writes no row and takes no lock, so a workdir may be in use. It ' +
+    'probes each region of a cluster with a read and a write that touch no row. It ' +
     'exits with status 0 if there are only notes, 4 for warnings and errors, 6 for corruption, and 10 for a newer format. ' +
     'docs/operations/doctor.md lists the findings.';
   static override examples = [
@@ -53,7 +54,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       return diagnoseProcess({ address: expvar, stats, healthProblem, nowMs: Date.now() });
     }
     const { ClusterSurveyor } = await import('../tools/diagnose/cluster-surveyor.js');
-    return diagnoseCluster(await new ClusterSurveyor(this.flags).survey(), this.flags);
+    return diagnoseCluster(await new ClusterSurveyor(this.flags).examine(), this.flags);
   }
 
   async #diagnoseWorkdir(workdir: string): Promise<Diagnosis> {

@@ -58,6 +58,8 @@ export interface StatsSource {
    * 404.
    */
   health?(): string;
+  /** Returns the states that need attention although the node serves. /health lists them after its first line. */
+  warnings?(): readonly string[];
   /** Additional JSON routes, by path. A rejection with NOKV_INVALID becomes status 400, and any other NokvError becomes 503. */
   readonly pages?: ReadonlyMap<string, (query: PageQuery) => Promise<object>>;
   readonly site?: Site;
@@ -279,7 +281,13 @@ class Endpoint {
         const problem = this.#source.health?.();
         if (problem === undefined) return send(response, 404, 'text/plain', NOT_HERE);
         const status = problem === '' ? 200 : 503;
-        return send(response, status, 'text/plain', `${problem === '' ? 'ok' : problem}\n`);
+        const warnings = (this.#source.warnings?.() ?? []).map((line) => `warning: ${line}\n`);
+        return send(
+          response,
+          status,
+          'text/plain',
+          `${problem === '' ? 'ok' : problem}\n${warnings.join('')}`,
+        );
       }
       case '/':
         return send(response, 200, 'text/plain', this.#index());

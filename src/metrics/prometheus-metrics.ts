@@ -241,6 +241,7 @@ const CLUSTER: readonly Metric[] = [
   ),
   gauge('raft_log_bytes', 'Size of the Raft log.', at('raft.log_bytes')),
   gauge('raft_is_failed', '1 if the node has failed and must be restarted.', at('raft.is_failed')),
+  gauge('alarm', 'Alarms that the node has raised.', fields('kind', 'raft.alarms_by_kind')),
   histogram('raft_sync', 'Duration of Raft log syncs.', durations('raft.sync_latency')),
   histogram(
     'request',

@@ -42,7 +42,8 @@ export interface ReportedPeers {
   readonly reportedMs: number;
 }
 
-export interface StoreFacts extends Pick<NodeStatus, 'host' | 'freeBytes'>, ReportedPeers {
+export interface StoreFacts
+  extends Pick<NodeStatus, 'host' | 'freeBytes' | 'alarms'>, ReportedPeers {
   /** The report before this one. */
   readonly previous: ReportedPeers | undefined;
 }
@@ -166,7 +167,7 @@ function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | unde
   const { host, freeBytes, regions } = status;
   const peerIds = new Set(regions.map(({ peerId }) => peerId));
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
-  return { host, freeBytes, reportedMs, peerIds, previous };
+  return { host, freeBytes, alarms: status.alarms, reportedMs, peerIds, previous };
 }
 
 const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;

@@ -130,6 +130,35 @@ describe('diagnoseCluster', () => {
     ]),
   );
 
+  const members = leader.members.map((one) =>
+    one.storeId === 3 ? { ...one, role: 'learner' as const } : one,
+  );
+  const replacing = statusesOf(
+    [{ ...leader, members }],
+    [follower],
+    [{ ...follower, role: 'learner' }],
+  );
+  const operators = (...states: ReportedOperator['state'][]): StoresReport => ({
+    stores: [],
+    operators: states.map((state) => ({
+      ...refused,
+      state,
+      kind: 'add',
+      problem: '',
+      agoMs: 0,
+      tookMs: 700_000,
+    })),
+  });
+  const corruptFor = (ageMs: number): Statuses => {
+    const alarms = [{ kind: 'corrupt-replica', regionId: 1, detail: '', ageMs }];
+    return new Map(
+      [...led()].map(([name, status]) => [
+        name,
+        status && name === 's2' ? { ...status, alarms } : status,
+      ]),
+    );
+  };
+
   it.each<[string, Statuses, ControlPlaneAnswer?]>([
     ['', led()],
     ['', led(), report(4, 'drained')],
@@ -143,6 +172,14 @@ describe('diagnoseCluster', () => {
     ['replica-down', statusesOf([leader], [follower], [])],
     ['no-leader store-down', statusesOf([follower], undefined, undefined)],
     ['no-leader', led(leaderStatus(1, ALL, [1, 2, 3], [1]))],
+    ['replica-cut-off', led(leaderStatus(1, ALL, [1, 2, 3], [1, 2]))],
+    ['few-voters replica-behind', replacing],
+    ['few-voters replica-behind', replacing, operators('failed', 'done', 'failed')],
+    ['repair-stalled few-voters replica-behind', replacing, operators('failed', 'failed')],
+    ['repair-stalled few-voters replica-behind', replacing, operators('running')],
+    ['', led(), operators('failed', 'failed')],
+    ['corrupt-replica', corruptFor(1_000)],
+    ['corrupt-replica repair-stalled', corruptFor(700_000)],
     ['replica-behind', led({ applied: 900 })],
     ['old-lock', led({ oldestLock: timestampOf(NOW_MS - 120_000) })],
     ['few-replicas', statusesOf([leaderStatus(1, ALL, [1])], [])],

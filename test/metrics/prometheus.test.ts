@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { METRICS } from '../../src/metrics/prometheus-metrics.js';
 import { prometheusText } from '../../src/metrics/prometheus.js';
 import { releasedText } from '../../src/metrics/released-metrics.js';
+import { ALARM_KINDS } from '../../src/rpc/messages/alarms.js';
 import { openSim, TINY } from '../engine/db-fixture.js';
 
 describe('prometheusText', () => {
@@ -53,6 +54,16 @@ describe('prometheusText', () => {
     const page = readFileSync('docs/reference/stats.md', 'utf8');
     const listed = [...page.matchAll(/^\| `((?:nokv|process)_\w+)` \|/gm)].map(([, name]) => name);
     expect(listed).toEqual(METRICS.map(({ name }) => name));
+  });
+
+  it('has an alert rule and a row in the manual for each kind of alarm', () => {
+    const rules = readFileSync('monitoring/nokv-rules.yml', 'utf8');
+    const alerted = [...rules.matchAll(/nokv_alarm\{kind=~?"(.+?)"/g)].flatMap(([, kinds = '']) =>
+      kinds.split('|'),
+    );
+    expect(new Set(alerted)).toEqual(new Set(ALARM_KINDS));
+    const page = readFileSync('docs/operations/self-healing.md', 'utf8');
+    expect(ALARM_KINDS.filter((kind) => !page.includes(`| \`${kind}\` |`))).toEqual([]);
   });
 
   it('keeps every released name, once', async () => {

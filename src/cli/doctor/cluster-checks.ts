@@ -5,6 +5,7 @@
 import { shellWord } from '../../base/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../../base/survey.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
+import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 
@@ -34,6 +35,21 @@ const REGION_RULES: readonly RegionRule[] = [
     severity: 'warning',
     summary: 'Replicas are down. One more failure may stop their regions.',
     advice: 'Restart the store. Replace or remove a replica only if its data is permanently lost.',
+  },
+  {
+    trouble: 'cut-off-peer',
+    id: 'replica-cut-off',
+    severity: 'warning',
+    summary:
+      'Replicas are running, but do not answer their leaders. One more failure may stop their regions.',
+    advice: 'Check the network between the stores, and the log of the store that does not answer.',
+  },
+  {
+    trouble: 'few-voters',
+    id: 'few-voters',
+    severity: 'warning',
+    summary: 'Regions have too few healthy replicas until a new one has caught up.',
+    advice: 'Wait, and stop no other store meanwhile.',
   },
   {
     trouble: 'few-replicas',
@@ -68,7 +84,10 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   const cluster = [target, ...files].map(shellWord).join(' ');
   const overview = `${formatCountOf(stores.length, 'store')}, ${formatCountOf(regions.length, 'region')}, control plane: ${controlPlane}`;
   return diagnosisOf({ kind: 'cluster', target, overview }, [
-    ...possibleFindings(survey, cluster).filter(({ evidence }) => evidence.length > 0),
+    ...alarmFindings(survey.alarms, cluster),
+    ...[...possibleFindings(survey, cluster), ...probeFindings(survey, cluster)].filter(
+      ({ evidence }) => evidence.length > 0,
+    ),
     ...stores.map((store) =>
       checkDisk(store, `The disk of store ${store.id}`, `nokv top --cluster ${cluster}`),
     ),
@@ -134,6 +153,40 @@ function possibleFindings(survey: ClusterSurvey, cluster: string): Finding[] {
       evidence: survey.blockedMoves,
       advice: 'It usually needs another store, or one with more free space.',
       commands: [`nokv pd operators --cluster ${cluster}`],
+    },
+  ];
+}
+
+function probeFindings(
+  { failedProbes, stalledRepairs, unchecked }: ClusterSurvey,
+  cluster: string,
+): Finding[] {
+  const explain = (regionId = 0): string => `nokv regions explain ${regionId} --cluster ${cluster}`;
+  return [
+    {
+      id: 'probe-failed',
+      severity: 'error',
+      summary: 'Regions have a leader, but cannot be read or written.',
+      evidence: failedProbes.map(({ regionId, reason }) => `region ${regionId} ${reason}`),
+      advice:
+        'Check the disks, the load and the network of their stores. If only the leader is at fault, restart its store.',
+      commands: [explain(failedProbes[0]?.regionId)],
+    },
+    {
+      id: 'repair-stalled',
+      severity: 'warning',
+      summary: 'The repair of some regions makes no progress.',
+      evidence: stalledRepairs.map(({ regionId, reason }) => `region ${regionId}: ${reason}`),
+      advice: 'A repair needs a majority of healthy replicas, and a store with free disk space.',
+      commands: [explain(stalledRepairs[0]?.regionId)],
+    },
+    {
+      id: 'not-checked',
+      severity: 'note',
+      summary: 'Some checks were not possible.',
+      evidence: unchecked,
+      advice: 'The page /health of a node shows its own state.',
+      commands: [],
     },
   ];
 }

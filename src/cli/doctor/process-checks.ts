@@ -1,8 +1,11 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/shell-word.js';
+import type { Alarm } from '../../rpc/messages/alarms.js';
+import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import { formatCountOf, formatDuration } from '../format/units.js';
 import { p99Ms, syncHistograms } from '../reports/latency.js';
 import { numberAt, type ShownStats, textAt, valueAt } from '../reports/stats-text.js';
+import { alarmFindings } from './alarm-checks.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 
@@ -188,6 +191,17 @@ export function diagnoseProcess(facts: ProcessFacts): Diagnosis {
   const overview = `up ${formatDuration(at('uptime_ms'))}, ${formatCountOf(at('entries'), 'entry', 'entries')}, files not checked`;
   return diagnosisOf({ kind: 'process', target: address, overview }, [
     checkDisk(disk, 'The disk', line('stats')),
+    ...alarmFindings(alarmTexts(at('raft.store_id'), alarmsIn(stats))),
     ...findings,
   ]);
+}
+
+function alarmsIn(stats: ShownStats): Alarm[] {
+  const listed = valueAt(stats, 'raft.alarms');
+  return (Array.isArray(listed) ? (listed as ShownStats[]) : []).map((one) => ({
+    kind: textAt(one, 'kind'),
+    regionId: numberAt(one, 'region') ?? 0,
+    detail: textAt(one, 'detail'),
+    ageMs: numberAt(one, 'age_ms') ?? 0,
+  }));
 }

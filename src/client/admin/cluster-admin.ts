@@ -32,6 +32,7 @@ import { changePeers, type PeerChange, type PeerChangeResult } from './conf-chan
 import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
 import { dropHistory, type Realignment, realignTime } from './maintenance.js';
 import { mergeRegions, type MergeResult } from './merge.js';
+import { probeRegions, type ProbeTarget } from './probe.js';
 import { type SplitResult, splitRegion } from './split.js';
 import { callPd, type DrainWait, LIST_STORES, pdMembers, waitUntilDrained } from './stores.js';
 import { type LeaderWait, transferLeader, waitForLeader } from './transfer-leader.js';
@@ -158,6 +159,11 @@ export class ClusterAdmin {
   /** Computes a digest of every replica, and compares the replicas of each region. */
   digest(options: DigestOptions = {}): Promise<ClusterDigest> {
     return this.#run((session) => digestCluster(session, options));
+  }
+
+  /** Reads and writes through the leaders of regions, without touching a row. Returns the reasons of the failures, by region id. */
+  probe(targets: readonly ProbeTarget[]): Promise<ReadonlyMap<number, string>> {
+    return this.#run((session) => probeRegions(session, targets));
   }
 
   async #run<T>(operation: (session: AdminSession) => Promise<T>): Promise<T> {

@@ -2,7 +2,8 @@
  * Serves the cluster page on PD's HTTP endpoint.
  *
  *   /                   the page, with page.js and page.css beside it
- *   /api/cluster        stores, regions and running operators, as JSON (pd/dashboard/view-types.ts)
+ *   /api/cluster        stores, their alarms, regions and running operators, as JSON (pd/dashboard/view-types.ts)
+ *   /api/member-alarms  the alarms of PD's members
  *   /api/MEASURE        traffic by key range and time
  *
  * If the cluster has a secret, the page requires it as the password of HTTP basic authentication, with any user name. With TLS,
@@ -21,7 +22,7 @@ export interface PdSiteHost {
   readonly secret: string | undefined;
   /** True if the endpoint listens on a loopback address. */
   readonly isLocalOnly: boolean;
-  /** Fetches a view as JSON from PD's leader. @throws (rejects) NokvError */
+  /** Fetches a view as JSON. @throws (rejects) NokvError */
   readonly view: (name: string) => Promise<string>;
 }
 
@@ -46,7 +47,8 @@ const HEADERS = {
 };
 
 const API = '/api/';
-const VIEWS: readonly string[] = [CLUSTER_VIEW, ...MEASURES];
+export const MEMBER_ALARMS_VIEW = 'member-alarms';
+const VIEWS: readonly string[] = [CLUSTER_VIEW, MEMBER_ALARMS_VIEW, ...MEASURES];
 
 export class PdSite implements Site {
   readonly #host: PdSiteHost;

@@ -1,19 +1,21 @@
 /** The process behind `nokv pd`: a PD member on the real machine, and its HTTP endpoint. */
 import { NokvError } from '../../base/errors.js';
+import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
 import { addressOf } from '../../rpc/address.js';
 import { isLoopback } from '../../rpc/net/server.js';
-import { healthOf, startEndpoint } from '../store/node-endpoint.js';
+import { healthOf, startEndpoint, warningsOf } from '../store/node-endpoint.js';
 import { nodeStats } from '../store/node-stats.js';
 import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
 import type { PageQuery, StatsSource } from '../../metrics/metrics-server.js';
 import { DEFAULT_TIMES } from '../store/node.js';
 import { joinPd } from './join-pd.js';
 import { pageFiles } from './page-files.js';
-import { PdSite } from './pd-site.js';
+import { memberAlarms } from './member-alarms.js';
+import { MEMBER_ALARMS_VIEW, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
 
 export interface ServePdOptions extends TlsFiles {
@@ -67,17 +69,16 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
           identity,
           timestampMs: HTTP_TIMESTAMP_MS,
         });
+  const asAdmin = { env, sharedSecret: secret, tls: tls.peerTls };
   try {
-    if (options.isJoining) {
-      await joinPd(member, options.member, addresses, {
-        env,
-        sharedSecret: secret,
-        tls: tls.peerTls,
-      });
-    }
+    if (options.isJoining) await joinPd(member, options.member, addresses, asAdmin);
     // With TLS the endpoint requires a certificate of the cluster, so the member's own key needs no further guard.
     const credentials = () => ({ password: '', hasClusterKey: false, hasServerKey: false });
-    const source = { ...sourceOf(member, link), ...siteOf(link, options), credentials };
+    const source = {
+      ...sourceOf(member, link),
+      ...siteOf(link, new ClusterAdmin([], asAdmin), options),
+      credentials,
+    };
     const http = await startEndpoint(source, options.http, options.allowEverybody, tls.tls);
     return {
       address: member.server.address,
@@ -103,18 +104,23 @@ function sourceOf(member: PdMember, link: PdLink | undefined): StatsSource {
   return {
     stats: () => ({ ...nodeStats(member), pd: member.service.figures() }),
     health: () => healthOf(member),
+    warnings: () => warningsOf(member),
     pages: new Map([['/tso', tso]]),
   };
 }
 
 function siteOf(
   link: PdLink | undefined,
-  { http, secret }: ServePdOptions,
+  admin: ClusterAdmin,
+  { http, secret, addresses }: ServePdOptions,
 ): Pick<StatsSource, 'site'> {
   if (link === undefined || http === undefined) return {};
   const at = addressOf(http);
   const isLocalOnly = 'path' in at || isLoopback(at.host);
-  const view = (name: string): Promise<string> => link.view(name);
+  const view = async (name: string): Promise<string> =>
+    name === MEMBER_ALARMS_VIEW
+      ? JSON.stringify(await memberAlarms(admin, addresses))
+      : link.view(name);
   return { site: new PdSite({ files: pageFiles(), secret, isLocalOnly, view }) };
 }
 

@@ -2,6 +2,8 @@
 import type { TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { problemOf } from '../../raftstore/status/store-status.js';
+import { type AlarmText, alarmTexts } from '../../rpc/messages/alarm-text.js';
+import type { AlarmRule } from '../../rpc/messages/alarms.js';
 import { addressOf } from '../../rpc/address.js';
 import { isLoopback } from '../../rpc/net/server.js';
 import {
@@ -34,7 +36,31 @@ export function startEndpoint(
 }
 
 /** Returns the reason why the node is unhealthy, or '' if it can serve requests. This is the answer of /health. */
-export function healthOf({ store }: ClusterNode): string {
+export function healthOf(node: ClusterNode): string {
+  const failures = alarmLines(node, 'failure');
+  const problem = problemOfStore(node);
+  return (problem === '' ? failures : [problem, ...failures]).join('\n');
+}
+
+/** Returns the alarms that /health lists without changing its status. */
+export const warningsOf = (node: ClusterNode): readonly string[] => alarmLines(node, 'warning');
+
+/** One line for each kind of alarm, which describes the oldest alarm of that kind. */
+function alarmLines({ store, regions }: ClusterNode, wanted: AlarmRule['severity']): string[] {
+  const alarms = alarmTexts(store.options.storeId, regions.alarms.list).filter(
+    ({ severity }) => severity === wanted,
+  );
+  return [...new Set(alarms.map(({ kind }) => kind))].map((kind) => {
+    const [first, ...others] = alarms.filter((alarm) => alarm.kind === kind) as [
+      AlarmText,
+      ...AlarmText[],
+    ];
+    const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
+    return `${kind}: ${first.text}${more}. ${first.help}`;
+  });
+}
+
+function problemOfStore({ store }: ClusterNode): string {
   if (store.failure !== '') return store.failure;
   if (store.trouble !== '') return store.trouble;
   for (const peer of store.peers) {

@@ -1,6 +1,7 @@
 /** The metrics of a node: those of its engine, and those of Raft and the RPC server. */
 import type { Peer } from '../../raftstore/peer.js';
 import { membersOf } from '../../raftstore/status/store-status.js';
+import { ALARM_KINDS } from '../../rpc/messages/alarms.js';
 import type { ClusterNode } from './node.js';
 
 export function nodeStats({ store, db, log, server }: ClusterNode): object {
@@ -14,6 +15,8 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
     committed_lag: peer.log.hardState.commit - peer.region.applied,
     log_bytes: peer.log.dataBytes,
   }));
+  const alarms = store.regions.alarms.list;
+  const countOf = (wanted: string): number => alarms.filter(({ kind }) => kind === wanted).length;
   return {
     ...db.db.stats(),
     raft: {
@@ -25,6 +28,13 @@ export function nodeStats({ store, db, log, server }: ClusterNode): object {
       log_segments: log.segmentCount,
       log_bytes: log.bytes,
       is_failed: store.failure !== '',
+      alarms: alarms.map(({ kind, regionId, detail, ageMs }) => ({
+        kind,
+        region: regionId,
+        detail,
+        age_ms: ageMs,
+      })),
+      alarms_by_kind: Object.fromEntries(ALARM_KINDS.map((kind) => [kind, countOf(kind)])),
       ...store.counters,
       syncs: store.syncer.syncs,
       sync_latency: store.syncer.times.figures(),

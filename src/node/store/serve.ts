@@ -11,7 +11,7 @@ import type { MetricsServer } from '../../metrics/metrics-server.js';
 import { DEFAULT_TIMES, startNode } from './node.js';
 import type { RedisNode } from '../redis/redis-node.js';
 import { loadOptions } from '../../api/open-workdir.js';
-import { healthOf, startEndpoint } from './node-endpoint.js';
+import { healthOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { nodeStats } from './node-stats.js';
 import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
 
@@ -79,7 +79,12 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     return { password: redis?.password ?? '', hasClusterKey: false, hasServerKey: false };
   };
   try {
-    const source = { stats: () => nodeStats(node), health: () => healthOf(node), credentials };
+    const source = {
+      stats: () => nodeStats(node),
+      health: () => healthOf(node),
+      warnings: () => warningsOf(node),
+      credentials,
+    };
     metrics = await startEndpoint(source, options.metrics, options.allowEverybody, tls.tls);
     redis = await startRedis(options, pinnedTo(node.cluster));
     return {

@@ -7,6 +7,17 @@ export interface ClusterView extends StoresReport {
   readonly clusterId: string;
   /** The regions in key order. Each is a tuple, which keeps the response small for ten thousand regions. */
   readonly regions: readonly RegionView[];
+  /** The alarms in the last report of each store. A PD leader of an older release sends none. */
+  readonly alarms?: readonly AlarmView[];
+}
+
+export interface AlarmView {
+  readonly kind: string;
+  readonly severity: 'failure' | 'warning';
+  readonly text: string;
+  readonly help: string;
+  /** 0 if the age is unknown. */
+  readonly ageMs: number;
 }
 
 export type RegionView = readonly [

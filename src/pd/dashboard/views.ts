@@ -1,6 +1,7 @@
 /** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
 import { readableKey } from '../../base/escaped-text.js';
 import { NokvError } from '../../base/errors.js';
+import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
 import type { Registry } from '../registry.js';
 import type { KnownRoute } from '../routes.js';
@@ -30,7 +31,10 @@ export function clusterView(
   nowMs: number,
 ): ClusterView {
   const regions = registry.routes.map((known) => regionView(known, nowMs));
-  return { clusterId, ...report, regions };
+  const alarms = [...registry.known].flatMap(([storeId, { facts }]) =>
+    alarmTexts(storeId, facts?.alarms),
+  );
+  return { clusterId, ...report, regions, alarms };
 }
 
 function regionView(known: KnownRoute, nowMs: number): RegionView {

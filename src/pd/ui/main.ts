@@ -1,5 +1,6 @@
 /** The entry point of PD's dashboard page. It polls PD every few seconds while the page is visible. */
-import type { ClusterView, TrafficView } from '../dashboard/view-types.js';
+import type { AlarmView, ClusterView, TrafficView } from '../dashboard/view-types.js';
+import { showAlarms } from './alarm-list.js';
 import { byId } from './element.js';
 import { clockText } from './format.js';
 import { HeatMap } from './heat-map.js';
@@ -21,6 +22,9 @@ const map = new HeatMap({
   },
 });
 
+/** The two lists come from different requests, because the members answer while PD has no leader. */
+const alarms: Record<'stores' | 'members', readonly AlarmView[]> = { stores: [], members: [] };
+
 /** Fetches a view. @throws (rejects) if PD does not respond */
 async function ask(name: string): Promise<unknown> {
   // `fetch` refuses a URL that contains a password. The browser sends the stored credentials by itself.
@@ -35,6 +39,8 @@ function showCluster(view: ClusterView): void {
   byId('cluster', HTMLElement).textContent = clusterId;
   tiles.show(stores, regions);
   showStores(view);
+  alarms.stores = view.alarms ?? [];
+  showAlarms([...alarms.members, ...alarms.stores]);
   const ids = stores.map(({ storeId }) => storeId);
   table.show(regions, ids);
 }
@@ -51,7 +57,14 @@ async function showTraffic(): Promise<void> {
   if (measure === chosenMeasure()) map.show(view, measure.endsWith('Bytes') ? 'bytes' : 'rows');
 }
 
+async function refreshMembers(): Promise<void> {
+  alarms.members = (await ask('member-alarms')) as AlarmView[];
+  showAlarms([...alarms.members, ...alarms.stores]);
+}
+
 async function refreshCluster(): Promise<void> {
+  // A member that hangs must not delay the rest of the page. If the endpoint itself is gone, the request below reports that.
+  void refreshMembers().catch(() => undefined);
   showCluster((await ask('cluster')) as ClusterView);
 }
 

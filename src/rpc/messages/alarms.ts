@@ -6,7 +6,7 @@
 export interface AlarmRule {
   /** What the alarm means, as a sentence that follows the name of the node. */
   readonly meaning: string;
-  /** What an operator can do. */
+  /** What an operator can do. alarm-text.ts replaces REGION and STORE by the ids, and doctor replaces ADDRESSES. */
   readonly help: string;
   /** `failure`: the node cannot do part of its work, and `/health` answers 503. `warning`: the node works, but needs attention. */
   readonly severity: 'failure' | 'warning';
@@ -25,7 +25,7 @@ export const ALARM_RULES = {
   },
   'replica-mismatch': {
     meaning: 'has found replicas with different rows',
-    help: 'Find the rows that differ with: nokv regions verify REGION',
+    help: 'Find the rows that differ with: nokv regions verify',
     severity: 'failure',
   },
   'lost-replica': {

@@ -11,10 +11,10 @@ import { reserveFor } from '../../engine/write/disk-room.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
-import type { RegionStatus } from '../../rpc/messages/status.js';
+import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { REGION_BYTES } from '../../raftstore/admin/split.js';
 import { clockSurvey, timeOffsetOf } from './clock-survey.js';
-import { REPLICAS_WANTED } from './explain-replicas.js';
+import { cutOffVoters, REPLICAS_WANTED } from './explain-replicas.js';
 import { explainRegion, OLD_LOCK_MS } from './explain-region.js';
 import {
   addressesOf,
@@ -28,16 +28,27 @@ import {
   observedRegions,
   type Statuses,
 } from '../../client/admin/cluster-status.js';
-import { compareStarts } from '../../config/topology.js';
+import { alarmTexts, nodeNameOf } from '../../rpc/messages/alarm-text.js';
+import { pdStoreId } from '../../rpc/pd-region.js';
+import { gapsOf } from './key-gaps.js';
+import type { ProbeResult } from './probe-cluster.js';
+import { stalledRepairs } from './stalled-repairs.js';
 
 /** PD's report, or the error that prevented it. Undefined if the cluster has no PD. */
 export type ControlPlaneAnswer = StoresReport | Error | undefined;
+
+/** What only the doctor collects, because it takes longer and wakes hibernating regions. */
+export interface Examination extends Omit<ProbeResult, 'statuses'> {
+  /** The statuses of the PD members that answer. */
+  readonly members: readonly NodeStatus[];
+}
 
 export function clusterSurvey(
   statuses: Statuses,
   answer: ControlPlaneAnswer,
   wallMs: number,
   controlPlaneMembers: readonly ControlPlaneMember[] = [],
+  examination?: Examination,
 ): ClusterSurvey {
   const nowMs = wallMs + timeOffsetOf(statuses);
   const report = answer instanceof Error ? undefined : answer;
@@ -47,11 +58,25 @@ export function clusterSurvey(
   );
   const stores = storeSurveys(statuses, regions, report);
   const controlPlane = report === undefined ? 'down' : 'up';
+  const surveyed = regionSurveys(statuses, regions, nowMs);
+  const nodes = [...statuses.values(), ...(examination?.members ?? [])].filter(
+    (node) => node !== undefined,
+  );
+  // When all stores answer, a gap may be a split that happened between their answers. An examination has ruled that out.
+  const areGapsReal =
+    examination !== undefined || regions.length === 0 || [...statuses.values()].includes(undefined);
   return {
     stores,
-    regions: regionSurveys(statuses, regions, nowMs),
-    // When all stores answer, a gap is a split that happened between their answers.
-    gaps: regions.length === 0 || [...statuses.values()].includes(undefined) ? gapsOf(regions) : [],
+    regions: surveyed,
+    gaps: areGapsReal ? gapsOf(regions) : [],
+    alarms: nodes.flatMap(({ storeId, alarms }) => alarmTexts(storeId, alarms)),
+    stalledRepairs: stalledRepairs(statuses, surveyed, operators),
+    failedProbes: Array.from(examination?.failures ?? [], ([regionId, reason]) => ({
+      regionId,
+      reason,
+    })).sort((a, b) => a.regionId - b.regionId),
+    unchecked:
+      examination === undefined ? [] : uncheckedOf(nodes, examination, controlPlaneMembers),
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? answer.message : '',
     controlPlaneMembers,
@@ -68,6 +93,31 @@ export function clusterSurvey(
         operators,
       })?.findings.map(({ text }) => text) ?? [],
   };
+}
+
+function uncheckedOf(
+  nodes: readonly NodeStatus[],
+  { notWritten, members }: Examination,
+  listed: readonly ControlPlaneMember[],
+): string[] {
+  const older = nodes
+    .filter(({ alarms }) => alarms === undefined)
+    .map(({ storeId }) => nodeNameOf(storeId));
+  const unreached = listed.filter(
+    ({ id, isUp }) => isUp && members.every(({ storeId }) => storeId !== pdStoreId(id)),
+  );
+  return [
+    ...(notWritten.length === 0
+      ? []
+      : [`writes to ${notWritten.length} of the regions, whose leaders have no contact with PD`]),
+    ...(older.length === 0
+      ? []
+      : [`the alarms of nodes that run an older release: ${older.join(', ')}`]),
+    ...unreached.map(
+      ({ id, address }) =>
+        `the alarms of PD member ${id}, which cannot be reached from here at ${address}`,
+    ),
+  ];
 }
 
 /** False for a replica that was removed, and for an uninitialized peer that waits for a split or to be added. */
@@ -125,6 +175,9 @@ function regionSurveys(
     const isLed = leads(status);
     // Replica problems are omitted for a region without a leader, because they cannot be fixed until it has one.
     const troubles: RegionTrouble[] = [...problemsOf(isLed, isLed ? members : [])];
+    if (isLed && cutOffVoters(status, members).length > 0) troubles.push('cut-off-peer');
+    const voters = members.filter(({ isVoter }) => isVoter).length;
+    if (isLed && voters < Math.min(REPLICAS_WANTED, members.length)) troubles.push('few-voters');
     if (isLed && members.length < Math.min(REPLICAS_WANTED, answering.size))
       troubles.push('few-replicas');
     if (isLed && oldestLock !== 0 && nowMs - wallMsOf(oldestLock) >= OLD_LOCK_MS)
@@ -139,21 +192,4 @@ function regionSurveys(
       troubles,
     };
   });
-}
-
-/**
- * Describes the key ranges that no region covers. `regions` are sorted by start key, and may overlap if a replica has missed a
- * split.
- */
-function gapsOf(regions: readonly ObservedRegion[]): string[] {
-  const gaps: string[] = [];
-  let covered: Uint8Array | undefined;
-  const from = (): string => (covered === undefined ? 'the first key' : readableKey(covered));
-  for (const { start, end } of regions.map(({ best }) => best.status)) {
-    if (start !== undefined && compareStarts(start, covered) > 0)
-      gaps.push(`from ${from()} to before ${readableKey(start)}`);
-    if (end === undefined) return gaps;
-    if (compareStarts(end, covered) > 0) covered = end;
-  }
-  return [...gaps, `from ${from()} to the last key`];
 }

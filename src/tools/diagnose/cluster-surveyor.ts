@@ -9,10 +9,26 @@ import { createNodeEnv } from '../../env/node-env.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { LIST_STORES } from '../../client/admin/stores.js';
+import type { Statuses } from '../../client/admin/cluster-status.js';
+import type { ReportedStore } from '../../rpc/messages/pd.js';
+import type { NodeStatus } from '../../rpc/messages/status.js';
+import { PD_REGION } from '../../rpc/pd-region.js';
+import { probeCluster } from './probe-cluster.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
 
 /** PD is queried through this many nodes, because one of them may be cut off from PD. */
 const RELAYS = 2;
+/** A new PD leader waits for the reports of the stores before it issues timestamps. */
+const TIMESTAMP_WAIT_MS = 5_000;
+const TIMESTAMP_PAUSE_MS = 200;
+const ONE_TIMESTAMP = { kind: 'timestamp', count: 1, above: 0, oldest: 0 } as const;
+
+interface Collected {
+  readonly admin: ClusterAdmin;
+  readonly statuses: Statuses;
+  readonly answer: ControlPlaneAnswer;
+  readonly members: readonly ControlPlaneMember[];
+}
 
 export class ClusterSurveyor {
   readonly #env: Env;
@@ -27,22 +43,66 @@ export class ClusterSurveyor {
     this.#options = { env: this.#env, ...credentialsOf(place) };
   }
 
-  /** @throws (rejects) the last connection failure if no node answers */
+  /** Only asks for statuses, which is cheap enough to repeat every second. @throws (rejects) the last connection failure if no node answers */
   async survey(): Promise<ClusterSurvey> {
+    const { statuses, answer, members } = await this.#collect();
+    return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
+  }
+
+  /** Like `survey`, but also probes every region and PD, and asks the PD members for their alarms. @throws as `survey` */
+  async examine(): Promise<ClusterSurvey> {
+    const { clock } = this.#env;
+    const { admin, statuses: first, answer: report, members } = await this.#collect();
+    const [answer, memberStatuses] = await Promise.all([
+      this.#probePd(admin, report),
+      statusesOfMembers(admin, members),
+    ]);
+    const reporting = new Set(
+      storesIn(answer)
+        .filter(({ state }) => state !== 'silent' && state !== 'dead')
+        .map(({ storeId }) => storeId),
+    );
+    const host = {
+      clock,
+      admin,
+      statuses: async () => withReportedStores(admin, await admin.statuses(), report),
+      mayWriteAt: (storeId: number) => answer === undefined || reporting.has(storeId),
+    };
+    const { statuses, ...probes } = await probeCluster(host, first);
+    return clusterSurvey(statuses, answer, clock.nowMs(), members, {
+      ...probes,
+      members: memberStatuses,
+    });
+  }
+
+  async #collect(): Promise<Collected> {
     const admin = new ClusterAdmin(this.#addresses, this.#options);
-    const statuses = new Map(await admin.statuses());
-    const answering = [...statuses.keys()].filter((address) => statuses.get(address) !== undefined);
+    const found = await admin.statuses();
+    const answering = [...found.keys()].filter((address) => found.get(address) !== undefined);
     this.#addresses = [...new Set([...answering, ...this.#addresses])];
     const [answer, members] = await Promise.all([this.#pdReport(), this.#pdMembers(admin)]);
-    // A store that shares no region with the others is known only to the control plane.
-    const reported = answer instanceof Error ? [] : (answer?.stores ?? []);
-    const others = reported.filter(({ address }) => !statuses.has(address));
-    await Promise.all(
-      others.map(async ({ address }) => {
-        statuses.set(address, await admin.nodeStatus(address).catch(() => undefined));
-      }),
-    );
-    return clusterSurvey(statuses, answer, this.#env.clock.nowMs(), members);
+    return { admin, statuses: await withReportedStores(admin, found, answer), answer, members };
+  }
+
+  /** PD lists the stores from memory, but it needs a quorum and a working disk for a timestamp. Returns the error if it issues none. */
+  async #probePd(admin: ClusterAdmin, answer: ControlPlaneAnswer): Promise<ControlPlaneAnswer> {
+    if (answer === undefined || answer instanceof Error) return answer;
+    const { clock } = this.#env;
+    const relays = this.#addresses.slice(0, RELAYS);
+    for (
+      const endMs = clock.monotonicMs() + TIMESTAMP_WAIT_MS;
+      ;
+      await clock.sleep(TIMESTAMP_PAUSE_MS)
+    ) {
+      try {
+        await Promise.any(relays.map((relay) => admin.call('numbers', relay, ONE_TIMESTAMP)));
+        return answer;
+      } catch (all) {
+        const error: unknown = (all as AggregateError).errors[0];
+        if (!(error instanceof NokvError)) throw error;
+        if (clock.monotonicMs() >= endMs) return error;
+      }
+    }
   }
 
   /** Returns an empty list if no relay can reach PD. `#pdReport` reports that failure. */
@@ -63,4 +123,35 @@ export class ClusterSurveyor {
       return hasCode(error, 'NOKV_INVALID') ? undefined : error;
     }
   }
+}
+
+const storesIn = (answer: ControlPlaneAnswer): readonly ReportedStore[] =>
+  answer instanceof Error ? [] : (answer?.stores ?? []);
+
+/** Adds the stores that share no region with the others, and that only PD knows. */
+async function withReportedStores(
+  admin: ClusterAdmin,
+  found: Statuses,
+  answer: ControlPlaneAnswer,
+): Promise<Statuses> {
+  const statuses = new Map(found);
+  const others = storesIn(answer).filter(({ address }) => !statuses.has(address));
+  await Promise.all(
+    others.map(async ({ address }) => {
+      statuses.set(address, await admin.nodeStatus(address).catch(() => undefined));
+    }),
+  );
+  return statuses;
+}
+
+async function statusesOfMembers(
+  admin: ClusterAdmin,
+  members: readonly ControlPlaneMember[],
+): Promise<NodeStatus[]> {
+  const answers = members
+    .filter(({ isUp }) => isUp)
+    .map(({ address }) =>
+      admin.nodeStatus(address, { regionId: PD_REGION }).catch(() => undefined),
+    );
+  return (await Promise.all(answers)).filter((status) => status !== undefined);
 }

@@ -3,6 +3,7 @@ import { readableKey } from '../../base/escaped-text.js';
 import { MIB } from '../../base/limits.js';
 import { WAITS_TO_BE_ADDED } from '../../raftstore/region/bootstrap-agreement.js';
 import { wallMsOf } from '../../raftstore/region/timestamp.js';
+import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import { explainLeader, explainReplicas } from './explain-replicas.js';
 import {
   addressesOf,
@@ -42,6 +43,7 @@ export function explainRegion(
   if (members.length === 0) return { ...explainUninitialized(found), region: request.regionId };
   const findings = [
     ...explainLeader(found),
+    ...explainAlarms(statuses, found),
     ...explainReplicas(found),
     ...explainMerge(found),
     ...explainScheduling(found),
@@ -52,6 +54,20 @@ export function explainRegion(
   const isTrouble = ({ kind }: Finding): number => Number(kind === 'trouble');
   findings.sort((a, b) => isTrouble(b) - isTrouble(a));
   return { region: request.regionId, summary: summaryOf(found), findings };
+}
+
+/** Lists the alarms about this region, and those that concern a whole store with one of its replicas. */
+function explainAlarms(statuses: Statuses, { region }: RegionCase): readonly Finding[] {
+  return region.replicas.flatMap(({ node, storeId }) => {
+    const alarms = statuses
+      .get(node)
+      ?.alarms?.filter(({ regionId }) => regionId === 0 || regionId === region.regionId);
+    return alarmTexts(storeId, alarms).map(({ kind, text }): Finding => ({
+      kind: 'trouble',
+      text: `Alarm ${kind}: ${text}.`,
+      run: '',
+    }));
+  });
 }
 
 /** Explains a region that has only uninitialized peers. */

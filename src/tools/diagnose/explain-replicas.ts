@@ -1,5 +1,7 @@
 /** Explains why a region has no leader, and what is wrong with its replicas and their placement. Pure. */
 import type { ReplicaHealth } from '../../client/admin/replica-health.js';
+import type { RegionStatus } from '../../rpc/messages/status.js';
+import { leads } from '../playground/playground-health.js';
 import type { Finding, RegionCase } from './region-case.js';
 
 export const REPLICAS_WANTED = 3;
@@ -64,8 +66,29 @@ export function explainReplicas(found: RegionCase): readonly Finding[] {
   const isLed = region.best.status.role === 'leader';
   return [
     ...members.flatMap((member) => explainMember(found, member, isLed)),
+    ...explainCutOff(found),
     ...explainCopies(found),
   ];
+}
+
+/** Names the voters that run but do not answer their leader. If they are the majority, `explainLeader` says so. */
+function explainCutOff({ region, members }: RegionCase): readonly Finding[] {
+  if (!leads(region.best.status)) return [];
+  return cutOffVoters(region.best.status, members).map((member) =>
+    trouble(
+      `The leader gets no answer from ${storeText(member)}, although that store is running. Check the network between them.`,
+    ),
+  );
+}
+
+/** Returns the voters that report no problem themselves, but do not answer the leader whose status is given. */
+export function cutOffVoters(
+  { progress }: RegionStatus,
+  members: readonly ReplicaHealth[],
+): readonly ReplicaHealth[] {
+  const isInactive = ({ storeId }: ReplicaHealth): boolean =>
+    progress.some((one) => one.storeId === storeId && !one.isActive);
+  return members.filter((member) => member.isVoter && canVote(member) && isInactive(member));
 }
 
 function explainMember(

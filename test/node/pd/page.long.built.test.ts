@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { SILENT_LOG } from '../../../src/base/env.js';
+import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { sharedSecretOf } from '../../../src/env/shared-secret.js';
 import { PdLink } from '../../../src/pd/link/pd-link.js';
@@ -12,7 +13,8 @@ import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { type MetricsServer, startMetricsServer } from '../../../src/metrics/metrics-server.js';
 import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
-import { PdSite } from '../../../src/node/pd/pd-site.js';
+import { memberAlarms } from '../../../src/node/pd/member-alarms.js';
+import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
 import { freePort } from '../../ports.js';
 import { findProgram, has } from '../../requires.js';
@@ -53,7 +55,8 @@ async function openPage(): Promise<void> {
   const identity = () => ({ clusterId: own.clusterId, storeId: 0, secret, tls: undefined });
   const asking = new PdLink(env, { addresses: [...addresses.values()], identity });
   link = asking;
-  const status = { ...statusOf(1, regions()), host: HTML };
+  const alarms = [{ kind: 'disk-slow', regionId: 0, detail: HTML, ageMs: 0 }];
+  const status = { ...statusOf(1, regions()), host: HTML, alarms };
   // An election is under way.
   while (
     !(await asking.report(status, 0).then(
@@ -61,7 +64,12 @@ async function openPage(): Promise<void> {
       () => false,
     ))
   );
-  const view = (name: string): Promise<string> => asking.view(name);
+  const admin = new ClusterAdmin([], { env, sharedSecret: secret });
+  member.regions.alarms.raise('duplicate-store', 'at 10.9.9.9');
+  const view = async (name: string): Promise<string> =>
+    name === MEMBER_ALARMS_VIEW
+      ? JSON.stringify(await memberAlarms(admin, addresses))
+      : asking.view(name);
   const site = new PdSite({ files: pageFiles(), secret: SECRET, isLocalOnly: true, view });
   http = await startMetricsServer({ stats: () => ({}), site });
   // Playwright's default flags already turn off Chromium's background networking and component updates.
@@ -116,6 +124,13 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     expect(await textOf('#cell')).toMatch(/B\/s +k\d+ to before k\d+$/);
     await map.press('Enter');
     expect(await page.locator('#find').inputValue()).toMatch(/^k\d+$/);
+  });
+
+  it('lists the alarms of stores and PD members, with the command that helps', async () => {
+    await expect.poll(() => page.locator('#alarms li').count()).toBe(2);
+    expect(await textOf('#alarms li')).toMatch(/^duplicate-store PD member 1 .*10\.9\.9\.9/);
+    expect(await textOf('#alarms li:last-child')).toContain(HTML);
+    expect(await textOf('#alarms li:last-child .help')).toContain('nokv stores drain 1');
   });
 
   it('lists regions with a problem', async () => {

@@ -10,7 +10,7 @@ it('the doctor names each member of the control plane that is down or hangs', as
   const surveyor = new ClusterSurveyor(place, world.clientEnv());
   const findings = async (): Promise<string[]> => {
     await world.world.run(6000);
-    const diagnosis = diagnoseCluster(await world.settled(surveyor.survey()), {});
+    const diagnosis = diagnoseCluster(await world.settled(surveyor.examine()), {});
     return diagnosis.findings.map(({ id, evidence }) => `${id}: ${evidence.join()}`);
   };
   const down = (id: number) => [`control-plane-member-down: member ${id} at 10.0.1.${id}:20170`];
