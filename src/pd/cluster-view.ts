@@ -95,6 +95,7 @@ export function snapshotOf(
     silentMs: nowMs - heardMs,
     isReporting: recentFacts(registry, storeId, nowMs) !== undefined,
     isDrained: drained.has(storeId),
+    replacesLost: facts?.replacesLost,
     freeBytes: facts?.freeBytes === 0 ? undefined : facts?.freeBytes,
   }));
   const regions = registry.routes.flatMap(({ route, status, heardMs }): RegionInfo[] => {

@@ -170,7 +170,7 @@ export class OperatorController {
       this.#fail(running, route, problem || 'the leader did not accept the operator', nowMs);
     } else if (tookMs > this.#timeoutMs(operator)) {
       this.#fail(running, route, problem || 'the operator timed out', nowMs);
-    } else if (!isSending && !isBegun(operator, route) && nowMs - sentMs >= RESEND_MS) {
+    } else if (!isSending && !isBegun(running, route) && nowMs - sentMs >= RESEND_MS) {
       running.sentMs = nowMs;
       void this.#send(running, route);
     }
@@ -321,10 +321,11 @@ function isDone({ kind, from, to }: Operator, route: Route): boolean {
 
 /**
  * True if the operator must not be sent again, because the region has started the change and completes it by itself. A merge
- * always counts as begun, so it is sent only once.
+ * is accepted only when it has been committed, so one that the stores have rolled back is sent again.
  */
-function isBegun({ kind, from, to }: Operator, route: Route): boolean {
+function isBegun({ operator, isAccepted }: Running, route: Route): boolean {
+  const { kind, from, to } = operator;
   if (kind === 'lead') return false;
-  if (kind === 'merge') return true;
+  if (kind === 'merge') return isAccepted;
   return kind === 'remove' ? roleOn(route, from) === 'learner' : roleOn(route, to) !== undefined;
 }

@@ -44,6 +44,8 @@ export interface ReportedPeers {
 
 export interface StoreFacts
   extends Pick<NodeStatus, 'host' | 'freeBytes' | 'alarms'>, ReportedPeers {
+  /** True if the store's leaders replace lost replicas by themselves (raftstore/repair/lost-replicas.ts). */
+  readonly replacesLost: boolean;
   /** The report before this one. */
   readonly previous: ReportedPeers | undefined;
 }
@@ -77,7 +79,7 @@ export class Registry {
 
   get stores(): readonly StoreAddress[] {
     const stores = [...this.#stores].map(([storeId, { address }]) => ({ storeId, address }));
-    return stores.sort((a, b) => a.storeId - b.storeId);
+    return stores.filter(({ address }) => address !== '').sort((a, b) => a.storeId - b.storeId);
   }
 
   /** The stores by id. */
@@ -102,8 +104,19 @@ export class Registry {
         facts: factsOf(status, nowMs, this.#stores.get(status.storeId)?.facts),
       });
     }
-    for (const region of regions)
-      if (isLed(region, storeId)) this.#routes.applyReport(region, nowMs);
+    for (const region of regions) {
+      if (!isLed(region, storeId)) continue;
+      this.#routes.applyReport(region, nowMs);
+      for (const member of region.members) this.#expect(member.storeId, stores, nowMs);
+    }
+  }
+
+  /** Registers the store of a member if it has never reported, so that PD can declare it dead. It may have died before PD started. */
+  #expect(storeId: number, addresses: readonly StoreAddress[], nowMs: number): void {
+    if (this.#stores.has(storeId)) return;
+    const known = addresses.find((store) => store.storeId === storeId)?.address ?? '';
+    const address = isAddress(known) && !isWildcard(known) ? known : '';
+    this.#stores.set(storeId, { address, heardMs: nowMs, facts: undefined });
   }
 
   /** Restarts the silence timers of all stores, after a period in which PD could not receive reports. */
@@ -167,7 +180,9 @@ function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | unde
   const { host, freeBytes, regions } = status;
   const peerIds = new Set(regions.map(({ peerId }) => peerId));
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
-  return { host, freeBytes, alarms: status.alarms, reportedMs, peerIds, previous };
+  // Stores of protocol version 3 send no clock.
+  const replacesLost = status.clock !== undefined;
+  return { host, freeBytes, alarms: status.alarms, reportedMs, peerIds, previous, replacesLost };
 }
 
 const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;

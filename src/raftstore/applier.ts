@@ -14,7 +14,7 @@
  */
 import { assert } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
-import { NokvError, RaftError } from '../base/errors.js';
+import { NokvError } from '../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../base/limits.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
@@ -281,7 +281,7 @@ function isStorable({ family, key }: BatchOperation): boolean {
   return key.length <= KEY_BYTES_MAX && REGION_FAMILIES.includes(family);
 }
 
-/** Returns the metadata after a split or a merge step. @throws RaftError if the data of a merge source is not on this store */
+/** Returns the metadata after a split or a merge step. */
 function applyRangeChange(
   current: RegionMeta,
   { split, merge }: RegionEntry,
@@ -299,14 +299,14 @@ function applyRangeChange(
   const { regionId, dependsOn: dependency } = merge.source;
   const source = batch.peerOf(regionId);
   const region = source && (batch.regions.get(source) ?? source.region);
-  // Every store reported the source as ready before the commit was proposed. To continue without the source would lose its data.
+  // Every store reported the source as ready before the commit was proposed, so this store has lost the source since. Without its data
+  // the target is incomplete. The replica is destroyed like a removed one, and its leader replaces it (repair/lost-replicas.ts).
   if (
     source === undefined ||
     region?.state !== 'live' ||
     region.dependsOn?.index !== dependency?.index
   ) {
-    const message = `region ${current.regionId} cannot commit the merge of region ${regionId}, whose data is not on this store`;
-    throw new RaftError('failed', message);
+    return { ...current, state: 'gone' };
   }
   batch.regions.set(source, { ...region, state: 'gone' });
   sources.set(regionId, source);

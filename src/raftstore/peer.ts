@@ -365,6 +365,10 @@ export class Peer {
     return this.#ticksWithoutLeader;
   }
 
+  get ticksWithoutLeader(): number {
+    return this.#ticksWithoutLeader;
+  }
+
   /** Records a message that proves that a leader still counts this peer as part of its group. */
   recordLeaderContact(): void {
     this.#ticksWithoutLeader = 0;

@@ -53,6 +53,7 @@ import { decodeRegionMeta } from './region/metadata.js';
 import { regionKey } from './region/store-rows.js';
 import { wallMsOf } from './region/timestamp.js';
 import { Regions } from './regions.js';
+import { LostLogDetector } from './repair/lost-log.js';
 import { RequestRouter } from './request-router.js';
 import { refused, type Reply, STOPPING } from './responses.js';
 import { SnapshotInstaller } from './snapshot/install.js';
@@ -119,6 +120,7 @@ export class Store implements StoreService {
   readonly #hibernation: Hibernation;
   readonly #clocks: ClockExchange;
   readonly #router: RequestRouter;
+  readonly #lostLog = new LostLogDetector();
   /** The peers that the next turn processes. */
   #due = new Set<Peer>();
   #isTurnScheduled = false;
@@ -351,6 +353,14 @@ export class Store implements StoreService {
     if (address !== '') this.addressBook.learn(storeId, address);
   }
 
+  get admin(): AdminCommands {
+    return this.#admin;
+  }
+
+  get destroyer(): Destroyer {
+    return this.#destroyer;
+  }
+
   get peers(): Iterable<Peer> {
     return this.regions.peers.values();
   }
@@ -422,6 +432,11 @@ export class Store implements StoreService {
     if (this.#installer.isInstallingFor(peer)) return;
     if (message.type === MSG_SNAP) {
       if (!peer.isLeader) this.#receiver.receiveOffer(fromStore, peer, message);
+      return;
+    }
+    const loss = this.#lostLog.inspect(peer, message);
+    if (loss !== '') {
+      this.#destroyer.destroyLost(peer, loss);
       return;
     }
     this.#due.add(peer);

@@ -15,6 +15,7 @@ import { pinnedTo } from '../../rpc/messages/cluster-record.js';
 import { PeerTransport } from '../../rpc/net/peer-transport.js';
 import { checkReach, serveRpc } from '../../rpc/net/server.js';
 import { type ClusterNode, closerOf, DEFAULT_TIMES, pendingRecords } from '../store/node.js';
+import { startReplicaRepair } from '../store/replica-repair.js';
 
 export interface PdMemberOptions {
   readonly workdir: string;
@@ -116,7 +117,13 @@ export async function startPdMember(env: Env, options: PdMemberOptions): Promise
     provide(service.records);
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
-    return { ...opened, service, server, close: closerOf(opened, server, close) };
+    const stopRepair = startReplicaRepair(env, opened, transport, options);
+    const closeAll = closerOf(opened, server, close);
+    const stop = (): Promise<void> => {
+      stopRepair();
+      return closeAll();
+    };
+    return { ...opened, service, server, close: stop };
   } catch (error) {
     close();
     await opened?.close().catch(() => undefined);

@@ -12,6 +12,7 @@ import { addressOf } from '../../rpc/address.js';
 import { reachAs } from '../../client/routing/reach-cluster.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
+import { startReplicaRepair } from './replica-repair.js';
 import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import { callOnce } from '../../rpc/net/call-once.js';
 import {
@@ -113,10 +114,12 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     const serverOptions = { storeId, tls, secret, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
+    const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {
       // The splitter reads the database, which closes before the connections do, so it has to stop first.
       splitter?.close();
+      stopRepair();
       return closeAll();
     };
     return { ...opened, server, close: stop };

@@ -1,7 +1,8 @@
 /**
- * Restores the replica count of regions. It replaces replicas on dead stores and on stores that lost their disk, adds missing
- * replicas, and removes learners that can no longer receive their snapshot.
+ * Restores the replica count of regions. It replaces replicas on dead stores, adds missing replicas, and removes learners that do not
+ * catch up. A replica that a running store has lost is replaced by its leader; PD does that only for the leaders of older releases.
  */
+import { MIB } from '../../base/limits.js';
 import { placeFor, takeFrom } from './place.js';
 import { SILENT_MS } from './snapshot.js';
 import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
@@ -13,6 +14,12 @@ import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 const SETTLED_MS = 20_000;
 /** A learner is removed when its store has been silent for this long. */
 const LOST_LEARNER_MS = 60_000;
+/** Any learner without an operator is removed after this time, plus a second per MiB, because it keeps its region from all other repairs. */
+const STUCK_LEARNER_MS = 1_800_000;
+
+/** The stores of the lost replicas that PD has to replace. */
+const lostOf = (plan: Plan, { leader, lost }: PlannedRegion): readonly number[] =>
+  plan.stores.get(leader)?.replacesLost === true ? [] : lost;
 
 export function repairRegions(plan: Plan): void {
   for (const region of plan.regions) {
@@ -31,7 +38,7 @@ function repair(plan: Plan, region: PlannedRegion): void {
     return;
   }
   if (region.settledMs < SETTLED_MS) return;
-  const [lost] = region.lost;
+  const [lost] = lostOf(plan, region);
   if (lost !== undefined) {
     replaceLost(plan, region, lost);
     return;
@@ -69,14 +76,17 @@ function explain(plan: Plan, region: PlannedRegion): void {
   }
   if (region.isStale) return;
   for (const id of region.learners) {
-    if (region.lost.includes(id) && region.settledMs >= SETTLED_MS) {
+    if (lostOf(plan, region).includes(id) && region.settledMs >= SETTLED_MS) {
       const reason = `store ${id} has lost the replica that was to get a copy`;
       plan.propose(region, { kind: 'remove', from: id, to: 0, reason });
       return;
     }
     const silentMs = plan.stores.get(id)?.silentMs ?? 0;
-    if (silentMs <= LOST_LEARNER_MS) continue;
-    const reason = `its copy cannot get there: silent for ${durationText(silentMs)}`;
+    const isSilent = silentMs > LOST_LEARNER_MS;
+    if (!isSilent && region.settledMs <= STUCK_LEARNER_MS + (region.bytes / MIB) * 1000) continue;
+    const reason = isSilent
+      ? `its copy cannot get there: silent for ${durationText(silentMs)}`
+      : `the learner has not caught up in ${durationText(region.settledMs)}`;
     plan.propose(region, { kind: 'remove', from: id, to: 0, reason });
     return;
   }

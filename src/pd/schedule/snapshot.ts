@@ -14,6 +14,8 @@ export interface StoreInfo {
   readonly isReporting: boolean;
   /** True if an operator is draining the store. */
   readonly isDrained: boolean;
+  /** True if the leaders on this store replace lost replicas without PD. */
+  readonly replacesLost?: boolean | undefined;
   /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
 }

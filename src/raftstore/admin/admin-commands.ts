@@ -79,6 +79,15 @@ export class AdminCommands {
     }
   }
 
+  get confChanges(): ConfChanges {
+    return this.#confChanges;
+  }
+
+  /** True if the follower has ignored the leader for a while. */
+  isSilent(leader: Peer, peerId: number): boolean {
+    return this.#host.activity.isSilent(leader, peerId);
+  }
+
   /** The store calls this for each leader at every tick, to continue a configuration change. */
   tick(peer: Peer): void {
     this.#host.activity.tick(peer);

@@ -12,6 +12,8 @@
  * 4. Every replica applies each step: region/conf-change.ts computes the new metadata. A replica that is no longer a member is
  *    destroyed.
  *
+ * The leader also starts a change by itself, for a member that its store has lost (`lostChangeOf`, repair/lost-replicas.ts).
+ *
  * Each step passes through change-guard.ts, which refuses it if it would endanger the quorum. The planning functions here are pure.
  */
 import { isWildcard } from '../../rpc/address.js';
@@ -43,6 +45,14 @@ export interface KnownStores {
   addressOf(storeId: number): string;
 }
 
+/** A member that its store no longer has. */
+export interface LostReplica {
+  readonly regionId: number;
+  readonly peerId: number;
+  /** The peer id of the uninitialized replica that waits on the same store, or 0 if there is none yet. */
+  readonly replacement: number;
+}
+
 export interface ConfChangesHost extends GuardHost {
   readonly book: AddressBook;
   /** Builds the response to an accepted command. */
@@ -55,6 +65,8 @@ export class ConfChanges {
   readonly #guard: ChangeGuard;
   /** The leaders whose next step is waiting for the guard. */
   readonly #stepping: Set<Peer>;
+  /** The lost members that the leaders are to replace, by store id. */
+  readonly #lost = new Map<number, readonly LostReplica[]>();
 
   constructor(host: ConfChangesHost) {
     this.#host = host;
@@ -84,15 +96,34 @@ export class ConfChanges {
     return hazard === undefined ? this.#host.status() : refusalOf(hazard, planned);
   }
 
+  /** Records which members on a store the leaders are to replace, in place of the earlier ones. */
+  setLost(storeId: number, lost: readonly LostReplica[]): void {
+    if (lost.length === 0) this.#lost.delete(storeId);
+    else this.#lost.set(storeId, lost);
+  }
+
+  #lostChange({ region }: Peer): PlannedChange | undefined {
+    if (this.#lost.size === 0) return undefined;
+    for (const storeId of region.stores.values()) {
+      const lost = this.#lost.get(storeId)?.find(({ regionId }) => regionId === region.regionId);
+      const planned = lost && lostChangeOf(region, lost, this.#host.book);
+      if (planned !== undefined) return planned;
+    }
+    return undefined;
+  }
+
   /** Proposes the next step of a change in progress, if one is due. */
   tick(leader: Peer): void {
     const { activity, book } = this.#host;
     const { learners, votersOutgoing } = leader.region.members;
-    if (learners.length + votersOutgoing.length + leader.region.leaving.size === 0) return;
+    const isChanging = learners.length + votersOutgoing.length + leader.region.leaving.size > 0;
+    const repair = this.#lostChange(leader);
+    if (!isChanging && repair === undefined) return;
     const status = leader.node.status();
     if (status.leadTransferee !== 0 || this.#stepping.has(leader)) return;
     if (leader.region.appliedTerm !== leader.term) return;
-    const next = nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
+    const next =
+      repair ?? nextChangeOf(leader.region, status, book, (id) => activity.isSilent(leader, id));
     if (typeof next === 'object') void this.#step(leader, next);
     else if (next !== undefined) leader.callRaft(() => leader.node.transferLeader(next));
   }
@@ -137,6 +168,33 @@ export function memberChangeOf(
   const leaving = new Map([...region.leaving, [found, found]]);
   const change = changeOf([demote(found)], { ...region, leaving }, known);
   return { joins: 0, leaves: storeId, change, isAutomatic: call.peerId !== 0 };
+}
+
+/**
+ * Plans the next step in the replacement of a lost member on its own store. A voter is demoted. A learner is exchanged for the new
+ * replica in one step, so the region never has two peers on the store, and never forgets that it should have one there.
+ */
+function lostChangeOf(
+  region: RegionMeta,
+  { peerId, replacement }: LostReplica,
+  known: KnownStores,
+): PlannedChange | undefined {
+  const { members } = region;
+  const storeId = region.stores.get(peerId);
+  const isLeaving = region.leaving.has(peerId);
+  if (storeId === undefined || isLeaving || members.votersOutgoing.length > 0) return undefined;
+  if (members.voters.includes(peerId)) {
+    const change = changeOf([demote(peerId)], region, known);
+    return { joins: 0, leaves: storeId, change, isAutomatic: true };
+  }
+  if (replacement === 0 || region.stores.has(replacement)) return undefined;
+  const stores = new Map([...region.stores, [replacement, storeId]]);
+  // If the lost learner was to replace a voter, the new replica takes over that task.
+  const leaving = new Map(
+    [...region.leaving].map(([id, next]) => [id, next === peerId ? replacement : next]),
+  );
+  const changes = [remove(peerId), { type: CONF_ADD_LEARNER, nodeId: replacement } as const];
+  return { ...SAME_VOTERS, change: changeOf(changes, { ...region, stores, leaving }, known) };
 }
 
 /** Plans the removal of the learner on a store; undefined if the store has no learner. */

@@ -31,7 +31,7 @@ const BROADCAST_TICKS = 5;
 const UNKNOWN_PEERS_MAX = 100;
 const DISK_LOST =
   'Cannot take part: this store has lost its disk, and must not vote in place of its earlier peer';
-const DISK_LOST_HINT = 'Use another node. Restore the disk of this store, or stop the store';
+const DISK_LOST_HINT = 'Use another node until the leader of the region has replaced this replica';
 const START_HINT =
   'A new cluster starts only when all of its nodes are running; after that, a majority is enough';
 

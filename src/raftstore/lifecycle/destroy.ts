@@ -127,6 +127,13 @@ export class Destroyer {
     void this.#host.drained(peer).then(() => this.#replaceWithPending(peer.region));
   }
 
+  /** Destroys a peer that has lost acknowledged state. Its leader then finds the peer id missing, and adds the new one. */
+  destroyLost(peer: Peer, loss: string): void {
+    const message = `the disk of this store is older than the replica was: ${loss}`;
+    this.#host.env.log.write('error', 'replica has lost data', { region: peer.regionId, message });
+    this.destroyRemoved(peer);
+  }
+
   async #replaceWithPending({ regionId, memberVersion }: RegionMeta): Promise<void> {
     const { env, regions, bootstrap, orphanedData } = this.#host;
     const region = waitingRegion(regionId, drawPeerId(env.random), memberVersion);

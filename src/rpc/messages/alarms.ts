@@ -29,9 +29,9 @@ export const ALARM_RULES = {
     severity: 'failure',
   },
   'lost-replica': {
-    meaning: 'has lost data that a replica had acknowledged',
-    help: 'The cluster replaces the replica by itself. Follow the repair with: nokv regions explain REGION',
-    severity: 'failure',
+    meaning: 'leads regions whose replicas on another store are lost',
+    help: 'The leaders replace the replicas by themselves. Follow the repair with: nokv regions',
+    severity: 'warning',
   },
   'duplicate-store': {
     meaning: 'has seen two processes with one store id',

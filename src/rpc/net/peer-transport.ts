@@ -81,6 +81,12 @@ export class PeerTransport implements Transport {
     return this.#links.get(toStore)?.isOpen ?? false;
   }
 
+  /** Returns a number that differs for each connection to the store, or 0 if none is open. */
+  connectionTo(toStore: number): number {
+    const link = this.#links.get(toStore);
+    return link?.isOpen === true ? link.connections : 0;
+  }
+
   versionOf(toStore: number): number | undefined {
     return this.#links.get(toStore)?.version;
   }
@@ -95,6 +101,8 @@ export class PeerTransport implements Transport {
 class PeerLink implements CallerHost {
   /** Always true, so that a dead store is detected quickly even when no messages flow. */
   readonly isWaiting = true;
+  /** How many connections have been opened. */
+  connections = 0;
   /** The protocol version of the most recent connection. */
   version: number | undefined;
   readonly #env: Env;
@@ -175,6 +183,7 @@ class PeerLink implements CallerHost {
         return;
       }
       this.#caller = caller;
+      this.connections++;
       this.version = caller.node.version;
       this.#backoffMs = BACKOFF_MS_MIN;
       this.#logOnce('info', '');

@@ -190,9 +190,9 @@ export class Machine implements NetHost {
     this.#hasLostPages = true;
   }
 
-  /** Everything on the disk is gone. Requires that no process runs. */
-  replaceDisk(): void {
-    this.#disk = this.#emptyDisk();
+  /** Everything on the disk is gone. The machine gets `image`, or an empty disk. Requires that no process runs. */
+  replaceDisk(image?: MemFs): void {
+    this.#disk = image ?? this.#emptyDisk();
     this.#hasLostPages = false;
   }
 

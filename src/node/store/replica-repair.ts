@@ -1,0 +1,44 @@
+/** Runs the periodic repairs of raftstore/repair on a store or a PD member. */
+import type { Env, Timer } from '../../base/env.js';
+import type { OpenedStore } from '../../raftstore/lifecycle/open-store.js';
+import { LostReplicas } from '../../raftstore/repair/lost-replicas.js';
+import { ObsoleteReplicas } from '../../raftstore/repair/obsolete-replicas.js';
+import type { RepairHost } from '../../raftstore/repair/repair-host.js';
+import type { PeerTransport } from '../../rpc/net/peer-transport.js';
+import { type NodeCredentials, storeCalls } from './store-calls.js';
+
+const ROUND_TICKS = 10;
+
+/** Returns the function that stops the repairs. */
+export function startReplicaRepair(
+  env: Env,
+  opened: OpenedStore,
+  transport: PeerTransport,
+  credentials: NodeCredentials,
+): () => void {
+  const { store, regions } = opened;
+  const { addressBook: book, admin, destroyer } = store;
+  const { times } = store.options;
+  const callStore = storeCalls(env, opened, credentials);
+  let isStopped = false;
+  const isRunning = (): boolean => !isStopped && store.failure === '';
+  const host: RepairHost = {
+    ...{ env, times, regions, book, admin, destroyer },
+    connectionTo: (storeId) => transport.connectionTo(storeId),
+    call: async (storeId, call, regionId, address = book.addressOf(storeId)) => {
+      const status = isRunning() ? await callStore(storeId, address, call, regionId) : undefined;
+      return isRunning() ? status : undefined;
+    },
+  };
+  const repairs = [new LostReplicas(host), new ObsoleteReplicas(host)];
+  const schedule = (): Timer =>
+    env.clock.setTimer(ROUND_TICKS * times.tickMs, () => {
+      timer = schedule();
+      if (isRunning()) for (const repair of repairs) repair.round();
+    });
+  let timer = schedule();
+  return () => {
+    isStopped = true;
+    timer.cancel();
+  };
+}
