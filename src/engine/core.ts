@@ -68,6 +68,8 @@ export interface Follower {
 export const FRESH_BUCKET = 0;
 
 export class Core {
+  /** True if all writes may use the reserve of disk space. A store must apply committed entries, and guards the reserve itself. */
+  mayUseReserve = false;
   readonly env: Env;
   readonly workdir: string;
   readonly options: Options;

@@ -14,7 +14,7 @@
  */
 import { assert } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
-import { NokvError } from '../base/errors.js';
+import type { NokvError } from '../base/errors.js';
 import { KEY_BYTES_MAX, MIB } from '../base/limits.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
@@ -29,6 +29,7 @@ import { decodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { encodeRegionMeta, type RegionMeta } from './region/metadata.js';
 import { applySplit } from './region/split.js';
 import { encodeLogRow, LOG_KEY, regionKey } from './region/store-rows.js';
+import { isTransient } from './fitness/write-stall.js';
 import type { Peer } from './peer.js';
 
 export interface ApplierHost {
@@ -84,10 +85,8 @@ export class Applier {
   #inFlight: readonly Work[];
   #isRunning: boolean;
   #isStopped: boolean;
-  /** The monotonic time since which the current batch has been failing, or undefined. */
-  stuckSinceMs: number | undefined;
-  /** The message of that failure. */
-  stuckBy: string;
+  /** The transient error with which the current batch keeps failing, or undefined. */
+  stuckBy: NokvError | undefined;
 
   constructor(host: ApplierHost) {
     this.#host = host;
@@ -95,8 +94,7 @@ export class Applier {
     this.#inFlight = [];
     this.#isRunning = false;
     this.#isStopped = false;
-    this.stuckSinceMs = undefined;
-    this.stuckBy = '';
+    this.stuckBy = undefined;
   }
 
   add(peer: Peer, message: Message): void {
@@ -195,16 +193,14 @@ export class Applier {
     for (;;) {
       try {
         await db.db.commit(operations, durability);
-        this.stuckSinceMs = undefined;
+        this.stuckBy = undefined;
         return;
       } catch (error) {
-        const isPermanent = !(error instanceof NokvError) || !error.retryable;
-        if (isPermanent || this.#isStopped) throw error;
-        if (this.stuckSinceMs === undefined) {
-          this.stuckSinceMs = clock.monotonicMs();
-          this.stuckBy = error.message;
+        if (!isTransient(error) || this.#isStopped) throw error;
+        if (this.stuckBy === undefined) {
           log.write('warn', 'cannot apply committed entries, retrying', { message: error.message });
         }
+        this.stuckBy = error;
         await clock.sleep(RETRY_MS);
       }
     }

@@ -39,6 +39,7 @@ import {
 } from './responses.js';
 import { loadDeduplicationTable, type DeduplicationTable } from './write/deduplication.js';
 import type { RequestIds } from './write/request-ids.js';
+import type { DiskSpace } from './fitness/disk-space.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { LockView } from './txn/lock-view.js';
 import type { NodeClocks } from './time/node-clocks.js';
@@ -83,13 +84,21 @@ export interface PeerHost {
   /** Reads older changes from the engine, for changefeeds that have to catch up. */
   readonly stored: StoredChanges;
   readonly clocks: NodeClocks;
+  readonly space: DiskSpace;
   /** The store's connection to PD. Undefined in a cluster without PD. */
   readonly timestamps: StoreTimestamps | undefined;
+  /** Why the store cannot append to its Raft log now. Undefined while it can. */
+  readonly stalledReply: () => Reply | undefined;
   /** Asks the store to process the peer in its next turn. */
   readonly onWork: (peer: Peer) => void;
 }
 
 const MAINTENANCE_MS = 1000;
+/**
+ * A deposed leader waits this many ticks to learn the fate of its entries. It may be cut off, so it then answers their writes as in doubt.
+ * The clients send the same request ids to the new leader, whose deduplication table knows which writes were applied.
+ */
+const DEPOSED_TICKS = 2;
 /**
  * `keepFrom` is the first log index that the slowest follower lacks. Replicas keep their logs from there on, unless the store
  * exceeds its log budget (lifecycle/log-truncation.ts). The leader proposes a new value only after an advance of this many
@@ -130,6 +139,7 @@ export class Peer {
   #stalledMergeTarget: number;
   #isInstallingSnapshot: boolean;
   #ticksWithoutLeader: number;
+  #ticksAsFollower = 0;
   #hibernateUntilMs: number;
   /** Ticks since the last request, proposal or message. */
   #idleTicks: number;
@@ -227,6 +237,7 @@ export class Peer {
       writes,
       locks,
       db: this.#host.db,
+      space: this.#host.space,
       propose: (entry) => this.#propose(entry),
       wake: () => {
         this.#host.onWork(this);
@@ -468,19 +479,21 @@ export class Peer {
     });
   }
 
-  tick(): void {
+  /** `electionDelayTicks` extends the election timeout, so that fitter peers campaign first. */
+  tick(electionDelayTicks = 0): void {
     this.#attempt(() => {
-      this.node.tick();
+      this.node.tick(electionDelayTicks);
     });
     const nowMs = this.#host.env.clock.monotonicMs();
     this.traffic.tick(nowMs);
-    this.#expire(nowMs);
+    this.#ticksAsFollower = this.isLeader ? 0 : this.#ticksAsFollower + 1;
+    this.#expire(this.#ticksAsFollower > DEPOSED_TICKS ? Number.POSITIVE_INFINITY : nowMs);
     // A region that fell back to local timestamps rejects cross-region transactions until it gets one from PD again.
     if (this.#order.isLocalOrder && this.isLeader) this.#writes.wantTimestamp();
   }
 
   /**
-   * Transfers leadership away, because this store cannot write. Waiting requests time out at once. Their clients retry at the
+   * Transfers leadership away, because this store is shutting down or hangs. Waiting requests time out at once. Their clients retry at the
    * next leader, whose deduplication table knows which writes were applied.
    */
   giveUpLeadership(): void {
@@ -608,6 +621,8 @@ export class Peer {
   }
 
   #propose(entry: RegionEntry): Uint8Array | Reply {
+    const refusal = this.#host.stalledReply();
+    if (refusal !== undefined) return refusal;
     this.wake();
     const data = encodeRegionEntry(entry);
     try {

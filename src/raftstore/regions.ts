@@ -23,6 +23,7 @@ import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './
 import { regionKey, type StoreRow } from './region/store-rows.js';
 import { systemDelete } from './applier.js';
 import type { ClusterState } from './cluster/cluster-state.js';
+import type { Fitness } from './fitness/fitness.js';
 import { regionPut } from './lifecycle/initial-metadata.js';
 import type { LogBudget } from './lifecycle/log-budget.js';
 import { Peer, type PeerHost } from './peer.js';
@@ -32,6 +33,7 @@ import type { StoreTimestamps } from './time/store-timestamps.js';
 export interface RegionsHost extends PeerHost {
   readonly log: RaftLog;
   readonly cluster: ClusterState;
+  readonly fitness: Fitness;
   /** Starts a Raft snapshot for a follower of this leader. Returns undefined if the store cannot send one now. */
   createSnapshot(leader: Peer): Snapshot | undefined;
 }
@@ -54,6 +56,8 @@ export interface PendingReplica {
 export class Regions {
   readonly alarms: Alarms;
   readonly cluster: ClusterState;
+  readonly fitness: Fitness;
+  readonly space: PeerHost['space'];
   readonly logShare: LogBudget;
   readonly requestIds: PeerHost['requestIds'];
   readonly clocks: PeerHost['clocks'];
@@ -67,6 +71,8 @@ export class Regions {
     this.#host = host;
     this.alarms = new Alarms(host.env);
     this.cluster = host.cluster;
+    this.fitness = host.fitness;
+    this.space = host.space;
     this.logShare = host.logShare;
     this.requestIds = host.requestIds;
     this.clocks = host.clocks;

@@ -34,8 +34,8 @@ export interface RequestRouterHost {
   readonly installer: SnapshotInstaller;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
-  /** True while the Raft log cannot be written or synced. */
-  isLogStalled(): boolean;
+  /** The reply of a store that cannot process requests while its disk hangs. Undefined at other times. */
+  blockedReply(): Reply | undefined;
 }
 
 /** A handler returns this to pass the request to the queues of its peer, which reply later. */
@@ -63,8 +63,8 @@ function newHandlers(host: RequestRouterHost): Handlers {
   });
 
   const throughRaft = withPeer<Call>((call, _request, peer) => {
-    if (host.isLogStalled()) return OVERLOADED;
-    const refusal = futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
+    const refusal =
+      host.blockedReply() ?? futureTimestampRefusal(call, peer, clock.nowMs(), regions.timestamps);
     return refusal ?? olderMemberRefusal(call, peer, transport) ?? ENQUEUE;
   });
 

@@ -13,7 +13,7 @@
  */
 import { AssertionError, INVARIANTS } from '../base/assert.js';
 import type { Env } from '../base/env.js';
-import { CorruptionError, NokvError } from '../base/errors.js';
+import { CorruptionError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
 import type { Request, RpcResponse } from '../rpc/messages/calls.js';
@@ -29,6 +29,7 @@ import {
   MSG_APP,
   MSG_HEARTBEAT,
   MSG_SNAP,
+  MSG_TIMEOUT_NOW,
 } from '../raft/core/index.js';
 import type { RaftLog } from '../raft/log/raft-log.js';
 import { AdminCommands } from './admin/admin-commands.js';
@@ -39,6 +40,11 @@ import { Applier } from './applier.js';
 import { StoredChanges } from './changefeed/stored-changes.js';
 import { AddressBook } from './cluster/address-book.js';
 import type { ClusterState } from './cluster/cluster-state.js';
+import { DiskSpace } from './fitness/disk-space.js';
+import { Fitness } from './fitness/fitness.js';
+import { Handover } from './fitness/handover.js';
+import { checkSelf } from './fitness/self-check.js';
+import { DISK_SILENT, WriteStall } from './fitness/write-stall.js';
 import { Bootstrap, type BootstrapHost } from './lifecycle/bootstrap.js';
 import { Destroyer } from './lifecycle/destroy.js';
 import { Hibernation } from './lifecycle/hibernate.js';
@@ -88,7 +94,6 @@ export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundi
   readonly cluster: ClusterState;
 }
 
-const DISK_SILENT = 'the disk does not respond';
 /** Message types that only a leader sends, and only to peers that it counts as part of its group. */
 const LEADER_MESSAGES: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
 /** Handling a Ready can produce the next one. This limit per peer and turn keeps one peer from starving the others. */
@@ -121,12 +126,12 @@ export class Store implements StoreService {
   readonly #clocks: ClockExchange;
   readonly #router: RequestRouter;
   readonly #lostLog = new LostLogDetector();
+  readonly #stall: WriteStall;
+  readonly #handover: Handover;
   /** The peers that the next turn processes. */
   #due = new Set<Peer>();
   #isTurnScheduled = false;
   #isClosed = false;
-  /** The message of the transient error, such as a full disk, that keeps the Raft log from being written. */
-  #logWriteError: string | undefined = undefined;
   #failure = '';
 
   /**
@@ -181,6 +186,13 @@ export class Store implements StoreService {
     this.#merges = new Merges({ clock, regions, joiner, destroyer, book, transport });
     this.#applier = this.#newApplier();
     this.syncer = this.#newSyncer();
+    this.#stall = this.#newStall();
+    this.#handover = new Handover({
+      env,
+      times,
+      fitness: regions.fitness,
+      activity: this.#activity,
+    });
     this.#router = this.#newRouter();
     this.#scheduleTick();
   }
@@ -188,15 +200,24 @@ export class Store implements StoreService {
   #newRegions(cluster: ClusterState): Regions {
     const [env, db] = [this.#env, this.#db];
     const { storeId, times, pd, limits = logLimitsFor(env.host.memory) } = this.options;
+    const [log, transport, logShare] = [this.#log, this.#transport, new LogBudget(limits)];
+    const fitness = new Fitness({
+      clock: env.clock,
+      transport,
+      others: () => this.addressBook.others,
+    });
     return new Regions({
       env,
       db,
-      log: this.#log,
+      log,
       cluster,
       times,
       timestamps: pd === undefined ? undefined : new StoreTimestamps(pd, env.clock),
-      logShare: new LogBudget(limits),
       requestIds: new RequestIds(env),
+      logShare,
+      fitness,
+      space: new DiskSpace({ storeId, db, log, logShare, fitness, transport }),
+      stalledReply: () => this.#stall.writeReply,
       stored: new StoredChanges(db, env.clock),
       clocks: new NodeClocks(env.clock, storeId, storedTimeOffset(db)),
       createSnapshot: (leader) => this.#sender.offer(leader),
@@ -324,6 +345,18 @@ export class Store implements StoreService {
     });
   }
 
+  #newStall(): WriteStall {
+    return new WriteStall({
+      env: this.#env,
+      isSyncHung: () => this.syncer.isHung,
+      isRotating: () => this.#truncator.isRotating,
+      applyError: () => this.#applier.stuckBy,
+      onFailure: (error) => {
+        this.#fail(error);
+      },
+    });
+  }
+
   #newRouter(): RequestRouter {
     return new RequestRouter({
       clock: this.#env.clock,
@@ -335,7 +368,7 @@ export class Store implements StoreService {
       clockExchange: this.#clocks,
       installer: this.#installer,
       stoppedReply: () => this.#stoppedReply(),
-      isLogStalled: () => this.#logWriteError !== undefined || this.syncer.isHung,
+      blockedReply: () => this.#stall.blockedReply,
     });
   }
 
@@ -367,9 +400,7 @@ export class Store implements StoreService {
 
   /** Why the store temporarily cannot write, such as a full disk. Empty if it can. The store recovers without a restart. */
   get trouble(): string {
-    if (this.syncer.isHung) return DISK_SILENT;
-    if (this.#logWriteError !== undefined) return this.#logWriteError;
-    return this.#applier.stuckSinceMs === undefined ? '' : this.#applier.stuckBy;
+    return this.#stall.reason;
   }
 
   /** The state of the first pending replica, for the health check. Empty if no replica is pending. */
@@ -411,6 +442,9 @@ export class Store implements StoreService {
         return;
       case 'identity': // The node's IdentitySearch has handled it.
         return;
+      case 'fitness':
+        this.regions.fitness.receive(fromStore, message.note);
+        return;
       case 'clock':
         this.#clocks.receive(fromStore, message.note);
         return;
@@ -439,6 +473,12 @@ export class Store implements StoreService {
       this.#destroyer.destroyLost(peer, loss);
       return;
     }
+    if (
+      message.entries.length > 0 &&
+      (this.#stall.isLogFailing || !this.regions.space.takesEntries(peer.region))
+    )
+      return;
+    if (message.type === MSG_TIMEOUT_NOW && this.#stall.preventsElections) return;
     this.#due.add(peer);
     this.#activity.receive(peer, message);
     peer.step(message);
@@ -492,18 +532,14 @@ export class Store implements StoreService {
   #turn(): void {
     if (this.#isClosed || this.#failure !== '' || this.#truncator.isRotating) return;
     this.counters.turns++;
+    const due = this.#due;
+    this.#due = new Set();
     try {
-      // First retry a record whose write failed. If it fails again, no peer gets to add more.
-      this.#log.write();
-      const due = this.#due;
-      this.#due = new Set();
       for (const peer of due) this.#turnOf(peer);
       if (this.#log.hasRecord) this.counters.records++;
-      this.#log.write();
-      this.#logWriteError = undefined;
+      this.#stall.writeRecord(this.#log);
     } catch (error) {
-      for (const peer of this.peers) this.#due.add(peer);
-      this.#onLogError(error);
+      this.#fail(error);
       return;
     }
     this.syncer.sync();
@@ -576,23 +612,6 @@ export class Store implements StoreService {
     }
   }
 
-  /**
-   * Handles a failed write to the Raft log. Later turns retry after a transient error, and meanwhile `#tick` gives leadership
-   * away.
-   */
-  #onLogError(error: unknown): void {
-    if (!(error instanceof NokvError) || !error.retryable) {
-      this.#fail(error);
-      return;
-    }
-    if (this.#logWriteError === undefined) {
-      this.#logWriteError = error.message;
-      this.#env.log.write('warn', 'cannot write the raft log, retrying', {
-        message: error.message,
-      });
-    }
-  }
-
   #scheduleTick(): void {
     this.#env.clock.setTimer(this.options.times.tickMs, () => {
       if (this.#isClosed) return;
@@ -608,28 +627,29 @@ export class Store implements StoreService {
     this.bootstrap.tick();
     this.#sender.tick();
     this.#receiver.tick();
-    this.syncer.checkHung();
-    // A store that cannot write must neither campaign nor lead.
-    const isStuck = this.trouble !== '';
+    checkSelf(this.regions, this.syncer, this.#stall);
     this.#hibernation.tick();
     this.#clocks.tick();
-    for (const peer of this.peers) {
-      if (
-        this.#installer.isInstallingFor(peer) ||
-        (!isStuck && this.#hibernation.shouldSkipTick(peer))
-      )
-        continue;
-      this.#destroyer.checkStalePeer(peer);
-      if (!isStuck) peer.tick();
-      else if (peer.isLeader) peer.giveUpLeadership();
-      if (peer.hasWork) this.#due.add(peer);
-    }
+    this.#handover.tick();
+    for (const peer of this.peers) if (!this.#installer.isInstallingFor(peer)) this.#tickPeer(peer);
     this.#merges.tick();
     this.#orphanedData.tick();
     this.regions.requestIds.expire(this.#env.clock.monotonicMs());
     this.#runMaintenance();
     this.#background(this.#truncator.truncate(this.peers));
     this.#wake();
+  }
+
+  #tickPeer(peer: Peer): void {
+    if (this.#stall.isBlocked) {
+      peer.giveUpLeadership();
+      return;
+    }
+    this.#handover.visit(peer);
+    if (this.#hibernation.shouldSkipTick(peer)) return;
+    this.#destroyer.checkStalePeer(peer);
+    peer.tick(this.#stall.preventsElections ? Infinity : this.#handover.electionDelayOf(peer));
+    if (peer.hasWork) this.#due.add(peer);
   }
 
   /** Runs the costly assertions. A failure stops the store, as it does when a cheap assertion fails in a turn. */
@@ -663,7 +683,8 @@ export class Store implements StoreService {
         this.#wake();
       },
       (error: unknown) => {
-        this.#onLogError(error);
+        this.#stall.onUpkeepError(error);
+        this.#wake();
       },
     );
   }

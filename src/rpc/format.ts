@@ -21,6 +21,8 @@ export const VERSION_OF_CLUSTER_RECORD = 4;
 export const VERSION_OF_CLOCKS = 4;
 /** From this version on, a status ends with the clocks and the alarms of the node. */
 export const VERSION_OF_STATUS_TRAILER = 4;
+/** From this version on, stores tell each other how fit they are to lead. */
+export const VERSION_OF_FITNESS = 4;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
@@ -48,6 +50,7 @@ export const KIND_HIBERNATE = 16;
 export const KIND_RECORD = 17;
 export const KIND_IDENTITY = 18;
 export const KIND_CLOCK = 19;
+export const KIND_FITNESS = 24;
 
 /** The frame size limit during the handshake, when the other side is not yet authenticated. */
 export const FRAME_BYTES_MAX_OPENING = 4 * KIB;

@@ -441,6 +441,12 @@ export class RandomMessages {
       return { kind: 'rest', note: { regionId, term: this.#int(), index: this.#int() } };
     }
     if (this.#random.chance(1, 6)) {
+      const [handicap, syncUs] = [this.#int(), this.#int()];
+      const spareBytes = this.#oneOf([0, 16_384, Infinity]);
+      const unfitRegions = this.#list(() => this.#int());
+      return { kind: 'fitness', note: { handicap, syncUs, spareBytes, unfitRegions } };
+    }
+    if (this.#random.chance(1, 6)) {
       return { kind: 'clock', note: { wallMs: this.#int(), offsetMs: this.#int() } };
     }
     if (this.#random.chance(1, 6)) {

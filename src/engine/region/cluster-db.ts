@@ -11,7 +11,7 @@ import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
 import type { Core } from '../core.js';
 import { Db } from '../db.js';
-import { hasRoomToSpare } from '../write/disk-room.js';
+import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import type { ExportJob } from '../external/export-history.js';
 import { writeSystemRows } from '../external/system-rows.js';
@@ -137,6 +137,10 @@ export class ClusterDb {
     return hasRoomToSpare(this.#core);
   }
 
+  diskUse(): DiskUse {
+    return diskUse(this.#core, this.reader.state);
+  }
+
   #outputs(directory: string): Pick<ExportJob, 'plan' | 'identitySeed'> {
     const { env, options } = this.#core;
     const [table, tableBytes] = [tableSettings(options), options.tableBytes];
@@ -254,6 +258,7 @@ export async function openClusterDb(
 ): Promise<ClusterDb> {
   const make = (core: Core): ClusterDb => {
     core.snapshots.history = ALL_HISTORY;
+    core.mayUseReserve = true;
     core.tree.readForecasts();
     return new ClusterDb(new Db(env, workdir, core.options, core), core);
   };

@@ -23,7 +23,7 @@ const RESERVE_OF_DELETES = 64 * KIB;
 const AHEAD_MAX = 16 * MIB;
 
 export class DiskRoom {
-  readonly #core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>;
+  readonly #core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog' | 'mayUseReserve'>;
   readonly #background: Pick<Background, 'mustAwaitFlush'>;
   readonly #state: () => ReadState;
   readonly #beginFlush: () => boolean;
@@ -32,7 +32,7 @@ export class DiskRoom {
 
   /** `beginFlush` seals the active memtable so that it is flushed, and returns false if that is not possible now. */
   constructor(
-    core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>,
+    core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog' | 'mayUseReserve'>,
     background: Pick<Background, 'mustAwaitFlush'>,
     state: () => ReadState,
     beginFlush: () => boolean,
@@ -59,7 +59,7 @@ export class DiskRoom {
     const free = freeBytes(env, workdir) - memory - bytes;
     const reserve = this.#reserve();
     valueLog.limitTo(Math.max(reserve, free - reserve));
-    if (free >= (isDelete ? RESERVE_OF_DELETES : reserve)) {
+    if (free >= (isDelete || this.#core.mayUseReserve ? RESERVE_OF_DELETES : reserve)) {
       // Budget only a quarter of the spare space, because others write to the disk too.
       this.#ahead = Math.max(0, Math.min(AHEAD_MAX, (free - reserve) / 4));
       return true;
@@ -93,6 +93,24 @@ export function diskStats(core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLo
 } {
   const free = freeBytes(core.env, core.workdir);
   return { free_bytes: free === Infinity ? null : free, reserve_bytes: reserveOf(core) };
+}
+
+export interface DiskUse {
+  /** Infinity if the operating system does not report it. */
+  readonly freeBytes: number;
+  /** The bytes in the memtables, which a flush will need again on the disk. */
+  readonly unflushedBytes: number;
+  readonly reserveBytes: number;
+}
+
+export function diskUse(
+  core: Pick<Core, 'env' | 'workdir' | 'tree' | 'valueLog'>,
+  state: ReadState,
+): DiskUse {
+  const free = freeBytes(core.env, core.workdir);
+  // The size of the reserve costs a walk over all tables, and does not matter on a disk with much space.
+  const reserveBytes = free > 64 * RESERVE_MAX ? RESERVE_MAX : reserveOf(core);
+  return { freeBytes: free, unflushedBytes: memoryBytes(state), reserveBytes };
 }
 
 /** True if there is room for optional files. It turns false well before ordinary writes are rejected. */

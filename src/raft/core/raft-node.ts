@@ -122,11 +122,14 @@ export class RaftNode {
     }
   }
 
-  /** One tick of the embedder's clock: the unit of electionTicks and heartbeatTicks. */
-  tick(): void {
+  /**
+   * One tick of the embedder's clock: the unit of electionTicks and heartbeatTicks. `electionDelayTicks` makes this node campaign that much
+   * later, so that other nodes come first. It does not extend the leader's lease.
+   */
+  tick(electionDelayTicks = 0): void {
     if (this.#failure !== undefined) throw this.#failure;
     try {
-      tick(this.#raft);
+      tick(this.#raft, electionDelayTicks);
     } catch (error) {
       throw this.#fail(error);
     }

@@ -181,17 +181,17 @@ function tryStep(r: Raft, m: Message): boolean {
   }
 }
 
-/** A tick of the embedder's clock. */
-export function tick(r: Raft): void {
+/** A tick of the embedder's clock. `delayTicks` extends the election timeout. */
+export function tick(r: Raft, delayTicks = 0): void {
   if (r.state === STATE_LEADER) tickHeartbeat(r);
-  else tickElection(r);
+  else tickElection(r, delayTicks);
 }
 
 /** Followers and candidates campaign when their time is over. */
-function tickElection(r: Raft): void {
+function tickElection(r: Raft, delayTicks: number): void {
   r.electionElapsed++;
   // Compare the ticks first, because `isPromotable` costs more.
-  if (r.electionElapsed < r.randomizedElectionTicks || !r.isPromotable()) return;
+  if (r.electionElapsed < r.randomizedElectionTicks + delayTicks || !r.isPromotable()) return;
   r.electionElapsed = 0;
   if (!tryStep(r, fromSelf(r, MSG_HUP))) {
     r.logger.debug('error occurred during election: term or index would pass 2^53');

@@ -68,6 +68,8 @@ const COPY_BYTES_MAX = MIB;
  */
 const CACHED_ENTRIES = 2048;
 const CACHED_ENTRIES_PER_REGION = 4;
+/** The lowest limit of `limitSegmentsTo`. The rewritten entries of one segment must not fill the next. */
+const SEGMENT_BYTES_MIN = 2 * COPY_BYTES_MAX;
 /** This many segments are tolerated without counting as waste. */
 const SPARE_SEGMENTS = 8;
 
@@ -82,6 +84,10 @@ export class RaftLog {
   readonly #env: LogEnv;
   readonly #directory: string;
   readonly #options: RaftLogOptions;
+  /** The size at which a segment ends now. */
+  #segmentBytes: number;
+  /** True if a segment was removed, and the directory has not been synced since. */
+  #isRemovalUnsynced = false;
   readonly #regions: Map<number, RegionLog>;
   /** Ascending; the last one is written to. */
   readonly #segments: Segment[];
@@ -108,6 +114,7 @@ export class RaftLog {
     this.#env = env;
     this.#directory = directory;
     this.#options = options;
+    this.#segmentBytes = options.segmentBytes;
     this.#regions = new Map();
     this.#segments = [...segments];
     this.#record = new ByteWriter(64 * 1024);
@@ -263,7 +270,24 @@ export class RaftLog {
 
   /** True if the active segment should be rotated. */
   get isSegmentFull(): boolean {
-    return this.#active.bytes >= this.#options.segmentBytes;
+    return this.#active.bytes >= this.#segmentBytes;
+  }
+
+  /** The configured size of a segment. */
+  get segmentBytes(): number {
+    return this.#options.segmentBytes;
+  }
+
+  /** Ends segments earlier, until the next call. Only whole segments can be freed, so a disk with little space needs small ones. */
+  limitSegmentsTo(bytes: number): void {
+    this.#segmentBytes = Math.min(this.#options.segmentBytes, Math.max(SEGMENT_BYTES_MIN, bytes));
+  }
+
+  /** True if `free` can remove the oldest segment cheaply, and the disk needs its space. */
+  get shouldFree(): boolean {
+    const [oldest, next] = this.#segments as [Segment, Segment?];
+    const isLimited = this.#segmentBytes < this.#options.segmentBytes;
+    return isLimited && next !== undefined && oldest.entryBytes <= COPY_BYTES_MAX;
   }
 
   /**
@@ -286,8 +310,8 @@ export class RaftLog {
     }
     this.#active = next;
     this.#place = this.#newPlace();
-    await keepPosition(this.position);
     old.close();
+    await keepPosition(this.position);
   }
 
   /** Bytes of all segments. */
@@ -311,6 +335,9 @@ export class RaftLog {
    */
   async free(): Promise<void> {
     for (;;) {
+      // Sync each removal, so that a power loss cannot bring back an older segment without the newer ones.
+      if (this.#isRemovalUnsynced) this.#env.fs.syncDirectory(this.#directory);
+      this.#isRemovalUnsynced = false;
       const oldest = this.#segments[0];
       if (oldest === undefined || this.#segments.length < 2) return;
       const isLittle = oldest.entryBytes <= COPY_BYTES_MAX;
@@ -324,8 +351,7 @@ export class RaftLog {
       this.#readers.delete(oldest.fileNumber);
       if (this.#lastRead?.place.segment === oldest) this.#lastRead = undefined;
       await this.#env.fs.removeLater(oldest.path);
-      // Sync each removal, so that a power loss cannot bring back an older segment without the newer ones.
-      this.#env.fs.syncDirectory(this.#directory);
+      this.#isRemovalUnsynced = true;
     }
   }
 

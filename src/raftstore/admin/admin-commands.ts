@@ -73,7 +73,7 @@ export class AdminCommands {
       case 'members':
         return this.#confChanges.request(peer, call);
       case 'lead':
-        return transferLeader(peer, call.storeId) ?? this.status();
+        return transferLeader(peer, call.storeId, this.#host.regions.fitness) ?? this.status();
       case 'drop-history':
         return peer.dropHistory() ?? this.status();
     }

@@ -1,27 +1,39 @@
 /**
- * Leader transfer. There are three triggers:
+ * Leader transfer. There are four triggers:
  *
  * - An operator or PD sends a `lead` command that names a store (`transferLeader`).
  * - A configuration change is about to replace the leader's own replica (conf-change.ts).
- * - The store is shutting down (`drainLeaders`) or cannot write. Each of its leaders then picks its most up-to-date follower.
+ * - The store is shutting down (`drainLeaders`). Each of its leaders then picks its most up-to-date follower.
+ * - The leader has a follower that is fitter to lead (fitness/handover.ts).
  *
  * The Raft core does the rest, and no log entry is involved. The leader stops accepting proposals, brings the target up to date, and tells
  * it to campaign at once. If the target has not won after an election timeout, the leader abandons the transfer and resumes its work.
  */
 import type { Clock } from '../../base/env.js';
+import type { Fitness } from '../fitness/fitness.js';
+import { describeHandicap } from '../fitness/handicaps.js';
 import type { Peer, RaftTimes } from '../peer.js';
 import { refused, type Reply } from '../responses.js';
 
 const POLL_MS = 10;
 
-/** Starts the transfer to the voter on a store. Returns the refusal if that store has no voter. */
-export function transferLeader(leader: Peer, storeId: number): Reply | undefined {
+/** Starts the transfer to the voter on a store. Returns the refusal if that store has no voter, or would hand the leadership back. */
+export function transferLeader(leader: Peer, storeId: number, fitness: Fitness): Reply | undefined {
   const { members, stores, peerId } = leader.region;
   const target = members.voters.find((id) => stores.get(id) === storeId);
   if (target === undefined) {
     const voters = members.voters.map((id) => stores.get(id)).join(', ');
     const message = `Cannot transfer the leadership: store ${storeId} has no voter; the voters are on stores ${voters}`;
     return refused('NOKV_INVALID', message);
+  }
+  const handicap = fitness.handicapOf(storeId, leader.regionId) ?? 0;
+  const own = fitness.ownHandicap(leader.regionId);
+  if (handicap > own) {
+    const message = `Cannot transfer the leadership: store ${storeId} ${describeHandicap(handicap & ~own)}`;
+    return refused('NOKV_BUSY', message, {
+      hint: 'Check the store with: nokv doctor --cluster',
+      isRetryable: true,
+    });
   }
   leader.callRaft(() => {
     if (target !== peerId) leader.node.transferLeader(target);

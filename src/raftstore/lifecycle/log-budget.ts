@@ -27,11 +27,13 @@ export function logLimitsFor({ heapBytes }: MemorySize = AMPLE_MEMORY): LogLimit
 }
 
 export class LogBudget {
-  readonly #limits: LogLimits;
+  readonly #configured: LogLimits;
+  #limits: LogLimits;
   #regions: number;
   #bytes: number;
 
   constructor(limits: LogLimits) {
+    this.#configured = limits;
     this.#limits = limits;
     this.#regions = 1;
     this.#bytes = 0;
@@ -51,6 +53,21 @@ export class LogBudget {
   /** The size of a log as the limits count it. */
   sizeOf({ dataBytes, length }: RegionLog): number {
     return dataBytes + length * (this.#limits.entryBytes ?? 0);
+  }
+
+  /** The total size at the last `refresh`. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Lowers the configured limits to what the disk has room for, until the next call. */
+  limitTo(bytesMax: number): void {
+    const { keptBytes, keptBytesMax } = this.#configured;
+    this.#limits = {
+      ...this.#configured,
+      keptBytes: Math.min(keptBytes, bytesMax / 4),
+      keptBytesMax: Math.min(keptBytesMax, bytesMax),
+    };
   }
 
   /** Each region's share of `keptBytes`. */

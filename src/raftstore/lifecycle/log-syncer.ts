@@ -6,6 +6,7 @@ import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { Clock } from '../../base/env.js';
 import type { Message } from '../../raft/core/index.js';
 import type { RaftLog } from '../../raft/log/raft-log.js';
+import { RecentSyncs, type SyncSummary } from '../fitness/recent-syncs.js';
 import type { Peer } from '../peer.js';
 
 export interface LogSyncerHost {
@@ -46,6 +47,7 @@ export class LogSyncer {
   syncs: number;
   /** The durations of the completed syncs. */
   readonly times: DurationHistogram;
+  readonly #recent = new RecentSyncs();
 
   constructor(host: LogSyncerHost) {
     this.#host = host;
@@ -81,12 +83,20 @@ export class LogSyncer {
     log.sync().then(() => {
       this.isSyncing = false;
       this.isHung = false;
-      this.times.record(clock.monotonicMs() - this.#sinceMs);
+      const nowMs = clock.monotonicMs();
+      this.times.record(nowMs - this.#sinceMs);
+      this.#recent.record(nowMs - this.#sinceMs, nowMs);
       this.#releaseResponses();
       wake();
       // Records that were written during this sync need not wait for the next turn.
       if (!this.#isClosed) this.sync();
     }, onFailure);
+  }
+
+  /** The durations of the latest syncs, including the one in progress. */
+  get recent(): SyncSummary {
+    const nowMs = this.#host.clock.monotonicMs();
+    return this.#recent.summary(nowMs, this.isSyncing ? nowMs - this.#sinceMs : 0);
   }
 
   #releaseResponses(): void {

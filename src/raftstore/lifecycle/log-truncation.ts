@@ -17,6 +17,9 @@ import { systemPut } from '../applier.js';
 import type { LogBudget } from './log-budget.js';
 import type { Peer } from '../peer.js';
 
+/** After a failed rotation, the log goes on in its segment for this many ticks. */
+const ROTATION_PAUSE_TICKS = 10;
+
 export class LogTruncator {
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
@@ -25,6 +28,7 @@ export class LogTruncator {
   /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
   isRotating: boolean;
   #isTruncating: boolean;
+  #rotationPauseTicks = 0;
 
   /** `isPinned` reports whether a peer's log must not be truncated now, as during a snapshot transfer. */
   constructor(
@@ -51,6 +55,9 @@ export class LogTruncator {
     this.isRotating = true;
     try {
       await this.#log.rotate((position) => this.savePosition(position));
+    } catch (error) {
+      this.#rotationPauseTicks = ROTATION_PAUSE_TICKS;
+      throw error;
     } finally {
       this.isRotating = false;
     }
@@ -61,16 +68,18 @@ export class LogTruncator {
   }
 
   get mustRotate(): boolean {
-    return this.#log.isSegmentFull && !this.#isTruncating && !this.isRotating;
+    const log = this.#log;
+    return log.isSegmentFull && !log.hasRecord && !this.isBusy && this.#rotationPauseTicks === 0;
   }
 
   /** Truncates the logs that are too long, and deletes unneeded segments. Does nothing while an earlier call runs. @throws IoError */
   async truncate(peers: Iterable<Peer>): Promise<void> {
+    if (this.#rotationPauseTicks > 0) this.#rotationPauseTicks--;
     if (this.#isTruncating || this.isRotating) return;
     const all = [...peers];
     this.#share.refresh(all.map(({ log }) => log));
     const due = all.filter((peer) => this.#truncationOf(peer) > peer.log.offset);
-    if (due.length === 0 && !this.#log.isWasteful) return;
+    if (due.length === 0 && !this.#log.isWasteful && !this.#log.shouldFree) return;
     this.#isTruncating = true;
     try {
       if (due.length > 0) await this.#truncate(due);

@@ -395,7 +395,7 @@ export class ReadQueue {
 
   /**
    * Removes and returns the reads for which `isOver` is true. Reads that share a ReadIndex request in flight are removed only
-   * when it is true for all of them. Confirmed reads that wait for their index to be applied are never removed.
+   * when it is true for all of them. The same holds for confirmed reads that wait for one index to be applied.
    */
   removeIf(isOver: (read: PendingRequest) => boolean): PendingRequest[] {
     const over = [...this.#waiting, ...this.#held.map(({ read }) => read)].filter(isOver);
@@ -407,6 +407,13 @@ export class ReadQueue {
       if (!reads.every(isOver)) continue;
       for (const read of reads) over.push(read);
       this.#confirming.delete(number);
+    }
+    if (this.#readable.length === 0) return over;
+    const stalled = this.#readable;
+    this.#readable = [];
+    for (const confirmed of stalled) {
+      if (confirmed.reads.every(isOver)) for (const read of confirmed.reads) over.push(read);
+      else this.#readable.push(confirmed);
     }
     return over;
   }

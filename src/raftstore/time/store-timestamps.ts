@@ -29,6 +29,8 @@ const REPORT_MS = 1_000;
 const REPORT_MS_MAX = 4_000;
 /** The interval while this store gets no timestamps: a PD that has just started waits for reports. */
 const REPORT_MS_MIN = 200;
+/** A store that has had no timestamp for this long requests one, whether or not PD accepts its reports. */
+const PROBE_MS = 1_200;
 /** A running PD has answered a store this long after the store's start. */
 const FIRST_ANSWER_MS = 2_000;
 /** A client's oldest read timestamp is reported to PD for at least this long, which holds back the safe point. */
@@ -93,6 +95,8 @@ export class StoreTimestamps {
   #firstReportMs: number;
   #isUnreachable: boolean;
   #isProbing: boolean;
+  /** When `tick` last started a probe, by the monotonic clock. */
+  #probedMs = 0;
   /** When the last report was sent, by the monotonic clock, and how many regions it had. */
   #reported: { readonly ms: number; readonly regions: number };
   #isReporting: boolean;
@@ -126,6 +130,12 @@ export class StoreTimestamps {
   get nowMs(): number {
     if (this.#pdTimeMs === 0) return 0;
     return this.#pdTimeMs + this.#clock.monotonicMs() - this.#receivedAtMs;
+  }
+
+  /** The time since the last timestamp from PD, or since the first report if there has been none. */
+  get silentMs(): number {
+    const sinceMs = this.#pdTimeMs === 0 ? this.#firstReportMs : this.#receivedAtMs;
+    return Math.max(0, this.#clock.monotonicMs() - sinceMs);
   }
 
   /** True while this store has just started, and the first timestamp from PD may still arrive. */
@@ -237,6 +247,10 @@ export class StoreTimestamps {
   /** Sends a report to PD if one is due. The store calls this at every tick. */
   tick(status: () => NodeStatus): void {
     const nowMs = this.#clock.monotonicMs();
+    if (this.silentMs > PROBE_MS && nowMs - this.#probedMs > PROBE_MS / 3) {
+      this.#probedMs = nowMs;
+      void this.#probe();
+    }
     const minPauseMs = this.#isUnreachable || this.latest === 0 ? REPORT_MS_MIN : REPORT_MS;
     const pauseMs = Math.min(REPORT_MS_MAX, Math.max(minPauseMs, this.#reported.regions));
     if (this.#isReporting || nowMs < this.#reported.ms + pauseMs) return;

@@ -21,6 +21,7 @@ import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { Call, Request, Result } from '../../rpc/messages/calls.js';
 import type { PrewriteCall, ResolveCall } from '../../rpc/messages/txn.js';
 import type { Entry } from '../../raft/core/index.js';
+import type { DiskSpace } from '../fitness/disk-space.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
 import {
@@ -96,6 +97,7 @@ export interface WriteQueueHost {
   readonly locks: LockView;
   readonly db: ClusterDb;
   readonly simulation: SimulationHooks | undefined;
+  readonly space: DiskSpace;
   /** Proposes an entry to the Raft core. Returns the encoded entry, or the refusal. */
   propose(entry: RegionEntry): Uint8Array | Reply;
   /** Schedules a turn of the store for this peer. */
@@ -360,6 +362,7 @@ export class WriteQueue implements AdminProposer {
     const { untilMs, resolve, request } = write;
     const { call, requestId } = request;
     if (call.kind !== 'settle') mustHoldAll(region, call as Write);
+    this.#host.space.admit(region, call, write.bytes);
     if (call.kind === 'lock' || call.kind === 'settle') {
       const result = evaluateTxnStep({ db, locks, writes, region, draft }, call);
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };

@@ -10,6 +10,7 @@ import {
 } from '../../raft/core/index.js';
 import type {
   BootstrapMessage,
+  FitnessMessage,
   IdentityMessage,
   MergeMessage,
   MergeMessageState,
@@ -20,10 +21,12 @@ import type {
   RaftEnvelope,
   RemovalMessage,
 } from './peer.js';
+import { UNFIT_REGIONS_MAX } from './peer.js';
 import type { FieldReader } from './field-reader.js';
 import {
   KIND_CLOCK,
   KIND_FIRST_START,
+  KIND_FITNESS,
   KIND_IDENTITY,
   KIND_MERGE,
   KIND_PIECE,
@@ -70,6 +73,9 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
     case 'identity':
       writeIdentity(writer, message.note);
       return;
+    case 'fitness':
+      writeFitness(writer, message.note);
+      return;
     case 'clock':
       writer.begin(KIND_CLOCK);
       writer.varint(message.note.wallMs);
@@ -98,6 +104,8 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
       return readMerge(reader);
     case KIND_IDENTITY:
       return readIdentity(reader);
+    case KIND_FITNESS:
+      return readFitness(reader);
     case KIND_CLOCK:
       return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
     case KIND_HIBERNATE: {
@@ -120,6 +128,23 @@ function readIdentity(reader: FieldReader): PeerMessage {
   const [regionId, from, to] = [reader.read(), reader.read(), reader.read()];
   const note = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
   return { kind: 'identity', note };
+}
+
+function writeFitness(writer: FrameWriter, note: FitnessMessage): void {
+  writer.begin(KIND_FITNESS);
+  writer.varint(note.handicap);
+  writer.varint(note.syncUs);
+  writer.varint(note.spareBytes === Infinity ? 0 : note.spareBytes + 1);
+  writeIds(writer, note.unfitRegions);
+  writer.end();
+}
+
+function readFitness(reader: FieldReader): PeerMessage {
+  const [handicap, syncUs, spare] = [reader.read(), reader.read(), reader.read()];
+  const unfitRegions = reader.list((from) => from.read());
+  if (unfitRegions.length > UNFIT_REGIONS_MAX) reader.ok = false;
+  const spareBytes = spare === 0 ? Infinity : spare - 1;
+  return { kind: 'fitness', note: { handicap, syncUs, spareBytes, unfitRegions } };
 }
 
 function writeRemoval(writer: FrameWriter, note: RemovalMessage): void {

@@ -124,6 +124,21 @@ export interface ClockMessage {
   readonly offsetMs: number;
 }
 
+/** How fit the sending store is to lead (raftstore/fitness/fitness.ts). */
+export interface FitnessMessage {
+  /** The sum of the store's faults (raftstore/fitness/handicaps.ts). */
+  readonly handicap: number;
+  /** The mean duration of the recent syncs of the Raft log in microseconds, or 0 if there were none. */
+  readonly syncUs: number;
+  /** The bytes that the disk can take before the store counts as full. Infinity if there is plenty of space. */
+  readonly spareBytes: number;
+  /** The regions whose replicas on this store are unfit to lead. */
+  readonly unfitRegions: readonly number[];
+}
+
+/** A store with more unfit replicas than this reports all of its replicas as unfit. */
+export const UNFIT_REGIONS_MAX = 1_000;
+
 /** A one-way message between stores. It may be lost. `note` is the payload; its type documents the kind. */
 export type PeerMessage =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
@@ -133,5 +148,6 @@ export type PeerMessage =
   | { readonly kind: 'rest'; readonly note: HibernateMessage }
   | { readonly kind: 'identity'; readonly note: IdentityMessage }
   | { readonly kind: 'clock'; readonly note: ClockMessage }
+  | { readonly kind: 'fitness'; readonly note: FitnessMessage }
   | { readonly kind: 'pull'; readonly note: SnapshotPull }
   | { readonly kind: 'piece'; readonly note: SnapshotChunk };

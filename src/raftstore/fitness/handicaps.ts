@@ -1,0 +1,34 @@
+/**
+ * The faults that make a replica unfit to lead. A replica's handicap is the sum of its faults, and 0 if it is fit. Each fault outweighs all
+ * lesser ones together, so the replica with the lower number is the better leader. The numbers are part of the wire protocol.
+ */
+
+/** The disk syncs much more slowly than those of the other stores. */
+export const SLOW_DISK = 1;
+/** The store gets no timestamps from PD, so its leaders cannot take part in transactions across regions. */
+export const NO_PD = 2;
+/** The disk is down to its reserve, so the store's leaders accept only deletes. */
+export const FULL_DISK = 4;
+/** The data of this replica cannot be trusted. This is the only fault that concerns a single replica. */
+export const BAD_REPLICA = 8;
+/** The store cannot write its Raft log or apply entries. */
+export const STALLED = 16;
+
+/**
+ * The lesser faults can strike all stores at once, and each store notices them at a different time. A difference in these faults counts
+ * only when it has lasted for a while.
+ */
+export const LESSER_FAULTS = SLOW_DISK | NO_PD;
+
+const DESCRIPTIONS: readonly (readonly [number, string])[] = [
+  [STALLED, 'cannot write to its disk'],
+  [BAD_REPLICA, 'has a corrupt replica'],
+  [FULL_DISK, 'has a full disk'],
+  [NO_PD, 'cannot reach PD'],
+  [SLOW_DISK, 'has a slow disk'],
+];
+
+/** Describes the worst fault of a handicap, in words that follow "the store". */
+export function describeHandicap(handicap: number): string {
+  return DESCRIPTIONS.find(([fault]) => (handicap & fault) !== 0)?.[1] ?? 'is unfit to lead';
+}

@@ -1,0 +1,144 @@
+/**
+ * Tracks why a store temporarily cannot write: its disk is full or hangs, or the process lacks file descriptors. A stalled store keeps
+ * running its turns, so it still sends heartbeats, confirms reads and learns of new leaders. It only adds no more entries to its log.
+ */
+import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import type { RaftLog } from '../../raft/log/raft-log.js';
+import { refused, type Reply } from '../responses.js';
+import type { Alarms } from '../status/alarms.js';
+
+export const DISK_SILENT = 'the disk does not respond';
+/** A store runs no turns while its log switches to a new segment. If that takes longer than this, the disk counts as hung. */
+const ROTATION_MS_MAX = 2_000;
+/** A lack of file descriptors that lasts this long is probably a leak, which only a restart ends. */
+const SHORTAGE_MS_MAX = 60_000;
+
+const DISK_HANGS = refused('NOKV_IO', `Cannot accept the request: ${DISK_SILENT}`, {
+  isRetryable: true,
+});
+
+/** True if a call found no file descriptor. A worker thread that finds none at its start stops without naming the reason. */
+function lacksDescriptors({ code, details }: NokvError): boolean {
+  const { errno, op } = details;
+  return code === 'NOKV_IO' && (errno === 'EMFILE' || errno === 'ENFILE' || op === 'job');
+}
+
+/** True if the store may repeat the disk write that failed with this error. After a failed sync, the contents of the disk are unknown. */
+export function isTransient(error: unknown): error is NokvError {
+  if (!(error instanceof NokvError)) return false;
+  if (lacksDescriptors(error)) return true;
+  const { op } = error.details;
+  return error.retryable && op !== 'sync' && op !== 'syncdir';
+}
+
+export interface WriteStallHost {
+  readonly env: Pick<Env, 'clock' | 'log'>;
+  isSyncHung(): boolean;
+  isRotating(): boolean;
+  /** The error with which the current apply batch keeps failing. */
+  applyError(): NokvError | undefined;
+  /** The store cannot go on. */
+  onFailure(error: unknown): void;
+}
+
+export class WriteStall {
+  readonly #host: WriteStallHost;
+  /** The error with which the current record of the Raft log keeps failing. */
+  #logError: NokvError | undefined;
+  #loggedMessage = '';
+  /** The monotonic times of the last ticks without a rotation and without a lack of descriptors. */
+  #notRotatingMs: number;
+  #noShortageMs: number;
+  #isBlocked = false;
+  #isRetryDue = false;
+
+  constructor(host: WriteStallHost) {
+    this.#host = host;
+    this.#notRotatingMs = this.#noShortageMs = host.env.clock.monotonicMs();
+  }
+
+  get #error(): NokvError | undefined {
+    return this.#logError ?? this.#host.applyError();
+  }
+
+  get #isHung(): boolean {
+    return this.isBlocked || this.#host.isSyncHung();
+  }
+
+  /** Why the store cannot write, or '' if it can. */
+  get reason(): string {
+    return this.#isHung ? DISK_SILENT : (this.#error?.message ?? '');
+  }
+
+  /** True while a record waits to be written. */
+  get isLogFailing(): boolean {
+    return this.#logError !== undefined;
+  }
+
+  /** True while a hung rotation keeps the store from running turns, so that its peers cannot know whether they still lead. */
+  get isBlocked(): boolean {
+    return this.#isBlocked && this.#host.isRotating();
+  }
+
+  /** True if the store cannot make a vote durable, so that a campaign would only depose the leader. */
+  get preventsElections(): boolean {
+    return this.isLogFailing || this.#isHung;
+  }
+
+  /** The refusal of a write. It makes the client look for another leader. Undefined if the store can write. */
+  get writeReply(): Reply | undefined {
+    if (this.#isHung) return DISK_HANGS;
+    const error = this.#error;
+    return error && refused(error.code, error.message, { hint: error.hint, isRetryable: true });
+  }
+
+  /** The refusal of any request that goes through Raft, or undefined. */
+  get blockedReply(): Reply | undefined {
+    return this.isBlocked ? DISK_HANGS : undefined;
+  }
+
+  /** Writes the log's record. After a transient error, the record stays in the log and grows, and the write is repeated once a tick. */
+  writeRecord(log: RaftLog): void {
+    if (this.#logError !== undefined && !this.#isRetryDue) return;
+    this.#isRetryDue = false;
+    try {
+      log.write();
+      this.#logError = undefined;
+    } catch (error) {
+      if (!isTransient(error)) throw error;
+      this.#logError = error;
+      this.onUpkeepError(error);
+    }
+  }
+
+  /** Handles a failed rotation or truncation of the log. The store can do without both for a while, so that is no stall. */
+  onUpkeepError(error: unknown): void {
+    if (!isTransient(error)) {
+      this.#host.onFailure(error);
+    } else if (error.message !== this.#loggedMessage) {
+      this.#loggedMessage = error.message;
+      this.#host.env.log.write('warn', 'cannot write the raft log, retrying', {
+        message: error.message,
+      });
+    }
+  }
+
+  /** True if the store is stalled for lack of disk space. */
+  get isOutOfSpace(): boolean {
+    return this.#error?.code === 'NOKV_NO_SPACE';
+  }
+
+  tick(alarms: Alarms): void {
+    const nowMs = this.#host.env.clock.monotonicMs();
+    this.#isRetryDue = true;
+    if (!this.#host.isRotating()) this.#notRotatingMs = nowMs;
+    this.#isBlocked = nowMs - this.#notRotatingMs > ROTATION_MS_MAX;
+    const { reason } = this;
+    if (reason === '' || this.isOutOfSpace) alarms.clear('disk-error');
+    else alarms.raise('disk-error', reason);
+    const error = this.#error;
+    if (error === undefined || !lacksDescriptors(error)) this.#noShortageMs = nowMs;
+    else if (nowMs - this.#noShortageMs > SHORTAGE_MS_MAX) this.#host.onFailure(error);
+  }
+}

@@ -1,0 +1,143 @@
+import { describe, expect, it } from 'vitest';
+import { KIB, MIB } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
+import type { ClusterClient } from '../../../src/client/index.js';
+import { SeedHooks } from '../../../src/sim/hooks.js';
+import { putCall } from '../store-group.js';
+import { FaultWorld, IDS } from './fault-world.js';
+
+const SMALL_LOG = { raftLog: { segmentBytes: 32 * KIB, cacheBytes: MIB } };
+const random = new Prng(1);
+const VALUE = Uint8Array.from({ length: 20 * KIB }, () => random.below(256));
+
+function leaveRoom(world: FaultWorld, id: number, bytes: number): void {
+  const { disk } = world.store(id);
+  disk.setCapacity(disk.usedBytes + bytes);
+}
+
+/** Writes rows until a write is refused, and returns their number and the error. */
+async function fill(world: FaultWorld, client: ClusterClient): Promise<[number, unknown]> {
+  for (let rows = 0; rows < 1000; rows++) {
+    const error = await world.settled(
+      client.put(`row/${rows}`, VALUE).catch((failure: unknown) => failure),
+    );
+    if (error !== undefined) return [rows, error];
+  }
+  throw new Error('no write was refused');
+}
+
+describe('one full disk', () => {
+  it('ends the leadership of its store, also for a client that is connected to it', async () => {
+    const world = new FaultWorld(1, 0);
+    const client = await world.start();
+    const old = world.leader();
+    leaveRoom(world, old, 0);
+    expect(await world.longestOutage(3000, () => client.put('a', VALUE))).toBeLessThan(2000);
+    expect(world.leaders()).toHaveLength(1);
+    expect(world.leader()).not.toBe(old);
+    expect(world.alarms(old)).toEqual(['disk-full']);
+    world.store(old).disk.setCapacity(undefined);
+    await world.until(
+      () => world.peer(old).region.applied === world.peer(world.leader()).region.applied,
+    );
+    await world.until(() => world.alarms(old).length === 0, 1000);
+  });
+
+  it('keeps the reserve of a follower while the other stores take writes', async () => {
+    const world = new FaultWorld(2, 0, SMALL_LOG);
+    const client = await world.start();
+    const follower = IDS.find((id) => id !== world.leader()) as number;
+    leaveRoom(world, follower, MIB);
+    for (let i = 0; i < 80; i++) {
+      await world.settled(client.put(`row/${i}`, VALUE));
+      await world.pass(100);
+    }
+    expect(world.alarms(follower)).toEqual(['disk-full']);
+    expect(world.store(follower).disk.freeBytes('/store')).toBeGreaterThan(128 * KIB);
+  });
+});
+
+describe('full disks on all stores', () => {
+  it('refuse puts by name, allow reads, deletes and restarts, and get their space back', async () => {
+    const world = new FaultWorld(3, 0, SMALL_LOG);
+    world.world.simulation = new SeedHooks({ historyMs: 5000 }, random);
+    const client = await world.start();
+    for (const id of IDS) leaveRoom(world, id, 2 * MIB);
+    const [rows, error] = await fill(world, client);
+    expect(rows).toBeGreaterThan(40);
+    expect(error).toMatchObject({ code: 'NOKV_NO_SPACE', outcome: 'none' });
+    expect(String(error)).toMatch(/no space left on the disks? of stores? \d/);
+    for (const id of IDS) world.store(id).die({ kind: 'kill' });
+    const capacities = IDS.map((id) => world.store(id).disk.freeBytes('/store'));
+    expect(capacities.every((free) => free !== undefined && free < MIB)).toBe(true);
+    await world.settled(Promise.all(IDS.map((id) => world.startStore(id))));
+    expect(await world.settled(client.get('row/0'))).toHaveLength(20 * KIB);
+    for (let i = 0; i < rows; i++) await world.settled(client.del(`row/${i}`));
+    await world.until(
+      () => IDS.every((id) => (world.store(id).disk.freeBytes('/store') ?? 0) > 1.5 * MIB),
+      60_000,
+    );
+    await world.settled(client.put('again', VALUE));
+    expect(IDS.flatMap((id) => world.alarms(id))).toEqual([]);
+  });
+
+  it('still serve reads when another program has taken the last byte', async () => {
+    const world = new FaultWorld(4, 0);
+    const client = await world.start(3000);
+    for (const id of IDS) leaveRoom(world, id, 0);
+    await world.pass(2000);
+    await expect(world.settled(client.put('b', VALUE))).rejects.toThrow(/no space left/);
+    await world.pass(5000);
+    expect(await world.settled(client.get('a'))).toHaveLength(1);
+    for (const id of IDS) world.store(id).disk.setCapacity(undefined);
+    await world.pass(500);
+    await world.settled(client.put('b', VALUE));
+  });
+});
+
+describe('a store whose applies fail', () => {
+  it('answers a confirmed read at its deadline', async () => {
+    const world = new FaultWorld(5, 0);
+    await world.start();
+    for (const id of IDS)
+      world
+        .store(id)
+        .disk.injectFault({ op: 'write', path: '.wal', errno: 'ENOSPC', times: Infinity });
+    const { store } = world.node(world.leader());
+    const request = { leftMs: 1000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
+    void store.handle({ ...request, call: putCall('a', 'y') }, () => false);
+    await world.pass(50);
+    const call = { kind: 'get', family: 0, keys: [], bytesMax: 1, at: undefined } as const;
+    const { failure } = await world.settled(
+      store.handle({ ...request, call }, () => false),
+      2000,
+    );
+    expect(failure?.code).toBe('NOKV_TIMEOUT');
+  });
+});
+
+describe('a lack of file descriptors', () => {
+  it('is survived if it passes, and stops the store if it lasts', async () => {
+    const world = new FaultWorld(6, 0, SMALL_LOG);
+    const client = await world.start(2000);
+    const starve = () =>
+      IDS.map((id) =>
+        world
+          .store(id)
+          .disk.injectFault({ op: ['open', 'create'], errno: 'EMFILE', times: Infinity }),
+      );
+    const faults = starve();
+    await fill(world, client);
+    expect(world.alarms(world.leader())).toContain('disk-error');
+    for (const fault of faults) fault.cancel();
+    await world.pass(2000);
+    await world.settled(client.put('after', VALUE));
+    expect(IDS.map((id) => world.node(id).store.failure)).toEqual(['', '', '']);
+    starve();
+    await fill(world, client);
+    await world.until(
+      () => IDS.some((id) => world.node(id).store.failure.includes('EMFILE')),
+      70_000,
+    );
+  });
+});

@@ -1,0 +1,107 @@
+import { describe, expect, it } from 'vitest';
+import { FaultWorld, IDS, writeBoth } from './fault-world.js';
+
+describe('a leader that is unfit', () => {
+  it('hands over when it cannot reach PD, and is not made leader again', async () => {
+    const world = new FaultWorld(1, 1);
+    const client = await world.start(2000);
+    const old = world.leader();
+    world.cut(world.store(old), [world.pd(1)]);
+    expect(await world.longestOutage(9000, () => writeBoth(client))).toBeLessThan(8000);
+    expect([...world.leaders(1), ...world.leaders(2)]).not.toContain(old);
+    expect(world.alarms(old)).toEqual(['pd-unreachable']);
+    const { failure } = await world.transferTo(old);
+    expect(failure?.message).toBe(`Cannot transfer the leadership: store ${old} cannot reach PD`);
+    world.net.healAll();
+    await world.until(() => world.alarms(old).length === 0, 10_000);
+  });
+
+  it('stays when PD is down for all stores, and when PD returns', async () => {
+    const world = new FaultWorld(2, 1);
+    await world.start();
+    const terms = (): number[] => [1, 2].map((region) => world.peer(1, region).term);
+    const before = terms();
+    world.cut(
+      world.pd(1),
+      IDS.map((id) => world.store(id)),
+    );
+    await world.pass(10_000);
+    expect(IDS.map((id) => world.alarms(id))).toEqual(IDS.map(() => ['pd-unreachable']));
+    world.net.healAll();
+    await world.pass(6000);
+    expect(IDS.flatMap((id) => world.alarms(id))).toEqual([]);
+    expect(terms()).toEqual(before);
+  });
+
+  it('hands over when its disk is much slower than the others, but not when all are slow', async () => {
+    const world = new FaultWorld(3, 0);
+    const client = await world.start();
+    const old = world.leader();
+    for (const id of IDS) world.store(id).delaySyncs(600);
+    await world.longestOutage(10_000, () => client.put('a', 'x'));
+    expect([world.leaders(), world.alarms(old)]).toEqual([[old], []]);
+    for (const id of IDS) if (id !== old) world.store(id).delaySyncs(0);
+    await world.longestOutage(15_000, () => client.put('a', 'x'));
+    expect(world.leader()).not.toBe(old);
+    expect(world.alarms(old)).toEqual(['disk-slow']);
+  });
+
+  it('hands over the leadership of PD when its disk is slow', async () => {
+    const world = new FaultWorld(4, 3);
+    const client = await world.start(2000);
+    const leads = (id: number): boolean =>
+      [...(world.members.get(id)?.store.peers ?? [])].some((peer) => peer.isLeader);
+    const old = IDS.find(leads) as number;
+    world.pd(old).delaySyncs(1400);
+    expect(await world.longestOutage(12_000, () => writeBoth(client))).toBeLessThan(10_000);
+    expect(IDS.filter(leads)).toHaveLength(1);
+    expect(leads(old)).toBe(false);
+  });
+
+  it('hands over a single replica, even from hibernation, and lets a fit peer campaign first', async () => {
+    const world = new FaultWorld(5, 0);
+    await world.start();
+    const old = world.leader();
+    await world.until(() => world.peer(old).hibernateUntilMs > 0, 30_000);
+    world.node(old).regions.fitness.setReplicaUnfit(1, true);
+    await world.pass(1000);
+    for (let round = 0; round < 5; round++) {
+      const leader = world.leader();
+      expect([0, old]).not.toContain(leader);
+      const term = world.peer(leader).term;
+      world.store(leader).die({ kind: 'kill' });
+      await world.settled(world.startStore(leader));
+      await world.pass(4000);
+      expect(world.peer(world.leader()).term).toBe(term + 1);
+    }
+  });
+});
+
+describe('a leader that is cut off from its followers', () => {
+  it('answers its pending write as in doubt, and the client gets it done once at the new leader', async () => {
+    const world = new FaultWorld(6, 0);
+    const client = await world.start(60_000);
+    const old = world.leader();
+    const others = IDS.filter((id) => id !== old).map((id) => world.store(id));
+    // The entry reaches the followers, but their acknowledgements are lost.
+    for (const other of others) world.net.link(other.address, world.store(old).address).cut();
+    const beganUs = world.world.nowUs;
+    await world.settled(client.put('new', 'x', { ifAbsent: true }));
+    expect(world.world.nowUs - beganUs).toBeLessThan(6_000_000);
+    expect(world.leaders()).not.toContain(old);
+  });
+
+  it('leaves the outcome unknown if no new leader answers', async () => {
+    const world = new FaultWorld(7, 0);
+    const client = await world.start(5000);
+    for (const id of IDS)
+      world.cut(
+        world.store(id),
+        IDS.filter((other) => other > id).map((other) => world.store(other)),
+      );
+    await expect(world.settled(client.put('new', 'x'))).rejects.toMatchObject({
+      code: 'NOKV_TIMEOUT',
+      outcome: 'unknown',
+    });
+  });
+});
