@@ -33,15 +33,16 @@ export class RepairWorld extends SimulatedWorld {
     this.#layout = { hasPd, stores, regions };
   }
 
-  /** Starts a new cluster. Store 1 leads all its regions. */
+  /** Starts a new cluster. The first member of each region leads it. */
   async start(): Promise<this> {
     const { hasPd, stores, regions } = this.#layout;
     if (hasPd) await this.startPd();
     for (const id of stores) await this.startStore(id, { isFirstStart: true });
     await this.until(() => regions.every(({ regionId }) => this.leader(regionId) !== undefined));
     await this.world.run(1_500);
-    for (const { regionId } of regions)
-      await this.run((admin) => admin.transferLeader(regionId, 1));
+    for (const { regionId, members } of regions) {
+      await this.run((admin) => admin.transferLeader(regionId, members[0] ?? 0));
+    }
     return this;
   }
 
@@ -150,6 +151,7 @@ export class RepairWorld extends SimulatedWorld {
   /** Reads a key from the replica on this store, which becomes the leader for that. */
   async getFrom(storeId: number, key: string, regionId = 1): Promise<string> {
     await this.run((admin) => admin.transferLeader(regionId, storeId));
-    return String(await this.settled((await this.connect()).get(key)));
+    const value = await this.settled((await this.connect()).get(key));
+    return new TextDecoder().decode(value);
   }
 }
