@@ -2,7 +2,7 @@ import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
-import { regionSizeFlag } from '../cli/flags/cluster-flags.js';
+import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
 import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
@@ -116,6 +116,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       env: 'NOKV_REGION_ROWS',
       min: 0,
     }),
+    'snapshot-rate': snapshotRateFlag,
     'tick-ms': tickFlag,
     ...accessFlags,
     options: optionsFlag,
@@ -151,6 +152,7 @@ export default class Serve extends BaseCommand<typeof Serve> {
       allowEverybody: flags['let-everybody-in'],
       tickMs: flags['tick-ms'],
       regionBytes: flags['region-size'],
+      snapshotRate: flags['snapshot-rate'],
       regionRows: flags['region-rows'] === 0 ? Infinity : flags['region-rows'],
     };
     const metrics = flags['metrics-addr'];

@@ -81,6 +81,8 @@ export interface StoreOptions {
   readonly host?: string | undefined;
   readonly times: RaftTimes;
   readonly limits?: LogLimits | undefined;
+  /** The bytes of Raft snapshots that the store sends per second at most. Default: 100 MiB. */
+  readonly snapshotRate?: number | undefined;
   /** The PD client. A cluster with several regions needs PD for its timestamps. */
   readonly pd?: Pd | undefined;
 }
@@ -167,14 +169,10 @@ export class Store implements StoreService {
     this.#clocks = new ClockExchange({ env, db, regions, book, transport });
     this.#activity = new FollowerActivity(times.electionTicks);
     this.#admin = this.#newAdmin();
-    this.#truncator = new LogTruncator(
-      db,
-      log,
-      regions.logShare,
-      (peer) => this.#sender.isSending(peer) || this.#installer.isInstallingFor(peer),
+    this.#truncator = new LogTruncator(db, log, regions.logShare, (peer) =>
+      this.#installer.isInstallingFor(peer) ? 0 : this.#sender.catchUps.truncationLimitOf(peer),
     );
-    const gcSafePointOf = regions.gcSafePointOf.bind(regions);
-    this.#sender = new SnapshotSender({ env, db, transport, gcSafePointOf });
+    this.#sender = new SnapshotSender({ env, db, transport, regions, options });
     this.#installer = this.#newInstaller();
     this.#receiver = new SnapshotReceiver({
       env,

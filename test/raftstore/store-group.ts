@@ -30,6 +30,7 @@ export interface GroupOptions {
   readonly hibernateTicks?: number;
   readonly raftLog?: RaftLogOptions;
   readonly limits?: LogLimits;
+  readonly snapshotRate?: number;
   /** Of some stores, in the place of `limits`. */
   readonly limitsOf?: ReadonlyMap<number, LogLimits>;
 }

@@ -3,7 +3,7 @@ import { custom, integer, option, string } from '@oclif/core/flags';
 import { parseBytes } from '../../base/byte-size.js';
 import { NokvError } from '../../base/errors.js';
 import { readableKey } from '../../base/escaped-text.js';
-import { REGION_BYTES_MIN } from '../../base/limits.js';
+import { MIB, REGION_BYTES_MIN } from '../../base/limits.js';
 import { keyFormatFlag } from './common-flags.js';
 import { type KeyFormat, parseBound } from '../format/key-format.js';
 
@@ -43,6 +43,22 @@ export const regionSizeFlag = custom<number>({
     throw new NokvError(
       'NOKV_INVALID',
       `A region size of ${text} is too small: the minimum is 1MiB`,
+    );
+  },
+})();
+
+export const snapshotRateFlag = custom<number>({
+  description:
+    'bytes of Raft snapshots that the store sends per second at most, to rebuild and move replicas (default 100MiB)',
+  env: 'NOKV_SNAPSHOT_RATE',
+  helpValue: 'SIZE',
+  parse: (text) => {
+    const bytes = parseBytes(text);
+    // PD gives an operator one second per MiB.
+    if (bytes >= MIB) return Promise.resolve(bytes);
+    throw new NokvError(
+      'NOKV_INVALID',
+      `A snapshot rate of ${text} is too low: the minimum is 1MiB`,
     );
   },
 })();

@@ -50,6 +50,8 @@ export interface NodeOptions {
   readonly engine?: OpenOptions | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
   readonly limits?: LogLimits | undefined;
+  /** The bytes of Raft snapshots that the store sends per second at most. Default 100 MiB. */
+  readonly snapshotRate?: number | undefined;
   /** The addresses of PD's members. Absent in a cluster without PD. */
   readonly pd?: readonly string[] | undefined;
   /** A region that exceeds this size is split, if there is a PD. Default 96 MiB. */

@@ -39,6 +39,7 @@ export interface ServeOptions extends TlsFiles {
   /** The thresholds of automatic splits; see NodeOptions. */
   readonly regionBytes?: number | undefined;
   readonly regionRows?: number | undefined;
+  readonly snapshotRate?: number | undefined;
 }
 
 export interface ServedRedis {

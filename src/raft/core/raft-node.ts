@@ -28,6 +28,7 @@ import {
   isResponseMessage,
   Message,
   messageTypeName,
+  MSG_BEAT,
   MSG_FORGET_LEADER,
   MSG_HUP,
   MSG_PROP,
@@ -164,6 +165,11 @@ export class RaftNode {
   /** Campaigns now, if this node may. */
   campaign(): void {
     this.#request(MSG_HUP, NONE, NO_ENTRIES);
+  }
+
+  /** Sends heartbeats now, if this node leads. */
+  ping(): void {
+    this.#request(MSG_BEAT, NONE, NO_ENTRIES);
   }
 
   /** Proposes one entry; `data` is kept by reference. @throws ProposalDroppedError. */

@@ -70,6 +70,11 @@ export class LogBudget {
     };
   }
 
+  /** The limit on the logs that are kept for followers that catch up after a Raft snapshot (snapshot/catch-up.ts). */
+  get catchUpBytesMax(): number {
+    return 3 * this.#limits.keptBytesMax;
+  }
+
   /** Each region's share of `keptBytes`. */
   get bytesEach(): number {
     return this.#limits.keptBytes / this.#regions;

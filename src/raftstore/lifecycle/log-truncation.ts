@@ -24,20 +24,20 @@ export class LogTruncator {
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
   readonly #share: LogBudget;
-  readonly #isPinned: (peer: Peer) => boolean;
+  readonly #limitOf: (peer: Peer) => number;
   /** True while the log switches to a new segment. The store must not write to the log meanwhile. */
   isRotating: boolean;
   #isTruncating: boolean;
   #rotationPauseTicks = 0;
 
-  /** `isPinned` reports whether a peer's log must not be truncated now, as during a snapshot transfer. */
+  /** `limitOf` returns the highest index through which a peer's log may be truncated now, whatever the budget says. */
   constructor(
     db: ClusterDb,
     log: RaftLog,
     share: LogBudget,
-    isPinned: (peer: Peer) => boolean = () => false,
+    limitOf: (peer: Peer) => number = () => Number.POSITIVE_INFINITY,
   ) {
-    this.#isPinned = isPinned;
+    this.#limitOf = limitOf;
     this.#db = db;
     this.#log = log;
     this.#share = share;
@@ -105,6 +105,8 @@ export class LogTruncator {
 
   /** The index through which the peer's log may be truncated, or 0. */
   #truncationOf(peer: Peer): number {
-    return this.#isPinned(peer) ? 0 : this.#share.truncationOf(peer.log, peer.region.keepFrom);
+    const limit = this.#limitOf(peer);
+    if (limit <= peer.log.offset) return 0;
+    return Math.min(limit, this.#share.truncationOf(peer.log, peer.region.keepFrom));
   }
 }

@@ -2,8 +2,8 @@
  * The follower's side of a Raft snapshot transfer (see send.ts). The receiver pulls the SST files from the leader's store piece
  * by piece, and hands them to the installer when all have arrived. Until then the replica is unchanged.
  *
- * Messages may be lost, so the receiver repeats a pull that gets no answer. A store receives one snapshot at a time. Offers for
- * other regions are queued, and expire at about the time when their leaders abandon them.
+ * The receiver keeps a window of pulls in flight (pull-window.ts). Messages may be lost, so it goes back to the first missing chunk
+ * when nothing arrives. A store receives one snapshot at a time, and queues the other offers.
  */
 import type { Env, FsFile } from '../../base/env.js';
 import { writeWhole } from '../../log/write-whole.js';
@@ -12,15 +12,19 @@ import type { SnapshotChunk } from '../../rpc/messages/peer.js';
 import type { Message } from '../../raft/core/index.js';
 import { clearDirectory } from './clear-directory.js';
 import type { SnapshotInstaller } from './install.js';
+import { CHUNK_BYTES, PullWindow } from './pull-window.js';
 import { decodeTicket } from './ticket.js';
 import type { Peer } from '../peer.js';
 import type { RegionMeta } from '../region/metadata.js';
 
 /** An unanswered pull is repeated after this many ticks. */
 const RETRY_TICKS = 10;
-/** A transfer without progress is abandoned after this many ticks, or after IMPATIENT_TICKS if other offers are queued. */
+/** A transfer or a queued offer is abandoned when its sender has not answered for this many ticks. */
 const SILENT_TICKS = 100;
+/** The limit for a transfer if other offers are queued and the connection to the sender is broken. */
 const IMPATIENT_TICKS = 30;
+/** A pull at this offset gets an empty chunk. It tells the sender that a queued offer is still wanted. */
+const KEEPALIVE_OFFSET = 2 ** 48;
 
 /** A snapshot that a leader has offered, and the progress of its transfer. */
 interface Incoming {
@@ -34,10 +38,12 @@ interface Incoming {
   readonly paths: string[];
   /** The byte offset of the next chunk in the current file. */
   at: number;
+  /** The offset in the current file up to which chunks have been requested. */
+  requested: number;
   handle: FsFile | undefined;
   /** Ticks since the last pull. */
   ticks: number;
-  /** Ticks since the last progress or, for a queued offer, since its arrival. */
+  /** Ticks since the last progress or, for a queued offer, since the last answer to a keepalive. */
   silentTicks: number;
   isInstalling: boolean;
 }
@@ -52,6 +58,7 @@ export interface SnapshotReceiverHost {
 
 export class SnapshotReceiver {
   readonly #host: SnapshotReceiverHost;
+  readonly #window = new PullWindow();
   #incoming: Incoming | undefined;
   /** The queued offers in order of arrival, at most one per region. */
   #waiting: Incoming[];
@@ -67,7 +74,10 @@ export class SnapshotReceiver {
     return this.#incoming?.isInstalling === true;
   }
 
-  /** Handles a MsgSnap. The offer replaces an earlier one for the same region. */
+  /**
+   * Handles a MsgSnap. The offer replaces an earlier one for the same region. A transfer from an earlier leader goes on if it has
+   * delivered data, because a snapshot holds only committed state, and the new leader can usually continue from its log.
+   */
   receiveOffer(store: number, peer: Peer, { snapshot }: Message): void {
     if (snapshot === undefined) return;
     const { ticket, region } = decodeTicket(snapshot.data);
@@ -80,6 +90,7 @@ export class SnapshotReceiver {
       region,
       paths: [],
       at: 0,
+      requested: 0,
       handle: undefined,
       ticks: 0,
       silentTicks: 0,
@@ -91,7 +102,10 @@ export class SnapshotReceiver {
     }
     const isOther = (one: Incoming): boolean => one.region.regionId !== region.regionId;
     this.#waiting = [...this.#waiting.filter(isOther), incoming];
-    if (!this.isInstalling && this.#incoming?.region.regionId === region.regionId) this.#end();
+    const running = this.#incoming;
+    if (running !== undefined && !running.isInstalling && !isOther(running)) {
+      if (running.store === store || running.paths.length === 0) this.#end();
+    }
     this.#beginNext();
   }
 
@@ -114,9 +128,11 @@ export class SnapshotReceiver {
    * exporting the files. Duplicate and delayed chunks are ignored.
    */
   receiveChunk(store: number, note: SnapshotChunk): void {
+    const isMeant = (one: Incoming): boolean => one.store === store && one.ticket === note.ticket;
+    const queued = this.#waiting.find(isMeant);
+    if (queued !== undefined) queued.silentTicks = note.state === 'gone' ? SILENT_TICKS : 0;
     const incoming = this.#incoming;
-    if (incoming === undefined || incoming.isInstalling) return;
-    if (store !== incoming.store || note.ticket !== incoming.ticket) return;
+    if (incoming === undefined || incoming.isInstalling || !isMeant(incoming)) return;
     if (note.state === 'gone') {
       this.#end();
       return;
@@ -133,12 +149,28 @@ export class SnapshotReceiver {
 
   tick(): void {
     this.#waiting = this.#waiting.filter((one) => ++one.silentTicks <= SILENT_TICKS);
+    this.#window.tick();
     this.#beginNext();
+    for (const queued of this.#waiting) this.#keepAlive(queued);
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isInstalling) return;
-    const silentTicks = this.#waiting.length > 0 ? IMPATIENT_TICKS : SILENT_TICKS;
-    if (++incoming.silentTicks > silentTicks) this.#end();
+    keepPeer(incoming);
+    const isImpatient =
+      this.#waiting.length > 0 && !this.#host.transport.isConnected(incoming.store);
+    if (++incoming.silentTicks > (isImpatient ? IMPATIENT_TICKS : SILENT_TICKS)) this.#end();
     else if (++incoming.ticks >= RETRY_TICKS) this.#pull(incoming, false);
+  }
+
+  /**
+   * Keeps an offer alive that only waits for its turn. An offer whose range is not free must expire instead: the replica that is in
+   * its way may need a snapshot from the same sender.
+   */
+  #keepAlive(queued: Incoming): void {
+    keepPeer(queued);
+    if (++queued.ticks < RETRY_TICKS) return;
+    queued.ticks = 0;
+    if (this.#host.installer.isRangeFree(queued.region))
+      this.#send(queued, KEEPALIVE_OFFSET, false);
   }
 
   close(): void {
@@ -161,6 +193,7 @@ export class SnapshotReceiver {
       }
       writeWhole(incoming.handle, data, 0, data.length, incoming.at);
       incoming.at += data.length;
+      this.#window.countChunk();
       if (incoming.at >= fileBytes) {
         incoming.handle.close();
         incoming.handle = undefined;
@@ -169,7 +202,18 @@ export class SnapshotReceiver {
     }
     if (incoming.handle === undefined && incoming.paths.length >= files) {
       void this.#install(incoming);
-    } else this.#pull(incoming, false);
+    } else if (incoming.handle === undefined) this.#pull(incoming, false);
+    else this.#fillWindow(incoming, fileBytes);
+  }
+
+  /** Requests further chunks of the current file. */
+  #fillWindow(incoming: Incoming, fileBytes: number): void {
+    incoming.ticks = 0;
+    const end = Math.min(fileBytes, incoming.at + this.#window.bytes);
+    incoming.requested = Math.max(incoming.requested, incoming.at);
+    for (; incoming.requested < end; incoming.requested += CHUNK_BYTES) {
+      this.#send(incoming, incoming.requested, false);
+    }
   }
 
   async #install(incoming: Incoming): Promise<void> {
@@ -182,6 +226,13 @@ export class SnapshotReceiver {
       this.#host.env.log.write('info', event, { region: regionId, applied });
       if (this.#incoming === incoming) this.#end();
       this.#pull(incoming, true);
+      // A later leader that has offered a snapshot meanwhile now probes the replica again, and continues from its log if it can.
+      const later = this.#waiting.find((one) => one.peer === peer);
+      if (isInstalled && later !== undefined) {
+        this.#waiting = this.#waiting.filter((one) => one !== later);
+        this.#pull(later, true);
+      }
+      this.#beginNext();
     } catch (error) {
       if (this.#incoming === incoming) this.#abort(error);
     }
@@ -210,11 +261,21 @@ export class SnapshotReceiver {
    */
   #pull(incoming: Incoming, isDone: boolean): void {
     incoming.ticks = 0;
-    const { ticket, at, store, region } = incoming;
+    incoming.requested = incoming.at + CHUNK_BYTES;
+    this.#send(incoming, incoming.at, isDone);
+  }
+
+  #send(incoming: Incoming, at: number, isDone: boolean): void {
+    const { ticket, store, region } = incoming;
     const file = fileOf(incoming);
     const note = { regionId: region.regionId, ticket, file, at, isDone };
     this.#host.transport.send(store, { kind: 'pull', note });
   }
+}
+
+/** A store stops an uninitialized peer that hears from no leader (lifecycle/destroy.ts). The peer must outlast its transfer. */
+function keepPeer({ peer }: Incoming): void {
+  if (peer.region.state !== 'live') peer.recordLeaderContact();
 }
 
 /** The index of the file that is being received, or else of the next one. */

@@ -7,12 +7,13 @@
  * 2. The sender exports the region's data to SST files, one part at a time. It deletes the files of a part before it writes the
  *    next, so the transfer needs little disk space.
  * 3. The follower pulls the files piece by piece (receive.ts), installs them (install.ts), and reports that it is done.
- * 4. The sender reports the result to the core, which continues with the entries after the snapshot.
+ * 4. The sender reports the result to the core, which continues with the entries after the snapshot. The leader keeps those
+ *    entries until the follower has caught up (catch-up.ts).
  *
- * A store sends one snapshot at a time.
+ * A store sends one snapshot at a time, at a limited rate. Its other leaders take their turns in the order in which they asked.
  */
 import type { Env, FsFile } from '../../base/env.js';
-import { KIB } from '../../base/limits.js';
+import { MIB } from '../../base/limits.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { OUTGOING_DIRECTORY } from '../../engine/files/file-names.js';
 import type { RegionExport } from '../../engine/region/region-export.js';
@@ -20,11 +21,14 @@ import type { Transport } from '../../rpc/services.js';
 import type { SnapshotChunk, ChunkState, SnapshotPull } from '../../rpc/messages/peer.js';
 import { Snapshot } from '../../raft/core/index.js';
 import { encodeTicket } from './ticket.js';
+import { CatchUps, type Retention } from './catch-up.js';
 import { clearDirectory } from './clear-directory.js';
-import type { RegionMeta } from '../region/metadata.js';
-import type { Peer } from '../peer.js';
+import { CHUNK_BYTES, WINDOW_CHUNKS_MAX } from './pull-window.js';
+import type { Regions } from '../regions.js';
+import type { Peer, RaftTimes } from '../peer.js';
 
-const CHUNK_BYTES = 256 * KIB;
+/** The default limit on the bytes of snapshots that a store sends per second. */
+const SNAPSHOT_RATE = 100 * MIB;
 /** The transfer is abandoned if the follower has not pulled for this long. */
 const SILENT_TICKS = 100;
 /** The pause after a failed transfer. */
@@ -46,18 +50,22 @@ interface Offer {
   /** The number of files in earlier parts. */
   earlierFiles: number;
   silentTicks: number;
+  readonly retention: Retention;
+  /** The pulls that wait for the export or for the rate limit, oldest first. */
+  pulls: { readonly store: number; readonly pull: SnapshotPull }[];
   open: { readonly file: number; readonly handle: FsFile } | undefined;
 }
 
 export interface SnapshotSenderHost {
-  /** The oldest timestamp at which the region must stay readable. The snapshot includes the versions that such reads need. */
-  gcSafePointOf(region: RegionMeta): number;
+  readonly regions: Pick<Regions, 'gcSafePointOf' | 'logShare' | 'schedule'>;
+  readonly options: { readonly times: RaftTimes; readonly snapshotRate?: number | undefined };
   readonly env: Pick<Env, 'fs' | 'log' | 'random'>;
   readonly db: ClusterDb;
   readonly transport: Transport;
 }
 
 export class SnapshotSender {
+  readonly catchUps: CatchUps;
   readonly #host: SnapshotSenderHost;
   readonly #directory: string;
   #offer: Offer | undefined;
@@ -67,6 +75,10 @@ export class SnapshotSender {
   #exporting: Promise<void> | undefined;
   /** True if the export was cancelled to leave the remaining disk space to client writes. */
   #isDiskFull: boolean;
+  /** The leaders that asked for a snapshot while the sender was busy, in the order in which they first asked. */
+  readonly #waiting: Set<Peer>;
+  /** The bytes that the rate limit allows until the next tick. The last chunk may make the number negative. */
+  #allowedBytes: number;
 
   constructor(host: SnapshotSenderHost) {
     this.#host = host;
@@ -75,6 +87,9 @@ export class SnapshotSender {
     this.#backoffTicks = 0;
     this.#exporting = undefined;
     this.#isDiskFull = false;
+    this.#waiting = new Set();
+    this.#allowedBytes = 0;
+    this.catchUps = new CatchUps({ ...host, budget: host.regions.logShare });
     clearDirectory(host.env.fs, this.#directory);
   }
 
@@ -83,8 +98,11 @@ export class SnapshotSender {
    * later.
    */
   offer(peer: Peer): Snapshot | undefined {
-    if (this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0)
+    if (this.#isBusy) {
+      this.#waiting.add(peer);
       return;
+    }
+    this.#waiting.delete(peer);
     const region = peer.region;
     if (!this.#host.db.hasRoomToSpare) {
       this.#backOff(region.regionId, DISK_FULL, DISK_FULL_BACKOFF_TICKS);
@@ -99,6 +117,8 @@ export class SnapshotSender {
       files: undefined,
       earlierFiles: 0,
       silentTicks: 0,
+      retention: this.catchUps.begin(peer),
+      pulls: [],
       open: undefined,
     };
     this.#offer = offer;
@@ -116,14 +136,6 @@ export class SnapshotSender {
     if (this.#offer !== undefined) this.#offer.peerId = peerId;
   }
 
-  /**
-   * True while a snapshot of this leader is in transfer. Its log must not be truncated, because the follower needs the later
-   * entries.
-   */
-  isSending(peer: Peer): boolean {
-    return this.#offer?.peer === peer;
-  }
-
   pull(fromStore: number, pull: SnapshotPull): void {
     const offer = this.#offer;
     if (offer?.ticket !== pull.ticket) {
@@ -132,28 +144,42 @@ export class SnapshotSender {
     }
     offer.silentTicks = 0;
     if (pull.isDone) this.#end(true);
-    else this.#answerPull(fromStore, pull, offer);
+    else this.#enqueue(fromStore, pull, offer);
   }
 
-  #answerPull(fromStore: number, pull: SnapshotPull, offer: Offer): void {
-    const { files, earlierFiles, rows } = offer;
-    if (files === undefined) {
-      this.#answer(fromStore, pull, 'waits');
-      return;
+  #enqueue(store: number, pull: SnapshotPull, offer: Offer): void {
+    // A delayed pull may name a file of an earlier part, which the follower has received.
+    if (pull.file < offer.earlierFiles) return;
+    const { pulls } = offer;
+    const isRepeated = pulls.some((one) => one.pull.file === pull.file && one.pull.at === pull.at);
+    if (!isRepeated && pulls.length < 2 * WINDOW_CHUNKS_MAX) pulls.push({ store, pull });
+    if (offer.files === undefined) this.#answer(store, pull, 'waits');
+    else this.#answerPulls();
+  }
+
+  /** Answers the queued pulls as far as the export and the rate limit allow. */
+  #answerPulls(): void {
+    while (this.#offer?.files !== undefined && this.#allowedBytes > 0) {
+      const next = this.#offer.pulls.shift();
+      if (next === undefined) return;
+      this.#answerPull(next.store, next.pull, this.#offer, this.#offer.files);
     }
+  }
+
+  #answerPull(fromStore: number, pull: SnapshotPull, offer: Offer, files: readonly string[]): void {
+    const { earlierFiles, rows } = offer;
     const total = earlierFiles + files.length;
     const path = files[pull.file - earlierFiles];
     const isMore = rows?.isMore === true;
     // While more parts will follow, announce one file too many, so that the follower keeps pulling.
     if (path !== undefined) {
       this.#sendChunk(fromStore, pull, offer, path, isMore ? total + 1 : total);
-    } else if (pull.file < total) {
-      this.#end(false);
     } else if (!isMore) {
       this.#answer(fromStore, pull, 'data', { files: total, fileBytes: 0, data: NO_DATA });
     } else {
       offer.files = undefined;
       offer.earlierFiles = total;
+      offer.pulls = [{ store: fromStore, pull }];
       offer.open?.handle.close();
       offer.open = undefined;
       this.#exporting = this.#writePart(offer);
@@ -168,10 +194,39 @@ export class SnapshotSender {
       this.#host.db.endExports();
     }
     if (this.#offer !== undefined && ++this.#offer.silentTicks > SILENT_TICKS) this.#end(false);
+    const { snapshotRate = SNAPSHOT_RATE, times } = this.#host.options;
+    this.#allowedBytes = Math.min(0, this.#allowedBytes) + (snapshotRate * times.tickMs) / 1000;
+    this.#answerPulls();
+    this.#promptNext();
+    this.catchUps.tick();
+  }
+
+  get #isBusy(): boolean {
+    return this.#offer !== undefined || this.#exporting !== undefined || this.#backoffTicks > 0;
+  }
+
+  /** If the sender is free, lets the leader that has waited longest ask again. */
+  #promptNext(): void {
+    if (this.#isBusy) return;
+    for (const peer of this.#waiting) {
+      this.#waiting.delete(peer);
+      if (!peer.isLeader) continue;
+      this.#prompt(peer);
+      return;
+    }
+  }
+
+  /** Sends heartbeats at once. The core resumes the replication to a follower, or asks for its snapshot, only on a response. */
+  #prompt(leader: Peer): void {
+    leader.callRaft(() => {
+      leader.node.ping();
+    });
+    this.#host.regions.schedule(leader);
   }
 
   /** Abandons the transfer, and resolves when the export has stopped writing. Call it before the engine closes. */
   async close(): Promise<void> {
+    this.#waiting.clear();
     this.#end(false);
     this.#host.db.endExports();
     await this.#exporting;
@@ -185,7 +240,7 @@ export class SnapshotSender {
       offer.rows ??= await db.beginExport(
         region.start,
         region.end,
-        this.#host.gcSafePointOf(region),
+        this.#host.regions.gcSafePointOf(region),
       );
       if (this.#offer !== offer) return;
       const files = await offer.rows.write(this.#directory);
@@ -202,6 +257,7 @@ export class SnapshotSender {
       this.#exporting = undefined;
       this.#isDiskFull = false;
     }
+    this.#answerPulls();
   }
 
   #backOff(regionId: number, reason: string, ticks: number): void {
@@ -227,6 +283,7 @@ export class SnapshotSender {
       const length = Math.max(0, Math.min(CHUNK_BYTES, fileBytes - pull.at));
       const data = new Uint8Array(length);
       const count = length === 0 ? 0 : handle.read(data, 0, length, pull.at);
+      this.#allowedBytes -= count;
       const piece = { files, fileBytes, data: data.subarray(0, count) };
       this.#answer(fromStore, pull, 'data', piece);
     } catch (error) {
@@ -259,5 +316,8 @@ export class SnapshotSender {
     if (!isDone) this.#backoffTicks = BACKOFF_TICKS;
     if (offer.peerId !== 0) offer.peer.reportSnapshot(offer.peerId, isDone);
     if (offer.files !== undefined) clearDirectory(this.#host.env.fs, this.#directory);
+    this.catchUps.endTransfer(offer.retention, isDone ? offer.peerId : 0);
+    if (isDone && offer.peer.isLeader) this.#prompt(offer.peer);
+    this.#promptNext();
   }
 }

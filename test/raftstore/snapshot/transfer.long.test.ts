@@ -1,0 +1,168 @@
+/** The transfer of a Raft snapshot: its speed, pauses of the sender, and the log that the follower needs afterwards. */
+import { describe, expect, it } from 'vitest';
+import { KIB, MIB } from '../../../src/base/limits.js';
+import { Prng } from '../../../src/base/prng.js';
+import type { Peer } from '../../../src/raftstore/peer.js';
+import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
+import { addressOf, type GroupOptions, IDS, StoreGroup, TICK_MS } from '../store-group.js';
+
+const NEW = 4;
+const LIMITS = { keptBytes: 2000, keptBytesMax: 4000 };
+
+const peerOn = (group: StoreGroup, storeId: number): Peer | undefined =>
+  group.stores.get(storeId)?.regions.peers.get(1);
+const leaderOf = (group: StoreGroup): number => group.leader()?.store.options.storeId ?? 0;
+const countOf = (group: StoreGroup, storeId: number, event: string): number =>
+  (group.logs.get(storeId)?.lines ?? []).filter((line) => line.event === event).length;
+const isVoter = (group: StoreGroup): boolean =>
+  peerOn(group, NEW)?.region.members.voters.length === 4;
+
+/** Starts a region with `kib` KiB of incompressible data, and a store without replicas. */
+async function filled(kib: number, options: GroupOptions = {}): Promise<StoreGroup> {
+  const group = new StoreGroup(1, options);
+  await group.startAll();
+  const random = new Prng(1);
+  for (let i = 0; i < kib / 128; i++) {
+    const bytes = Uint8Array.from({ length: 128 * KIB }, () => 32 + random.below(95));
+    await group.put(`large-${i}`, new TextDecoder().decode(bytes));
+  }
+  await group.put('small', '');
+  await group.join(NEW);
+  return group;
+}
+
+async function addReplica(group: StoreGroup): Promise<void> {
+  const { store, regions } = group.stores.get(NEW)!;
+  const request = { leftMs: 2000, regionId: 1, rangeVersion: 0, term: 0, requestId: undefined };
+  const joined = store.handle(
+    { ...request, call: { kind: 'join', clusterId: 'test' } },
+    () => false,
+  );
+  await group.pass();
+  await joined;
+  const peerId = regions.pending.get(1)?.peerId ?? 0;
+  await group.do({ kind: 'members', isAdded: true, storeId: NEW, peerId, address: addressOf(NEW) });
+}
+
+/** Lets the first `count` chunks through, and loses the later ones. Resolves when the transfer is stuck. */
+async function stallAfter(group: StoreGroup, count: number): Promise<void> {
+  let chunks = 0;
+  group.isLost = (message) => isChunk(message) && ++chunks > count;
+  await addReplica(group);
+  await group.until(() => chunks > count);
+}
+
+const isChunk = (message: PeerMessage): boolean =>
+  message.kind === 'piece' && message.note.data.length > 0;
+
+/** Counts the first chunks of snapshots from now on, and loses nothing. */
+function countRestarts(group: StoreGroup): () => number {
+  let restarts = 0;
+  group.isLost = (message) => {
+    if (message.kind === 'piece' && isChunk(message) && message.note.at === 0) restarts++;
+    return false;
+  };
+  return () => restarts;
+}
+
+describe('a snapshot transfer', () => {
+  it('takes no retry interval if the region is empty', async () => {
+    const group = await filled(0);
+    await addReplica(group);
+    await group.until(() => isVoter(group), 5);
+    await group.closeAll();
+  });
+
+  it('requests several chunks at once, and keeps to the rate limit', async () => {
+    const group = await filled(2048, { snapshotRate: MIB });
+    let [pending, pendingMax] = [0, 0];
+    group.isLost = (message) => {
+      if (message.kind === 'pull' && message.note.at > 0)
+        pendingMax = Math.max(pendingMax, ++pending);
+      if (message.kind === 'piece' && message.note.at > 0) pending--;
+      return false;
+    };
+    const beganMs = group.clock.monotonicMs();
+    await addReplica(group);
+    await group.until(() => countOf(group, NEW, 'snapshot installed') === 1);
+    expect(group.clock.monotonicMs() - beganMs).toBeGreaterThanOrEqual(1500);
+    expect(group.clock.monotonicMs() - beganMs).toBeLessThan(3000);
+    await group.closeAll();
+    const fast = await filled(2048);
+    fast.isLost = group.isLost;
+    await addReplica(fast);
+    await fast.until(() => isVoter(fast));
+    expect(pendingMax).toBeGreaterThan(2);
+    await fast.closeAll();
+  });
+
+  it('survives a pause of the leader of 2.5 s, during which another leader is elected', async () => {
+    const group = await filled(512);
+    await stallAfter(group, 1);
+    const sender = leaderOf(group);
+    const restarts = countRestarts(group);
+    group.cutOff.add(sender);
+    await group.pass(2500);
+    expect(peerOn(group, NEW)?.storeOf(peerOn(group, NEW)?.leader ?? 0)).not.toBe(sender);
+    group.cutOff.clear();
+    await group.until(() => isVoter(group));
+    expect(restarts()).toBe(0);
+    expect(countOf(group, NEW, 'snapshot installed')).toBe(1);
+    await group.closeAll();
+  });
+
+  it('survives 2.5 s without a message from any leader', async () => {
+    const group = await filled(512);
+    await stallAfter(group, 1);
+    const restarts = countRestarts(group);
+    group.cutOff.add(NEW);
+    await group.pass(2500);
+    group.cutOff.clear();
+    await group.until(() => isVoter(group));
+    expect(restarts()).toBe(0);
+    await group.closeAll();
+  });
+
+  it('is taken over by the next leader if the sender dies', async () => {
+    const group = await filled(512);
+    await stallAfter(group, 1);
+    group.kill(leaderOf(group));
+    group.isLost = () => false;
+    await group.until(() => countOf(group, NEW, 'snapshot installed') === 1, 5000 / TICK_MS);
+    await group.closeAll();
+  });
+});
+
+describe('the log behind a snapshot', () => {
+  const GIVEN_UP = 'cannot keep the log for a replica that catches up';
+
+  /** Writes during the transfer, and delays the appends after it. Returns the group once the new replica votes. */
+  async function writeDuringTransfer(rows: number): Promise<StoreGroup> {
+    const group = await filled(0, { limits: LIMITS });
+    await stallAfter(group, 0);
+    for (let i = 0; i < rows; i++) await group.put(`k${i}`, '.'.repeat(1000));
+    const peerId = peerOn(group, NEW)?.region.peerId;
+    group.isLost = (message) => message.kind === 'raft' && message.envelope.message.to === peerId;
+    await group.until(() => countOf(group, NEW, 'snapshot installed') === 1);
+    await group.pass(1000);
+    group.isLost = () => false;
+    await group.until(() => isVoter(group));
+    return group;
+  }
+
+  it('outgrows the ordinary budget until the follower has caught up', async () => {
+    const group = await writeDuringTransfer(8);
+    expect(countOf(group, NEW, 'snapshot installed')).toBe(1);
+    await group.pass(1000);
+    for (const id of IDS)
+      expect(peerOn(group, id)?.log.dataBytes).toBeLessThan(LIMITS.keptBytesMax);
+    await group.closeAll();
+  });
+
+  it('is truncated at three times that budget', async () => {
+    const group = await writeDuringTransfer(20);
+    expect(countOf(group, leaderOf(group), GIVEN_UP)).toBe(1);
+    expect(countOf(group, NEW, 'snapshot installed')).toBe(2);
+    await group.closeAll();
+  });
+});
