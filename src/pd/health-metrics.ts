@@ -19,13 +19,15 @@ export function healthMetrics(
 ): HealthMetrics {
   const states = { up: 0, silent: 0, dead: 0, draining: 0, drained: 0 };
   for (const { state } of stores) states[state]++;
-  const led = routes.filter(
-    ({ status, heardMs }) => status !== undefined && nowMs - heardMs <= SILENT_MS,
-  );
-  const short = led.filter(({ status }) => status?.progress.some(({ isActive }) => !isActive));
+  let [led, short] = [0, 0];
+  for (const { status, heardMs, isMissingMember } of routes) {
+    if (status === undefined || nowMs - heardMs > SILENT_MS) continue;
+    led++;
+    if (isMissingMember) short++;
+  }
   return {
     stores_by_state: states,
-    regions_without_leader: routes.length - led.length,
-    regions_missing_member: short.length,
+    regions_without_leader: routes.length - led,
+    regions_missing_member: short,
   };
 }

@@ -4,7 +4,6 @@
  * deposed leader are refused.
  */
 import type { Env } from '../base/env.js';
-import { MIB } from '../base/limits.js';
 import type {
   ReportCall,
   SafePoints,
@@ -19,19 +18,19 @@ import { OldestReads } from './oldest-reads.js';
 import type { OwnRegion } from './own-region.js';
 import { MEMBERS_VIEW } from '../rpc/pd-region.js';
 import { type PdRow, readSafePoints, SAFE_POINTS_ROW, safePointsRow } from './pd-rows.js';
-import { type Change, Registry } from './registry.js';
+import { Registry } from './registry.js';
 import { HISTORY_MS, HISTORY_STEPS, nextSafePoints } from './safe-points.js';
 import { DEFAULT_SCHEDULE, type ScheduleOptions } from './schedule/snapshot.js';
 import { StoreCommands } from './store-commands.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
-import { CLUSTER_VIEW, clusterView, trafficView } from './dashboard/views.js';
+import { CLUSTER_VIEW, clusterView, clusterViewJson, trafficView } from './dashboard/views.js';
 
-/** The minimum interval between two rounds of scheduling and of persisting the registry and the safe points. */
+/** The minimum interval between two rounds of persisting the registry and the safe points. */
 const ROUND_MS = 500;
 /** Stores report every few seconds. If no report at all arrives for this long, PD assumes that it was paused or cut off itself. */
 const AWAY_MS = 10_000;
-/** The size limit of one write of registry changes. The remaining changes wait for the next round. */
-const CHANGED_BYTES_MAX = 4 * MIB;
+/** The most writes of registry changes in one round. The remaining changes wait for the next round. */
+const ROUND_WRITES_MAX = 100;
 
 /** What PD needs to move replicas and leaders. Without it, PD schedules nothing. */
 export interface Scheduling {
@@ -101,7 +100,7 @@ export class Leadership {
         drained: this.#storeCommands.drained,
         confirm: () => region.confirm(term),
       });
-    this.#traffic = new TrafficHistory();
+    this.#traffic = new TrafficHistory(env.clock);
     this.#reportedMs = nowMs;
     this.#roundMs = Number.NEGATIVE_INFINITY;
     this.#isPersisting = false;
@@ -133,12 +132,10 @@ export class Leadership {
     if (nowMs - this.#reportedMs > AWAY_MS) this.registry.resetSilence(nowMs);
     this.#reportedMs = nowMs;
     this.registry.applyReport(status, nowMs);
-    this.#traffic.sample(this.registry.routes, nowMs, this.#env.clock.nowMs());
+    void this.#traffic.sample(this.registry.routes, nowMs, this.#env.clock.nowMs());
     this.allocator.applyReport(status);
-    if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) {
-      this.#controller?.tick(nowMs);
-      void this.#persist(nowMs);
-    }
+    this.#controller?.tick(nowMs);
+    if (nowMs - this.#roundMs >= ROUND_MS && !this.#isPersisting) void this.#persist(nowMs);
     return this.safePoints;
   }
 
@@ -164,17 +161,22 @@ export class Leadership {
     };
   }
 
-  /** Returns the named dashboard view as JSON. @throws NokvError NOKV_NOT_FOUND for an unknown name */
-  view(name: string): string {
+  /** Returns the named dashboard view as JSON. @throws (rejects) NokvError NOKV_NOT_FOUND for an unknown name */
+  async view(name: string): Promise<string> {
     if (name === MEMBERS_VIEW) return JSON.stringify(this.#region.members());
     const { clock } = this.#env;
     const nowMs = clock.monotonicMs();
     if (name === CLUSTER_VIEW) {
       const stores = this.#storeCommands.report(nowMs);
       const operators = this.#controller?.report(nowMs) ?? [];
-      return JSON.stringify(
-        clusterView(this.#region.clusterId, this.registry, { stores, operators }, nowMs),
+      const head = clusterView(
+        this.#region.clusterId,
+        this.registry,
+        { stores, operators },
+        nowMs,
+        [],
       );
+      return clusterViewJson(clock, head, this.registry.routes, nowMs);
     }
     return JSON.stringify(trafficView(this.#traffic, name));
   }
@@ -185,14 +187,13 @@ export class Leadership {
     this.#roundMs = nowMs;
     this.allocator.refresh();
     this.registry.forgetOld(nowMs);
-    const changes = firstOf(this.registry.changes());
     const safePoints = this.#nextSafePoints(nowMs);
-    const rows = changes.map(({ row }) => row);
-    if (safePoints !== this.safePoints) rows.push(safePointsRow(safePoints));
+    const write = (rows: readonly PdRow[]): Promise<void> => this.#region.write(this.term, rows);
     try {
-      if (rows.length > 0) await this.#region.write(this.term, rows);
-      this.registry.markPersisted(changes);
+      if (safePoints !== this.safePoints) await write([safePointsRow(safePoints)]);
       this.safePoints = safePoints;
+      for (let i = 0; i < ROUND_WRITES_MAX; i++)
+        if (!(await this.registry.persistNext(write))) break;
     } catch (error) {
       this.#env.log.write('warn', 'control plane cannot write', { message: String(error) });
     }
@@ -203,19 +204,10 @@ export class Leadership {
     const oldestRead = this.#reads.at(nowMs);
     const timeMs = this.allocator.nowMs;
     if (oldestRead === undefined || timeMs === undefined) return this.safePoints;
-    const facts = { nowMs: timeMs, oldestRead, routes: this.registry.routes };
+    const { routes, isComplete } = this.registry;
+    const facts = { nowMs: timeMs, oldestRead, routes, isComplete };
     const next = nextSafePoints(this.safePoints, { ...facts, historyMs: this.#historyMs });
     const { safePoint, released } = this.safePoints;
     return next.safePoint === safePoint && next.released === released ? this.safePoints : next;
   }
-}
-
-/** Returns the leading changes that fit into one write. */
-function firstOf(changes: readonly Change[]): readonly Change[] {
-  let bytes = 0;
-  const end = changes.findIndex(({ row }) => {
-    bytes += row.name.length + (row.value?.length ?? 0);
-    return bytes > CHANGED_BYTES_MAX;
-  });
-  return end < 0 ? changes : changes.slice(0, end);
 }

@@ -11,9 +11,10 @@ import { hasCode, NokvError } from '../base/errors.js';
 import type { ChangePeerCall, ForgetCall, TransferLeaderCall } from '../rpc/messages/admin.js';
 import type { OperatorState, ReportedOperator } from '../rpc/messages/pd.js';
 import type { NodeStatus } from '../rpc/messages/status.js';
-import { RegionHistory, snapshotOf } from './cluster-view.js';
+import { snapshotOf } from './cluster-view.js';
+import { Patrol } from './patrol.js';
 import type { Registry } from './registry.js';
-import { coverAll, type Route } from './routes.js';
+import type { KnownRoute, Route } from './routes.js';
 import { needsSnapshot, type Operator, placeText, type Refusal } from './schedule/operator.js';
 import type { ScheduleOptions } from './schedule/snapshot.js';
 import { schedule } from './schedule/schedule.js';
@@ -81,10 +82,13 @@ const SNAPSHOT_MS = 300_000;
 const COOLDOWN_MS = 5_000;
 const FAILED_COOLDOWN_MS = 30_000;
 const ENDED_MAX = 100;
+/** The minimum interval between two scheduling rounds. */
+const ROUND_MS = 20;
 
 export class OperatorController {
   readonly #host: OperatorControllerHost;
-  readonly #past: RegionHistory;
+  readonly #patrol: Patrol;
+  #roundMs = Number.NEGATIVE_INFINITY;
   /** The running operators, by region id. */
   readonly #running: Map<number, Running>;
   /** The end of each region's cooldown in monotonic milliseconds, by region id. */
@@ -92,45 +96,52 @@ export class OperatorController {
   readonly #counts = { done: 0, failed: 0 };
   /** Operators of the last plan that must wait, because their stores are at a limit. They are kept only for reports and metrics. */
   #planned: readonly Operator[];
-  /** Operators that the last plan found necessary but impossible. */
-  #refused: readonly Refusal[];
   /** Finished operators, newest first. */
   #ended: readonly Ended[];
 
   constructor(host: OperatorControllerHost) {
     this.#host = host;
-    this.#past = new RegionHistory();
+    this.#patrol = new Patrol();
     this.#running = new Map();
     this.#cooldowns = new Map();
     this.#planned = [];
-    this.#refused = [];
     this.#ended = [];
   }
 
-  /** Advances the running operators and starts new ones. Store reports trigger it about once a second. `nowMs` is monotonic. */
+  /** Advances the running operators and starts new ones. Every report of a store triggers it. `nowMs` is monotonic. */
   tick(nowMs: number): void {
     const { registry, options, drained } = this.#host;
-    const { routes } = registry;
-    this.#past.update(routes, nowMs);
-    const byId = new Map(routes.map(({ route }) => [route.regionId, route]));
+    if (nowMs - this.#roundMs < ROUND_MS) return;
+    this.#roundMs = nowMs;
     for (const running of [...this.#running.values()]) {
-      this.#advance(running, byId.get(running.operator.regionId), nowMs);
+      this.#advance(running, registry.routeOf(running.operator.regionId)?.route, nowMs);
     }
     for (const [regionId, untilMs] of this.#cooldowns) {
       if (untilMs <= nowMs) this.#cooldowns.delete(regionId);
     }
     const plan = schedule(
-      snapshotOf(registry, drained, this.#past, nowMs),
+      snapshotOf(registry, drained, nowMs, this.#routesOfRound()),
       // Balancing waits until all regions have reported. Before that, a full store could look empty.
-      { ...options, isBalancing: options.isBalancing && coverAll(routes) },
+      { ...options, isBalancing: options.isBalancing && registry.isComplete },
       [...this.#running.values()].map(({ operator }) => operator),
       new Set(this.#cooldowns.keys()),
     );
     this.#planned = plan.later;
-    this.#refused = plan.refused;
+    this.#patrol.record(plan.refused);
     for (const operator of plan.operators) {
-      this.#begin(operator, byId.get(operator.regionId) as Route, nowMs);
+      this.#begin(operator, registry.routeOf(operator.regionId)?.route as Route, nowMs);
     }
+  }
+
+  /** The next window of the patrol, followed by the other regions with running operators, whose effects the plan has to count. */
+  #routesOfRound(): readonly KnownRoute[] {
+    const { registry } = this.#host;
+    const routes = new Set(this.#patrol.nextWindow(registry.routes));
+    for (const regionId of this.#running.keys()) {
+      const known = registry.routeOf(regionId);
+      if (known !== undefined) routes.add(known);
+    }
+    return [...routes];
   }
 
   #begin(operator: Operator, route: Route, nowMs: number): void {
@@ -178,8 +189,7 @@ export class OperatorController {
 
   #timeoutMs(operator: Operator): number {
     if (!needsSnapshot(operator)) return operator.kind === 'lead' ? LEAD_MS : SNAPSHOT_MS;
-    const { regions } = this.#host.registry;
-    const bytes = regions.find(({ regionId }) => regionId === operator.regionId)?.bytes ?? 0;
+    const bytes = this.#host.registry.routeOf(operator.regionId)?.status?.bytes ?? 0;
     return SNAPSHOT_MS + (bytes / MIB) * 1000;
   }
 
@@ -272,7 +282,7 @@ export class OperatorController {
     return {
       operators_running: this.#running.size,
       operators_planned: this.#planned.length,
-      operators_refused: this.#refused.length,
+      operators_refused: this.#patrol.refused.length,
       operators_done: this.#counts.done,
       operators_failed: this.#counts.failed,
     };
@@ -284,7 +294,7 @@ export class OperatorController {
       reported('running', operator, { problem, agoMs: nowMs - beganMs, tookMs: nowMs - beganMs }),
     );
     const planned = this.#planned.map((operator) => reported('planned', operator));
-    const refused = this.#refused.map((refusal) => reported('refused', refusal));
+    const refused = this.#patrol.refused.map((refusal) => reported('refused', refusal));
     const ended = this.#ended.map(({ state, operator, problem, tookMs, endedMs }) =>
       reported(state, operator, { problem, tookMs, agoMs: nowMs - endedMs }),
     );

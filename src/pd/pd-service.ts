@@ -20,7 +20,7 @@ import { PdIdentity } from './pd-identity.js';
 import { isPdStore, PD_REGION } from '../rpc/pd-region.js';
 import { Registry } from './registry.js';
 
-/** A follower reloads the registry from its rows at most this often. */
+/** A follower reloads the registry from its rows at most this often. A large one waits a millisecond per region. */
 const READ_MS = 500;
 
 const NO_DATA = refused('NOKV_NOT_LEADER', 'Cannot answer: the control plane has no data', {
@@ -98,7 +98,7 @@ export class PdService implements StoreService {
         });
       case 'view':
         return this.#serve(async () => {
-          return { kind: 'view', json: (await this.#loadedLeadership()).view(call.name) };
+          return { kind: 'view', json: await (await this.#loadedLeadership()).view(call.name) };
         });
       case 'status':
         if (regionId === PD_REGION) break;
@@ -196,7 +196,8 @@ export class PdService implements StoreService {
 
   #registry(): Registry {
     const nowMs = this.#env.clock.monotonicMs();
-    if (this.#read === undefined || nowMs - this.#read.ms >= READ_MS) {
+    const pauseMs = Math.max(READ_MS, this.#read?.registry.routes.length ?? 0);
+    if (this.#read === undefined || nowMs - this.#read.ms >= pauseMs) {
       this.#read = { registry: new Registry(this.#region.rows(), nowMs), ms: nowMs };
     }
     return this.#read.registry;

@@ -3,6 +3,7 @@
  * and the range, members and leader of each region. A new PD leader learns everything else from the next reports, within about a
  * second.
  */
+import { MIB } from '../base/limits.js';
 import { isAddress, isWildcard } from '../rpc/address.js';
 import {
   NO_REPLICA,
@@ -22,10 +23,14 @@ import {
   storeName,
   storeRow,
 } from './pd-rows.js';
-import { type KnownRoute, type Route, Routes } from './routes.js';
+import { type KnownRoute, Routes } from './routes.js';
+import type { StoreShares } from './store-shares.js';
 
 /** A store without replicas is removed from the registry after it has been silent for this long. */
 const FORGET_MS = 3_600_000;
+/** The limits of one write of routes. A write of the timestamp bound may have to wait behind it. */
+const WRITTEN_ROUTES_MAX = 100;
+const WRITTEN_BYTES_MAX = MIB;
 
 export interface KnownStore {
   readonly address: string;
@@ -53,8 +58,8 @@ export interface StoreFacts
 export class Registry {
   readonly #stores: Map<number, KnownStore>;
   readonly #routes: Routes;
-  /** A short digest of each persisted row, by row name. `changes` compares against it. */
-  readonly #written: Map<string, string>;
+  /** The persisted address of each store, by store id. */
+  #storedAddresses: Map<number, string>;
 
   /** `nowMs` is monotonic, here and in all methods. @throws FormatError, CorruptionError */
   constructor(rows: readonly PdRow[], nowMs: number) {
@@ -67,14 +72,24 @@ export class Registry {
       ]),
     );
     this.#routes = new Routes(routes);
-    this.#written = new Map([
-      ...stores.map((store) => [storeName(store.storeId), store.address] as const),
-      ...routes.map((route) => [regionName(route.regionId), digestOf(route)] as const),
-    ]);
+    this.#storedAddresses = new Map(stores.map(({ storeId, address }) => [storeId, address]));
   }
 
   get routes(): readonly KnownRoute[] {
     return this.#routes.all;
+  }
+
+  routeOf(regionId: number): KnownRoute | undefined {
+    return this.#routes.byId(regionId);
+  }
+
+  /** True if the regions whose leaders have reported cover the whole key space. */
+  get isComplete(): boolean {
+    return this.#routes.isComplete;
+  }
+
+  get shares(): StoreShares {
+    return this.#routes.shares;
   }
 
   get stores(): readonly StoreAddress[] {
@@ -88,9 +103,7 @@ export class Registry {
   }
 
   get regions(): readonly RegionStatus[] {
-    // A region whose leader has not reported yet is described by its persisted route.
-    const unheard = { ...NO_REPLICA, role: 'leader' } as const;
-    return this.#routes.all.map(({ route, status }) => status ?? { ...unheard, ...route });
+    return this.#routes.all.map(regionStatusOf);
   }
 
   /** Applies the report of a store: its address and facts, and the regions that it leads. */
@@ -128,9 +141,9 @@ export class Registry {
 
   /** Removes stores that hold no replicas and have been silent for a long time. */
   forgetOld(nowMs: number): void {
-    const used = new Set(this.#routes.all.flatMap(({ route }) => route.members.map(storeIdOf)));
     for (const [storeId, { heardMs }] of this.#stores) {
-      if (nowMs - heardMs > FORGET_MS && !used.has(storeId)) this.#stores.delete(storeId);
+      const isUnused = this.shares.of(storeId).replicas === 0;
+      if (nowMs - heardMs > FORGET_MS && isUnused) this.#stores.delete(storeId);
     }
   }
 
@@ -139,54 +152,60 @@ export class Registry {
     this.#stores.delete(storeId);
   }
 
-  /** Returns the row updates that bring the persisted registry up to date. */
-  changes(): readonly Change[] {
-    const changes: Change[] = [];
-    const present = new Set<string>();
-    const look = (name: string, digest: string, row: () => PdRow): void => {
-      present.add(name);
-      if (this.#written.get(name) !== digest) changes.push({ digest, row: row() });
-    };
-    for (const [storeId, { address }] of this.#stores) {
-      look(storeName(storeId), address, () => storeRow({ storeId, address }));
+  /**
+   * Writes the next rows that bring the persisted registry up to date, and returns false if there were none. Calls must not overlap.
+   * @throws (rejects) as `write`; a later call then writes those rows again
+   */
+  async persistNext(write: (rows: readonly PdRow[]) => Promise<void>): Promise<boolean> {
+    const { changed } = this.#routes;
+    const addresses = new Map(this.stores.map(({ storeId, address }) => [storeId, address]));
+    const rows: PdRow[] = [];
+    for (const [storeId, address] of addresses) {
+      if (this.#storedAddresses.get(storeId) !== address) rows.push(storeRow({ storeId, address }));
     }
-    for (const { route } of this.#routes.all) {
-      look(regionName(route.regionId), digestOf(route), () => routeRow(route));
+    for (const storeId of this.#storedAddresses.keys()) {
+      if (!addresses.has(storeId)) rows.push(deletedRow(storeName(storeId)));
     }
-    for (const name of this.#written.keys()) {
-      if (!present.has(name)) changes.push({ digest: '', row: deletedRow(name) });
+    const regionIds: number[] = [];
+    let bytes = 0;
+    for (const regionId of changed) {
+      if (regionIds.length === WRITTEN_ROUTES_MAX || bytes > WRITTEN_BYTES_MAX) break;
+      const route = this.routeOf(regionId)?.route;
+      const row = route === undefined ? deletedRow(regionName(regionId)) : routeRow(route);
+      changed.delete(regionId);
+      regionIds.push(regionId);
+      rows.push(row);
+      bytes += row.value?.length ?? 0;
     }
-    return changes;
-  }
-
-  /** Records that these changes are durable. */
-  markPersisted(changes: readonly Change[]): void {
-    for (const { digest, row } of changes) {
-      if (row.value === undefined) this.#written.delete(row.name);
-      else this.#written.set(row.name, digest);
+    if (rows.length === 0) return false;
+    try {
+      await write(rows);
+    } catch (error) {
+      for (const regionId of regionIds) changed.add(regionId);
+      throw error;
     }
+    this.#storedAddresses = addresses;
+    return true;
   }
 }
 
-export interface Change {
-  readonly digest: string;
-  readonly row: PdRow;
-}
+const UNHEARD = { ...NO_REPLICA, role: 'leader' } as const;
+
+/** A region whose leader has not reported yet is described by its persisted route. */
+const regionStatusOf = ({ route, status }: KnownRoute): RegionStatus =>
+  status ?? { ...UNHEARD, ...route };
 
 const isLed = ({ role, leaderStore }: RegionStatus, storeId: number): boolean =>
   role === 'leader' && leaderStore === storeId;
 
 function factsOf(status: NodeStatus, reportedMs: number, last: StoreFacts | undefined): StoreFacts {
   const { host, freeBytes, regions } = status;
-  const peerIds = new Set(regions.map(({ peerId }) => peerId));
+  const isSame =
+    last?.peerIds.size === regions.length &&
+    regions.every(({ peerId }) => last.peerIds.has(peerId));
+  const peerIds = isSame ? last.peerIds : new Set(regions.map(({ peerId }) => peerId));
   const previous = last && { peerIds: last.peerIds, reportedMs: last.reportedMs };
   // Stores of protocol version 3 send no clock.
   const replacesLost = status.clock !== undefined;
   return { host, freeBytes, alarms: status.alarms, reportedMs, peerIds, previous, replacesLost };
 }
-
-const storeIdOf = ({ storeId }: { readonly storeId: number }): number => storeId;
-
-/** The epoch stands for the range and the members, because it changes whenever they do. */
-const digestOf = ({ rangeVersion, memberVersion, term, leaderStore }: Route): string =>
-  `${rangeVersion} ${memberVersion} ${term} ${leaderStore}`;

@@ -8,10 +8,10 @@
  */
 import { EPOCH_MS, timestampOf } from '../raftstore/region/timestamp.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
-import { coverAll, type KnownRoute } from './routes.js';
+import type { KnownRoute } from './routes.js';
 
 export const HISTORY_MS = 600_000;
-/** The safe point advances in this many steps per history period, because each step costs one Raft entry in every region. */
+/** The safe point advances in this many steps per history period, because each step costs one Raft entry in every region that is awake. */
 export const HISTORY_STEPS = 10;
 
 export interface HistoryFacts {
@@ -20,6 +20,8 @@ export interface HistoryFacts {
   /** The oldest timestamp at which a client may still read, or 0 if there is none. */
   readonly oldestRead: number;
   readonly routes: readonly KnownRoute[];
+  /** True if the regions whose leaders have reported cover the whole key space. */
+  readonly isComplete: boolean;
   /** Default: HISTORY_MS. */
   readonly historyMs?: number;
 }
@@ -30,9 +32,10 @@ const stepOf = ({ historyMs = HISTORY_MS }: HistoryFacts): number =>
 /** Returns the next safe points. They are never lower than `present`. */
 export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePoints {
   // A region that has not reported may hold locks, or history that must be kept after a migration.
-  if (!coverAll(facts.routes)) return present;
+  if (!facts.isComplete) return present;
   const safePoint = nextSafePoint(present, facts);
-  const released = releasedBy(facts.routes);
+  // The loops over all regions run only while a step is due.
+  const released = present.released < present.safePoint ? releasedBy(facts.routes) : 0;
   const isStep = released >= present.released + stepOf(facts) || released >= present.safePoint;
   const isLater = isStep && released > present.released;
   return {
@@ -42,11 +45,11 @@ export function nextSafePoints(present: SafePoints, facts: HistoryFacts): SafePo
 }
 
 function nextSafePoint({ safePoint }: SafePoints, facts: HistoryFacts): number {
-  // A migrated region keeps the application's old versions until an operator runs `nokv regions drop-history`.
-  if (facts.routes.some(({ status }) => status?.keepsHistory === true)) return safePoint;
   const old = timestampOf(facts.nowMs - (facts.historyMs ?? HISTORY_MS));
   const next = facts.oldestRead === 0 ? old : Math.min(old, facts.oldestRead - 1);
-  return next >= safePoint + stepOf(facts) ? next : safePoint;
+  if (next < safePoint + stepOf(facts)) return safePoint;
+  // A migrated region keeps the application's old versions until an operator runs `nokv regions drop-history`.
+  return facts.routes.some(({ status }) => status?.keepsHistory === true) ? safePoint : next;
 }
 
 /** Returns the highest timestamp such that no region holds, or can still accept, a lock with a startTs at or below it. */

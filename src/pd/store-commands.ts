@@ -4,7 +4,6 @@ import type { ReportedStore, StoresCall } from '../rpc/messages/pd.js';
 import { reportStores } from './cluster-view.js';
 import { drainedRow, isDrained, type PdRow, readNumber } from './pd-rows.js';
 import type { Registry } from './registry.js';
-import { coverAll } from './routes.js';
 import { SILENT_MS } from './schedule/snapshot.js';
 
 export class StoreCommands {
@@ -44,7 +43,7 @@ export class StoreCommands {
         hint: 'See nokv stores',
       });
     }
-    if (step === 'remove') mustBeEmpty(store, coverAll(this.#registry.routes));
+    if (step === 'remove') mustBeEmpty(store, this.#registry.isComplete);
     const isSo = step === 'drain';
     if (isSo !== this.#drained.has(storeId)) await this.#write([drainedRow(storeId, isSo)]);
     if (isSo) this.#drained.add(storeId);

@@ -665,12 +665,14 @@ export class Store implements StoreService {
    * engine.
    */
   #runMaintenance(): void {
+    let fingerprint = 0;
     for (const peer of this.peers) {
       if (!peer.isLeader) continue;
       this.#admin.tick(peer);
       peer.proposeMaintenance();
+      fingerprint += peer.term + peer.region.memberVersion;
     }
-    this.regions.timestamps?.tick(() => this.#admin.nodeStatus());
+    this.regions.timestamps?.tick(() => this.#admin.nodeStatus(), fingerprint);
     const version = this.regions.gcSafePoint;
     if (version > 0) this.#db.keepHistoryFrom({ version, wallMs: wallMsOf(version) });
   }

@@ -15,13 +15,18 @@ export interface RegionRange {
 
 const FIRST_KEY: Uint8Array = new Uint8Array(0);
 
+/** Called with 1 after an entry was inserted, and with -1 before one is removed. */
+export type RegionMapListener<T> = (known: T, sign: 1 | -1) => void;
+
 /** `T` is the caller's information about one region. */
 export class RegionMap<T> {
   readonly #rangeOf: (known: T) => RegionRange;
+  readonly #onChange: RegionMapListener<T> | undefined;
   readonly #list: T[];
   readonly #byId: Map<number, T>;
 
-  constructor(rangeOf: (known: T) => RegionRange) {
+  constructor(rangeOf: (known: T) => RegionRange, onChange?: RegionMapListener<T>) {
+    this.#onChange = onChange;
     this.#rangeOf = rangeOf;
     this.#list = [];
     this.#byId = new Map();
@@ -44,8 +49,10 @@ export class RegionMap<T> {
     const { regionId, start, end, rangeVersion } = this.#rangeOf(next);
     const known = this.#byId.get(regionId);
     if (known !== undefined && this.#rangeOf(known).rangeVersion === rangeVersion) {
+      this.#onChange?.(known, -1);
       this.#list[this.#countBefore(start)] = next;
       this.#byId.set(regionId, next);
+      this.#onChange?.(next, 1);
       return true;
     }
     const others = this.#within(start, end).filter((one) => one !== known);
@@ -54,11 +61,13 @@ export class RegionMap<T> {
     if (known !== undefined) this.#remove(known);
     this.#list.splice(this.#countBefore(start), 0, next);
     this.#byId.set(regionId, next);
+    this.#onChange?.(next, 1);
     return true;
   }
 
   #remove(known: T): void {
     const { regionId, start } = this.#rangeOf(known);
+    this.#onChange?.(known, -1);
     this.#list.splice(this.#countBefore(start), 1);
     this.#byId.delete(regionId);
   }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RegionHistory, snapshotOf } from '../../src/pd/cluster-view.js';
+import { snapshotOf } from '../../src/pd/cluster-view.js';
 import { Registry } from '../../src/pd/registry.js';
 import type { ClusterSnapshot } from '../../src/pd/schedule/snapshot.js';
 import { StoreCommands } from '../../src/pd/store-commands.js';
@@ -7,14 +7,12 @@ import { regionOf, statusOf } from './reports.js';
 
 it('takes no burst for work that lasts, and no new leader for an idle one', () => {
   const registry = new Registry([], 0);
-  const past = new RegionHistory();
   const loadAfter = (fromMs: number, ms: number, reads: number): number => {
     const traffic = { reads, writes: 0, readBytes: 0, writtenBytes: 0 };
     for (let nowMs = fromMs; nowMs <= fromMs + ms; nowMs += 1000) {
       registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), nowMs);
-      past.update(registry.routes, nowMs);
     }
-    return past.of(1, fromMs + ms).load;
+    return registry.routeOf(1)?.load ?? NaN;
   };
   expect(loadAfter(0, 2_000, 3_000)).toBeLessThan(300);
   expect(loadAfter(3_000, 120_000, 3_000)).toBeGreaterThan(2_800);
@@ -30,7 +28,7 @@ it('takes no replica for lost before the leader of its region has spoken once mo
   ] as const;
   const region = { ...regionOf(1, '', ''), members };
   const lostAt = (nowMs: number): readonly number[] | undefined =>
-    snapshotOf(registry, new Set(), new RegionHistory(), nowMs).regions[0]?.lost;
+    snapshotOf(registry, new Set(), nowMs).regions[0]?.lost;
   registry.applyReport(statusOf(1, [region]), 1000);
   // It was merged away there, or the disk is empty: who leads knows.
   registry.applyReport(statusOf(2, []), 1500);
@@ -45,7 +43,7 @@ const THREE = [1, 2, 3].map((storeId) => ({
   role: 'voter' as const,
 }));
 const pictureAt = (registry: Registry, nowMs: number): ClusterSnapshot =>
-  snapshotOf(registry, new Set(), new RegionHistory(), nowMs);
+  snapshotOf(registry, new Set(), nowMs);
 
 it('takes no replica for lost because of an old report, even after a pardon', () => {
   const registry = new Registry([], 0);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { coverAll, Routes } from '../../src/pd/routes.js';
+import { Routes } from '../../src/pd/routes.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
 import { regionOf } from './reports.js';
 
@@ -19,13 +19,13 @@ const heard = (...said: readonly RegionStatus[]): Routes => {
 describe('Routes', () => {
   it('stand in the order of their keys, and cover all when every leader has spoken', () => {
     const [a, b, c] = [regionOf(3, 'm', ''), regionOf(1, '', 'd'), regionOf(2, 'd', 'm')];
-    expect(coverAll(heard(a, b).all)).toBe(false);
+    expect(heard(a, b).isComplete).toBe(false);
     const routes = heard(a, b, c);
     expect(shown(routes)).toEqual(['1 -d', '2 d-m', '3 m-']);
-    expect(coverAll(routes.all)).toBe(true);
+    expect(routes.isComplete).toBe(true);
     // After a change of leaders of the control plane nobody has spoken.
-    expect(coverAll(new Routes([a, b, c]).all)).toBe(false);
-    expect(coverAll([])).toBe(false);
+    expect(new Routes([a, b, c]).isComplete).toBe(false);
+    expect(new Routes().isComplete).toBe(false);
   });
 
   it('follow the leader of the greatest term', () => {

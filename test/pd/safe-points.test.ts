@@ -87,14 +87,19 @@ describe('nextSafePoints', () => {
       ago(11),
     ],
   ] as const)('%s', (_name, present, { oldestRead }, left, right, safePoint, released) => {
-    const facts = { nowMs: NOW_MS, oldestRead, routes: regions(left, right) };
+    const facts = { nowMs: NOW_MS, oldestRead, routes: regions(left, right), isComplete: true };
     expect(nextSafePoints(present, facts)).toEqual({ safePoint, released });
   });
 
   it('does nothing while a region is not heard of', () => {
     const routes = new Routes([regionOf(2, 'm', '')]);
     routes.applyReport({ ...regionOf(1, '', 'm'), safePoint: ago(11) });
-    const facts = { nowMs: NOW_MS, oldestRead: 0, routes: routes.all };
+    const facts = {
+      nowMs: NOW_MS,
+      oldestRead: 0,
+      routes: routes.all,
+      isComplete: routes.isComplete,
+    };
     expect(nextSafePoints(set, facts)).toEqual(set);
   });
 });

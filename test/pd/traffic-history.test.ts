@@ -9,6 +9,7 @@ import {
 import { regionOf } from './reports.js';
 
 const text = new TextDecoder();
+const CLOCK = { nextTurn: () => Promise.resolve() };
 const WALL_MS = 1_800_000_000_000;
 
 /** Regions that begin with these keys, and what is written there a second. */
@@ -30,13 +31,13 @@ function read(history: TrafficHistory, measure: Measure = 'writtenBytes'): unkno
 }
 
 describe('TrafficHistory', () => {
-  it('has the averages of each minute, region by region', () => {
-    const history = new TrafficHistory();
-    history.sample(routesOf({ '': 10, m: 100 }).all, 0, WALL_MS);
-    history.sample(routesOf({ '': 30, m: 100 }).all, 10_000, WALL_MS + 10_000);
+  it('has the averages of each minute, region by region', async () => {
+    const history = new TrafficHistory(CLOCK);
+    await history.sample(routesOf({ '': 10, m: 100 }).all, 0, WALL_MS);
+    await history.sample(routesOf({ '': 30, m: 100 }).all, 10_000, WALL_MS + 10_000);
     // Too soon to be new.
-    history.sample(routesOf({ '': 999, m: 999 }).all, 12_000, WALL_MS + 12_000);
-    history.sample(routesOf({ '': 0, m: 7 }).all, SPAN_MS, WALL_MS + SPAN_MS);
+    await history.sample(routesOf({ '': 999, m: 999 }).all, 12_000, WALL_MS + 12_000);
+    await history.sample(routesOf({ '': 0, m: 7 }).all, SPAN_MS, WALL_MS + SPAN_MS);
     expect(read(history)).toEqual([
       ['', 'm'],
       [
@@ -53,12 +54,12 @@ describe('TrafficHistory', () => {
     ]);
   });
 
-  it('shares what a region had among those that it was split into', () => {
-    const history = new TrafficHistory();
-    history.sample(routesOf({ '': 10, m: 90 }).all, 0, WALL_MS);
+  it('shares what a region had among those that it was split into', async () => {
+    const history = new TrafficHistory(CLOCK);
+    await history.sample(routesOf({ '': 10, m: 90 }).all, 0, WALL_MS);
     const split = routesOf({ '': 10, m: 20, p: 30, t: 40 }).all;
-    history.sample(split, 10_000, WALL_MS + 10_000);
-    history.sample(split, SPAN_MS, WALL_MS + SPAN_MS);
+    await history.sample(split, 10_000, WALL_MS + 10_000);
+    await history.sample(split, SPAN_MS, WALL_MS + SPAN_MS);
     expect(read(history)).toEqual([
       ['', 'm', 'p', 't'],
       [
@@ -68,8 +69,8 @@ describe('TrafficHistory', () => {
     ]);
   });
 
-  it('is bounded, however many regions and hours there are', () => {
-    const history = new TrafficHistory();
+  it('is bounded, however many regions and hours there are', async () => {
+    const history = new TrafficHistory(CLOCK);
     const keyOf = (i: number): string => (i === 0 ? '' : `${i}`.padStart(6, '0').padEnd(100, '-'));
     const many = (from: number): Routes =>
       routesOf(
@@ -77,7 +78,7 @@ describe('TrafficHistory', () => {
       );
     const [first, later] = [many(0), many(7)];
     for (let i = 0; i < 400; i++) {
-      history.sample((i < 100 ? first : later).all, i * SPAN_MS, WALL_MS + i * SPAN_MS);
+      await history.sample((i < 100 ? first : later).all, i * SPAN_MS, WALL_MS + i * SPAN_MS);
     }
     const { starts, spans } = history.read('writtenBytes');
     expect(spans).toHaveLength(360);

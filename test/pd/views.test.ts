@@ -3,6 +3,7 @@ import { Registry } from '../../src/pd/registry.js';
 import { TrafficHistory } from '../../src/pd/dashboard/traffic-history.js';
 import { clusterView, trafficView } from '../../src/pd/dashboard/views.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';
+import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { regionOf, statusOf } from './reports.js';
 
 const NOTHING = { stores: [], operators: [] };
@@ -53,12 +54,12 @@ describe('what the page is told', () => {
     expect(viewOf(region).at(-1)).toBe(text);
   });
 
-  it('has levels of traffic', () => {
-    const history = new TrafficHistory();
+  it('has levels of traffic', async () => {
+    const history = new TrafficHistory(new SimClock());
     const registry = new Registry([], 0);
     const traffic = { writes: 0, reads: 1, writtenBytes: 1023, readBytes: 0 };
     registry.applyReport(statusOf(1, [{ ...regionOf(1, '', ''), traffic }]), 0);
-    history.sample(registry.routes, 0, WALL_MS);
+    await history.sample(registry.routes, 0, WALL_MS);
     const levelsOf = (name: string): readonly number[] => [
       ...Buffer.from(trafficView(history, name).levels, 'base64'),
     ];

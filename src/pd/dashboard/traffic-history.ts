@@ -7,8 +7,10 @@
  * MB. Most spans have the same boundaries and share them, which makes 2 MB typical.
  */
 import { compareArrays } from '../../base/bytes.js';
+import type { Clock } from '../../base/env.js';
 import type { Traffic } from '../../rpc/messages/status.js';
 import type { KnownRoute } from '../routes.js';
+import { forEachSlice } from '../slices.js';
 
 export const SPAN_MS = 60_000;
 /** Six hours. */
@@ -42,14 +44,16 @@ export class TrafficHistory {
   /** Oldest first. */
   #spans: Span[];
   #sampledMs: number;
+  readonly #clock: Pick<Clock, 'nextTurn'>;
 
-  constructor() {
+  constructor(clock: Pick<Clock, 'nextTurn'>) {
+    this.#clock = clock;
     this.#spans = [];
     this.#sampledMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Takes a sample if one is due. PD calls it after every report. `nowMs` is monotonic, and `wallMs` is the wall clock. */
-  sample(routes: readonly KnownRoute[], nowMs: number, wallMs: number): void {
+  async sample(routes: readonly KnownRoute[], nowMs: number, wallMs: number): Promise<void> {
     if (nowMs - this.#sampledMs < SAMPLE_MS || routes.length === 0) return;
     this.#sampledMs = nowMs;
     const fromMs = wallMs - (wallMs % SPAN_MS);
@@ -60,7 +64,11 @@ export class TrafficHistory {
       this.#spans.push(span);
       if (this.#spans.length > SPANS_MAX) this.#spans.shift();
     }
-    add(span, routes);
+    const current = span;
+    current.samples++;
+    await forEachSlice(this.#clock, routes, (slice) => {
+      add(current, slice);
+    });
   }
 
   read(measure: Measure): History {
@@ -81,7 +89,10 @@ function newSpan(
   before: readonly Uint8Array[] = [],
 ): Span {
   const step = Math.ceil(routes.length / ROWS_MAX);
-  const firsts = routes.filter((_, i) => i % step === 0);
+  const firsts = Array.from(
+    { length: Math.ceil(routes.length / step) },
+    (_, i) => routes[i * step] as KnownRoute,
+  );
   // The keys are copied, because they are views of a larger network buffer.
   const own = firsts.map(({ route }) => beginningOf(route.start ?? NO_KEY, KEY_BYTES_MAX).slice());
   const isSame =
@@ -91,10 +102,9 @@ function newSpan(
   return { fromMs, starts, sums: new Float32Array(starts.length * MEASURES.length), samples: 0 };
 }
 
-/** Adds one sample. A region that was split or merged during the span counts for the row that contains its start key. */
+/** Adds the traffic of some regions to a sample. A region that was split or merged during the span counts for the row that contains its start key. */
 function add(span: Span, routes: readonly KnownRoute[]): void {
   const { starts, sums } = span;
-  span.samples++;
   let row = 0;
   for (const { route, status } of routes) {
     const start = route.start ?? NO_KEY;

@@ -7,6 +7,10 @@ export interface ClusterView extends StoresReport {
   readonly clusterId: string;
   /** The regions in key order. Each is a tuple, which keeps the response small for ten thousand regions. */
   readonly regions: readonly RegionView[];
+  /** The totals of the regions that the list leaves out. Absent if it is complete. */
+  readonly unlisted?: Readonly<
+    Record<'regions' | 'problems' | 'bytes' | 'writes' | 'reads', number>
+  >;
   /** The alarms in the last report of each store. A PD leader of an older release sends none. */
   readonly alarms?: readonly AlarmView[];
 }

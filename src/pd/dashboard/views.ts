@@ -1,11 +1,13 @@
 /** Builds the data of PD's dashboard page, which is served as JSON. Keys are formatted for display, and long keys are truncated. */
 import { readableKey } from '../../base/escaped-text.js';
+import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { alarmTexts } from '../../rpc/messages/alarm-text.js';
 import type { StoresReport } from '../../rpc/messages/pd.js';
 import type { Registry } from '../registry.js';
 import type { KnownRoute } from '../routes.js';
 import { SILENT_MS } from '../schedule/snapshot.js';
+import { forEachSlice } from '../slices.js';
 import {
   beginningOf,
   type Measure,
@@ -23,23 +25,75 @@ const LEVELS_PER_DOUBLING = 6;
 const KEY_LENGTH_MAX = 120;
 /** A follower is shown as lagging when it is more than this many entries behind its leader. */
 const LAG_MAX = 100;
+/** The most regions that the page lists. Those with a problem have priority. */
+const LISTED_MAX = 10_000;
 
 export function clusterView(
   clusterId: string,
   registry: Registry,
   report: StoresReport,
   nowMs: number,
+  routes = registry.routes,
 ): ClusterView {
-  const regions = registry.routes.map((known) => regionView(known, nowMs));
+  const regions = routes.map((known) => regionView(known, nowMs));
   const alarms = [...registry.known].flatMap(([storeId, { facts }]) =>
     alarmTexts(storeId, facts?.alarms),
   );
   return { clusterId, ...report, regions, alarms };
 }
 
+/** Returns `head`, a view without regions, as JSON with at most `listedMax` of the routes. The work is done in slices. */
+export async function clusterViewJson(
+  clock: Pick<Clock, 'nextTurn'>,
+  head: ClusterView,
+  routes: readonly KnownRoute[],
+  nowMs: number,
+  listedMax = LISTED_MAX,
+): Promise<string> {
+  const all = routes.slice();
+  const troubled = new Set<KnownRoute>();
+  await forEachSlice(clock, all.length > listedMax ? all : [], (slice) => {
+    for (const known of slice) {
+      if (troubled.size < listedMax && hasProblem(known, nowMs)) troubled.add(known);
+    }
+  });
+  let healthyLeft = listedMax - troubled.size;
+  const unlisted = { regions: 0, problems: 0, bytes: 0, writes: 0, reads: 0 };
+  const parts: string[] = [];
+  await forEachSlice(clock, all, (slice) => {
+    const listed: RegionView[] = [];
+    for (const known of slice) {
+      if (troubled.has(known) || healthyLeft-- > 0) {
+        listed.push(regionView(known, nowMs));
+        continue;
+      }
+      const { status } = known;
+      unlisted.regions++;
+      unlisted.bytes += status?.bytes ?? 0;
+      if (troubled.size === listedMax && hasProblem(known, nowMs)) unlisted.problems++;
+      if (!isLedAt(known, nowMs)) continue;
+      unlisted.writes += status?.traffic.writes ?? 0;
+      unlisted.reads += status?.traffic.reads ?? 0;
+    }
+    if (listed.length > 0) parts.push(JSON.stringify(listed).slice(1, -1));
+  });
+  const rest = {
+    ...head,
+    regions: undefined,
+    unlisted: unlisted.regions > 0 ? unlisted : undefined,
+  };
+  return `${JSON.stringify(rest).slice(0, -1)},"regions":[${parts.join(',')}]}`;
+}
+
+const isLedAt = ({ status, heardMs }: KnownRoute, nowMs: number): boolean =>
+  status !== undefined && nowMs - heardMs <= SILENT_MS;
+
+const hasProblem = (known: KnownRoute, nowMs: number): boolean =>
+  !isLedAt(known, nowMs) || problemOf(known) !== '';
+
 function regionView(known: KnownRoute, nowMs: number): RegionView {
-  const { route, status, heardMs } = known;
-  const isLed = status !== undefined && nowMs - heardMs <= SILENT_MS;
+  const { route, status } = known;
+  const isLed = isLedAt(known, nowMs);
   const { writes = 0, reads = 0, writtenBytes = 0, readBytes = 0 } = status?.traffic ?? {};
   const traffic = isLed ? ([writes, reads, writtenBytes, readBytes] as const) : NOTHING;
   return [

@@ -10,23 +10,39 @@ import { TRANSFERS_MAX } from './plan.js';
 const TOLERANCE = 0.05;
 
 export function balanceLeaders(plan: Plan): void {
-  for (;;) {
+  const exhausted = new Set<PlannedStore>();
+  while (plan.mayBalance) {
     const open = [...plan.stores.values()].filter(
-      (store) => plan.isOpen(store) && store.replicas > 0,
+      (store) => plan.mayLead(store) && store.replicas > 0,
     );
     const count = open.reduce((sum, { leaders }) => sum + leaders, 0);
     const gapMin = Math.max(1, (TOLERANCE * count) / open.length);
-    if (!transferOne(plan, open, gapMin)) return;
+    if (!transferOne(plan, open, gapMin, exhausted)) return;
   }
 }
 
-function transferOne(plan: Plan, stores: readonly PlannedStore[], gapMin: number): boolean {
+/** `exhausted` collects the stores from which no chain starts in this round. */
+function transferOne(
+  plan: Plan,
+  stores: readonly PlannedStore[],
+  gapMin: number,
+  exhausted: Set<PlannedStore>,
+): boolean {
   const free = stores.filter(({ transfers }) => transfers < TRANSFERS_MAX);
   free.sort((a, b) => b.leaders - a.leaders || a.storeId - b.storeId);
+  const byId = new Map(free.map((store) => [store.storeId, store]));
+  const fewest = free.at(-1)?.leaders ?? 0;
   for (const from of free) {
-    const chain = transferChain(plan, free, from, gapMin);
+    if (from.leaders - gapMin <= fewest) break;
+    if (exhausted.has(from)) continue;
+    const reached = reachableFrom(plan, byId, from);
+    const chain = bestChain(reached, from.leaders - gapMin);
     const last = chain.at(-1);
-    if (last === undefined) continue;
+    if (last === undefined) {
+      // The later stores have fewer leaders, so one that `from` reaches cannot do better.
+      for (const store of reached.keys()) exhausted.add(store);
+      continue;
+    }
     const [most, least] = [from.leaders, last.to.leaders];
     const reason = `store ${from.storeId} leads ${most}, store ${last.to.storeId} leads ${least}`;
     for (const { region, to } of chain) {
@@ -39,34 +55,40 @@ function transferOne(plan: Plan, stores: readonly PlannedStore[], gapMin: number
 
 interface Step {
   readonly region: PlannedRegion;
+  readonly from: PlannedStore;
   readonly to: PlannedStore;
 }
 
-/**
- * Finds, by breadth-first search, the shortest chain of leader transfers to the reachable store with the fewest leaders. Returns
- * an empty chain if no store is more than `gapMin` below `from`.
- */
-function transferChain(
+/** Finds the reachable stores by breadth-first search, each with the last step of the shortest chain of leader transfers to it. */
+function reachableFrom(
   plan: Plan,
-  stores: readonly PlannedStore[],
-  from: PlannedStore,
-  gapMin: number,
-): readonly Step[] {
-  const chains = new Map<PlannedStore, readonly Step[]>([[from, []]]);
-  for (const [store, chain] of chains) {
-    for (const region of plan.regions) {
-      if (region.leader !== store.storeId || !plan.isFree(region)) continue;
-      for (const to of stores) {
-        if (!chains.has(to) && region.ready.includes(to.storeId)) {
-          chains.set(to, [...chain, { region, to }]);
-        }
+  stores: ReadonlyMap<number, PlannedStore>,
+  start: PlannedStore,
+): ReadonlyMap<PlannedStore, Step | undefined> {
+  const reached = new Map<PlannedStore, Step | undefined>([[start, undefined]]);
+  for (const from of reached.keys()) {
+    if (reached.size === stores.size) break;
+    for (const region of from.led) {
+      if (!plan.isFree(region)) continue;
+      for (const id of region.ready) {
+        const to = stores.get(id);
+        if (to !== undefined && !reached.has(to)) reached.set(to, { region, from, to });
       }
     }
   }
-  let best: readonly Step[] = [];
-  let least = from.leaders - gapMin;
-  for (const [store, chain] of chains) {
-    if (store.leaders < least) [best, least] = [chain, store.leaders];
+  return reached;
+}
+
+/** Returns the chain to the reached store with the fewest leaders, or an empty chain if none has fewer than `below`. */
+function bestChain(
+  reached: ReadonlyMap<PlannedStore, Step | undefined>,
+  below: number,
+): readonly Step[] {
+  let last: Step | undefined;
+  for (const step of reached.values()) {
+    if (step !== undefined && step.to.leaders < (last?.to.leaders ?? below)) last = step;
   }
-  return best;
+  const chain: Step[] = [];
+  for (let step = last; step !== undefined; step = reached.get(step.from)) chain.unshift(step);
+  return chain;
 }

@@ -4,34 +4,47 @@
  */
 import { hasRoom, hostOf, hostsOf } from './place.js';
 import { weightOf } from './snapshot.js';
-import { SNAPSHOTS_MAX, type Plan, type PlannedRegion, type PlannedStore } from './plan.js';
+import type { Plan, PlannedRegion, PlannedStore } from './plan.js';
 
 const TOLERANCE = 0.05;
 
 export function balanceSizes(plan: Plan): void {
-  for (;;) {
+  const exhausted = new Set<PlannedStore>();
+  while (plan.mayBalance) {
     const open = [...plan.stores.values()].filter((store) => plan.isOpen(store));
     if (open.length < 2) return;
     open.sort((a, b) => b.bytes - a.bytes || a.storeId - b.storeId);
     const mean = open.reduce((sum, { bytes }) => sum + bytes, 0) / open.length;
-    if (!moveOne(plan, open, TOLERANCE * mean)) return;
+    if (!moveOne(plan, open, TOLERANCE * mean, exhausted)) return;
   }
 }
 
-/** Proposes one move, and returns false if none is possible. `stores` is sorted largest first. */
-function moveOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number): boolean {
+/**
+ * Proposes one move, and returns false if none is possible. `stores` is sorted largest first. `exhausted` collects the stores from
+ * which nothing can move in this round.
+ */
+function moveOne(
+  plan: Plan,
+  stores: readonly PlannedStore[],
+  tolerance: number,
+  exhausted: Set<PlannedStore>,
+): boolean {
+  const targets = stores.filter((store) => plan.takesSnapshot(store)).reverse();
   for (const from of stores) {
-    for (const to of [...stores].reverse()) {
+    if (exhausted.has(from)) continue;
+    let movable: readonly PlannedRegion[] | undefined;
+    for (const to of targets) {
       const gap = from.bytes - to.bytes;
       if (gap <= tolerance) break;
-      if (to.snapshots >= SNAPSHOTS_MAX) continue;
-      const region = bestRegion(plan, from, to, gap / 2);
+      movable ??= from.held.filter((region) => isMovable(plan, region));
+      const region = bestRegion(plan, movable, from, to, gap / 2);
       if (region === undefined) continue;
       const reason = `store ${from.storeId} has ${percent(from, to)} more than store ${to.storeId}`;
       if (plan.propose(region, { kind: 'move', from: from.storeId, to: to.storeId, reason })) {
         return true;
       }
     }
+    exhausted.add(from);
   }
   return false;
 }
@@ -41,27 +54,29 @@ function percent(from: PlannedStore, to: PlannedStore): string {
   return more > 1000 ? 'many times' : `${Math.round(more)} %`;
 }
 
+function isMovable(plan: Plan, region: PlannedRegion): boolean {
+  const leader = plan.stores.get(region.leader);
+  // An under-replicated region is repaired first.
+  if (region.voters.length < plan.options.replicas || !plan.isSteady(region)) return false;
+  return leader === undefined || plan.takesSnapshot(leader);
+}
+
 /** Picks the largest region that fits. A region that `from` leads counts half, because moving a follower does not disturb clients. */
 function bestRegion(
   plan: Plan,
+  movable: readonly PlannedRegion[],
   from: PlannedStore,
   to: PlannedStore,
   weightMax: number,
 ): PlannedRegion | undefined {
   let best: PlannedRegion | undefined;
   let bestValue = 0;
-  for (const region of plan.regions) {
+  for (const region of movable) {
     const weight = weightOf(region);
-    if (weight > weightMax || !plan.isSteady(region)) continue;
-    const { voters, leader } = region;
-    // An under-replicated region is repaired first.
-    if (voters.length < plan.options.replicas) continue;
-    if (!voters.includes(from.storeId) || voters.includes(to.storeId)) continue;
-    if ((plan.stores.get(leader)?.snapshots ?? 0) >= SNAPSHOTS_MAX || !hasRoom(to, region))
-      continue;
+    const value = region.leader === from.storeId ? weight / 2 : weight;
+    if (weight > weightMax || value <= bestValue) continue;
+    if (region.voters.includes(to.storeId) || !hasRoom(to, region)) continue;
     if (hostsOf(plan, region, from.storeId).has(hostOf(to))) continue;
-    const value = leader === from.storeId ? weight / 2 : weight;
-    if (value <= bestValue) continue;
     [best, bestValue] = [region, value];
   }
   return best;

@@ -11,20 +11,31 @@ const ROWS_MIN = 500;
 const PART_MAX = 0.6;
 
 export function balanceTraffic(plan: Plan): void {
-  for (;;) {
+  const exhausted = new Set<PlannedStore>();
+  while (plan.mayBalance) {
     const open = [...plan.stores.values()].filter(
-      (store) => plan.isOpen(store) && store.replicas > 0 && store.transfers + 2 <= TRANSFERS_MAX,
+      (store) => plan.mayLead(store) && store.replicas > 0 && store.transfers + 2 <= TRANSFERS_MAX,
     );
     open.sort((a, b) => b.load - a.load || a.storeId - b.storeId);
     const mean = open.reduce((sum, { load }) => sum + load, 0) / Math.max(1, open.length);
-    if (!exchangeOne(plan, open, Math.max(ROWS_MIN, TOLERANCE * mean))) return;
+    if (!exchangeOne(plan, open, Math.max(ROWS_MIN, TOLERANCE * mean), exhausted)) return;
   }
 }
 
-/** Proposes one exchange, and returns false if none is possible. `stores` is sorted busiest first. */
-function exchangeOne(plan: Plan, stores: readonly PlannedStore[], tolerance: number): boolean {
+/**
+ * Proposes one exchange, and returns false if none is possible. `stores` is sorted busiest first. `exhausted` collects the stores that
+ * have nothing to exchange in this round.
+ */
+function exchangeOne(
+  plan: Plan,
+  stores: readonly PlannedStore[],
+  tolerance: number,
+  exhausted: Set<PlannedStore>,
+): boolean {
+  const targets = [...stores].reverse();
   for (const from of stores) {
-    for (const to of [...stores].reverse()) {
+    if (exhausted.has(from)) continue;
+    for (const to of targets) {
       const gap = from.load - to.load;
       if (gap <= tolerance) break;
       const quiet = from.leaders > to.leaders ? undefined : quietest(plan, to, from);
@@ -38,6 +49,7 @@ function exchangeOne(plan: Plan, stores: readonly PlannedStore[], tolerance: num
       plan.propose(quiet, { kind: 'lead', from: to.storeId, to: from.storeId, reason });
       return true;
     }
+    exhausted.add(from);
   }
   return false;
 }
@@ -46,10 +58,7 @@ const rowsText = ({ load }: PlannedStore): string => `${Math.round(load)} rows/s
 
 /** Returns the regions whose leadership `from` could transfer to `to` now. */
 function transferable(plan: Plan, from: PlannedStore, to: PlannedStore): readonly PlannedRegion[] {
-  return plan.regions.filter(
-    (region) =>
-      region.leader === from.storeId && region.ready.includes(to.storeId) && plan.isFree(region),
-  );
+  return from.led.filter((region) => region.ready.includes(to.storeId) && plan.isFree(region));
 }
 
 function quietest(plan: Plan, from: PlannedStore, to: PlannedStore): PlannedRegion | undefined {

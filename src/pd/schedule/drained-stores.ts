@@ -25,7 +25,7 @@ function drain(plan: Plan, region: PlannedRegion, { storeId }: PlannedStore): vo
 
 /** Picks the caught-up voter whose store has the fewest leaders. */
 function successorOf(plan: Plan, { ready }: PlannedRegion): PlannedStore | undefined {
-  const open = ready.map((id) => plan.stores.get(id)).filter((one) => plan.isOpen(one));
+  const open = ready.map((id) => plan.stores.get(id)).filter((one) => plan.mayLead(one));
   return open.reduce<PlannedStore | undefined>(
     (best, one) => (best === undefined || one.leaders < best.leaders ? one : best),
     undefined,

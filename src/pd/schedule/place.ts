@@ -5,7 +5,6 @@
 import { MIB } from '../../base/limits.js';
 import type { PlannedRegion, PlannedStore, Plan } from './plan.js';
 import type { StoreInfo } from './snapshot.js';
-import { SNAPSHOTS_MAX } from './plan.js';
 
 /** A target store must have this much free disk space, plus twice the size of the region. */
 const RESERVE_BYTES = 256 * MIB;
@@ -14,11 +13,12 @@ export const hostOf = ({ host, storeId }: StoreInfo): string => host || `store $
 
 /** Returns the hosts of the region's voters, leaving out the voter on store `without`. */
 export function hostsOf(plan: Plan, { voters }: PlannedRegion, without = 0): ReadonlySet<string> {
-  const hosts = voters.flatMap((id) => {
+  const hosts = new Set<string>();
+  for (const id of voters) {
     const store = id === without ? undefined : plan.stores.get(id);
-    return store === undefined ? [] : [hostOf(store)];
-  });
-  return new Set(hosts);
+    if (store !== undefined) hosts.add(hostOf(store));
+  }
+  return hosts;
 }
 
 export function hasRoom({ freeBytes }: StoreInfo, { bytes }: PlannedRegion): boolean {
@@ -35,26 +35,20 @@ export function placeFor(
   leaving: number,
 ): PlannedStore | undefined {
   const taken = hostsOf(plan, region, leaving);
-  // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
-  const order = (store: PlannedStore): readonly number[] => [
-    Number(taken.has(hostOf(store))),
-    Number(store.snapshots >= SNAPSHOTS_MAX),
-    store.bytes,
-    store.storeId,
-  ];
   let best: PlannedStore | undefined;
+  let bestRank = 0;
   for (const store of plan.stores.values()) {
     if (!plan.isOpen(store) || region.voters.includes(store.storeId)) continue;
     if (!hasRoom(store, region)) continue;
-    if (best === undefined || isLess(order(store), order(best))) best = store;
+    // A store at its snapshot limit ranks lower, so that the region does not wait while another store is free.
+    const rank = 2 * Number(taken.has(hostOf(store))) + Number(!plan.takesSnapshot(store));
+    const order =
+      best && (rank - bestRank || store.bytes - best.bytes || store.storeId - best.storeId);
+    if (order !== undefined && order >= 0) continue;
+    best = store;
+    bestRank = rank;
   }
   return best;
-}
-
-/** Compares two lists of numbers lexicographically. */
-function isLess(a: readonly number[], b: readonly number[]): boolean {
-  const i = a.findIndex((number, at) => number !== b[at]);
-  return i >= 0 && (a[i] as number) < (b[i] as number);
 }
 
 /** True if the region is on as many hosts after the move as before. */

@@ -2,6 +2,7 @@
  * The result of one scheduling round: the operators chosen so far, and the cluster as it will be once they finish. Each decision
  * sees the effect of the earlier ones and of the operators that are already running. PD builds a new plan in every round.
  */
+import { MIB } from '../../base/limits.js';
 import { needsSnapshot, type Operator, type Refusal } from './operator.js';
 import {
   type ClusterSnapshot,
@@ -11,8 +12,15 @@ import {
   weightOf,
 } from './snapshot.js';
 
-/** The most snapshots that one store sends or receives at a time. */
-export const SNAPSHOTS_MAX = 2;
+/**
+ * A store with two or more snapshots gets no further one while they add up to this size. The store limits the rate itself; the
+ * operators only have to keep it busy, and must not time out in its queue.
+ */
+const SNAPSHOT_BYTES_MAX = 256 * MIB;
+/** The most operators that run in the cluster at a time. */
+const RUNNING_MAX = 256;
+/** The most operators of one round after which the balancers still look for more. */
+const BALANCING_MAX = 24;
 /** The most leader transfers that one store takes part in at a time. */
 export const TRANSFERS_MAX = 4;
 /** The limit for each list of a plan. Further operators are left to a later round. */
@@ -27,7 +35,11 @@ export interface PlannedStore extends StoreInfo {
   load: number;
   /** The snapshots and leader transfers that are running or planned on this store. */
   snapshots: number;
+  snapshotBytes: number;
   transfers: number;
+  /** The regions of the snapshot that had a voter on this store, or their leader, before any operator of the plan. */
+  readonly held: PlannedRegion[];
+  readonly led: PlannedRegion[];
 }
 
 export interface PlannedRegion extends RegionInfo {
@@ -35,6 +47,22 @@ export interface PlannedRegion extends RegionInfo {
   voters: readonly number[];
   /** True if the region has a running or planned operator, or is in its cooldown after one. */
   isBusy: boolean;
+}
+
+function plannedStore(store: StoreInfo): PlannedStore {
+  const { bytes = 0, replicas = 0, leaders = 0, load = 0 } = store.totals ?? {};
+  return {
+    bytes,
+    replicas,
+    leaders,
+    load,
+    snapshots: 0,
+    snapshotBytes: 0,
+    transfers: 0,
+    held: [],
+    led: [],
+    ...store,
+  };
 }
 
 export class Plan {
@@ -47,6 +75,9 @@ export class Plan {
   readonly later: Operator[];
   /** The needed but impossible operators, by reason. */
   readonly #refused: Map<string, Refusal>;
+  readonly #runningCount: number;
+  /** The part of each limit that further operators may use. */
+  #share = 1;
 
   /** `coolingDown` holds the ids of the regions that are in their cooldown after an operator. */
   constructor(
@@ -56,20 +87,21 @@ export class Plan {
     coolingDown: ReadonlySet<number>,
   ) {
     this.options = options;
-    this.stores = new Map(
-      snapshot.stores.map((store) => [
-        store.storeId,
-        { ...store, bytes: 0, replicas: 0, leaders: 0, load: 0, snapshots: 0, transfers: 0 },
-      ]),
-    );
+    this.stores = new Map(snapshot.stores.map((store) => [store.storeId, plannedStore(store)]));
     this.regions = snapshot.regions.map((region) => ({
-      ...region,
       isBusy: coolingDown.has(region.regionId),
+      ...region,
     }));
+    this.#runningCount = running.length;
     this.operators = [];
     this.later = [];
     this.#refused = new Map();
-    for (const region of this.regions) this.#count(region, 1);
+    const hasTotals = snapshot.stores.some(({ totals }) => totals !== undefined);
+    for (const region of this.regions) {
+      if (!hasTotals) this.#count(region, 1);
+      for (const id of region.voters) this.stores.get(id)?.held.push(region);
+      this.stores.get(region.leader)?.led.push(region);
+    }
     const byId = new Map(this.regions.map((region) => [region.regionId, region]));
     for (const operator of running) {
       const region = byId.get(operator.regionId);
@@ -83,6 +115,27 @@ export class Plan {
 
   get refused(): readonly Refusal[] {
     return [...this.#refused.values()];
+  }
+
+  /** Leaves half of each limit to the repairs of later rounds. The schedulers that only improve the cluster run after this call. */
+  reserveForRepairs(): void {
+    this.#share = 1 / 2;
+  }
+
+  /** True while the balancers may add operators. */
+  get mayBalance(): boolean {
+    return this.operators.length < BALANCING_MAX && !this.#isFull;
+  }
+
+  get #isFull(): boolean {
+    const { length } = this.operators;
+    return length >= LISTED_MAX || this.#runningCount + length >= this.#share * RUNNING_MAX;
+  }
+
+  /** True if the store may send or receive another snapshot. */
+  takesSnapshot({ snapshots, snapshotBytes }: PlannedStore): boolean {
+    if (snapshots >= this.#share * this.options.snapshotsMax) return false;
+    return snapshots < 2 || snapshotBytes < this.#share * SNAPSHOT_BYTES_MAX;
   }
 
   isDead({ silentMs }: StoreInfo): boolean {
@@ -106,15 +159,20 @@ export class Plan {
     return this.isFree(region) && region.voters.every(isSound);
   }
 
-  /** True if the store may receive replicas and leaders. */
+  /** True if the store may receive replicas. */
   isOpen(store: PlannedStore | undefined): store is PlannedStore {
     return store !== undefined && !store.isDrained && store.isReporting;
+  }
+
+  /** True if the store may receive leaders. */
+  mayLead(store: PlannedStore | undefined): store is PlannedStore {
+    return this.isOpen(store) && store.isUnfit !== true;
   }
 
   /** Adds an operator to the plan. Returns false, and defers the operator, if its stores are at a limit or the plan is full. */
   propose(region: PlannedRegion, what: Omit<Operator, 'regionId'>): boolean {
     const operator = { ...what, regionId: region.regionId };
-    if (this.operators.length >= LISTED_MAX || !this.#hasRoomFor(region, operator)) {
+    if (this.#isFull || !this.#hasRoomFor(region, operator)) {
       if (this.later.length < LISTED_MAX) this.later.push(operator);
       region.isBusy = true;
       return false;
@@ -126,7 +184,7 @@ export class Plan {
 
   /** Plans a merge. Both regions must have their replicas on the same stores. */
   merge(region: PlannedRegion, into: PlannedRegion, reason: string): void {
-    if (this.operators.length >= LISTED_MAX) return;
+    if (this.#isFull) return;
     const { regionId } = region;
     this.operators.push({ kind: 'merge', regionId, from: 0, to: into.regionId, reason });
     region.isBusy = true;
@@ -146,9 +204,7 @@ export class Plan {
     const isFree = (storeId: number): boolean => {
       const store = this.stores.get(storeId);
       if (store === undefined) return true;
-      return needsSnapshot(operator)
-        ? store.snapshots < SNAPSHOTS_MAX
-        : store.transfers < TRANSFERS_MAX;
+      return needsSnapshot(operator) ? this.takesSnapshot(store) : store.transfers < TRANSFERS_MAX;
     };
     if (operator.kind === 'remove') return true;
     // The region's leader sends the snapshot, so the limit applies to its store.
@@ -161,8 +217,10 @@ export class Plan {
     for (const id of busy) {
       const store = this.stores.get(id);
       if (store === undefined || kind === 'remove') continue;
-      if (needsSnapshot(operator)) store.snapshots++;
-      else store.transfers++;
+      if (needsSnapshot(operator)) {
+        store.snapshots++;
+        store.snapshotBytes += region.bytes;
+      } else store.transfers++;
     }
     this.#count(region, -1);
     const successor = region.voters.find((id) => id !== from) ?? 0;

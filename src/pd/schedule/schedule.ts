@@ -25,6 +25,7 @@ export function schedule(
   drainStores(plan);
   separateHosts(plan);
   if (options.isBalancing) {
+    plan.reserveForRepairs();
     mergeSmallRegions(plan);
     balanceSizes(plan);
     balanceLeaders(plan);

@@ -7,9 +7,8 @@ import type { Plan, PlannedStore } from './plan.js';
 
 export function separateHosts(plan: Plan): void {
   for (const region of plan.regions) {
-    if (!plan.isSteady(region)) continue;
+    if (hostsOf(plan, region).size === region.voters.length || !plan.isSteady(region)) continue;
     const stores = region.voters.flatMap((id) => plan.stores.get(id) ?? []);
-    if (hostsOf(plan, region).size === stores.length) continue;
     const fullest = crowded(stores);
     const place = placeFor(plan, region, fullest.storeId);
     if (place === undefined || hostsOf(plan, region, fullest.storeId).has(hostOf(place))) continue;

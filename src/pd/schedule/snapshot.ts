@@ -4,6 +4,14 @@
  */
 import { MIB } from '../../base/limits.js';
 
+/** What a store holds: the weight and number of its voters, the number of its leaders, and their load in rows per second. */
+export interface StoreTotals {
+  bytes: number;
+  replicas: number;
+  leaders: number;
+  load: number;
+}
+
 export interface StoreInfo {
   readonly storeId: number;
   /** The name of the machine. A store with an empty name counts as the only store on its host. */
@@ -16,8 +24,12 @@ export interface StoreInfo {
   readonly isDrained: boolean;
   /** True if the leaders on this store replace lost replicas without PD. */
   readonly replacesLost?: boolean | undefined;
+  /** True if the store hands its leaderships away, because its disk or its connection to PD has a fault. */
+  readonly isUnfit?: boolean | undefined;
   /** The free disk space, or undefined if it is unknown. */
   readonly freeBytes: number | undefined;
+  /** The totals over all regions of the cluster. If absent, the snapshot has all regions, and the plan counts them. */
+  readonly totals?: Readonly<StoreTotals>;
 }
 
 export interface RegionInfo {
@@ -45,7 +57,7 @@ export interface RegionInfo {
 
 export interface ClusterSnapshot {
   readonly stores: readonly StoreInfo[];
-  /** The regions in key order. */
+  /** Adjacent regions in key order, possibly followed by other regions that have a running operator. */
   readonly regions: readonly RegionInfo[];
 }
 
@@ -64,6 +76,8 @@ export interface ScheduleOptions {
    * regions.
    */
   readonly regionsMin: number;
+  /** The most operators whose snapshots one store sends or receives at a time. Balancing and merging may use half of them. */
+  readonly snapshotsMax: number;
 }
 
 export const DEFAULT_SCHEDULE: ScheduleOptions = {
@@ -72,6 +86,7 @@ export const DEFAULT_SCHEDULE: ScheduleOptions = {
   isBalancing: true,
   mergeMs: 3_600_000,
   regionsMin: 100,
+  snapshotsMax: 32,
 };
 
 /** A store that is silent for longer than this receives no replicas or leaders. */
@@ -81,4 +96,4 @@ export const SILENT_MS = 10_000;
 const REGION_COST = MIB;
 
 /** The weight of a replica in bytes, for comparing stores. */
-export const weightOf = ({ bytes }: RegionInfo): number => bytes + REGION_COST;
+export const weightOf = ({ bytes }: Pick<RegionInfo, 'bytes'>): number => bytes + REGION_COST;

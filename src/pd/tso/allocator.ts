@@ -15,7 +15,6 @@ import type { OwnRegion } from '../own-region.js';
 import { IDS_ROW, type PdRow, readNumber, TIMESTAMPS_ROW } from '../pd-rows.js';
 import { highestTimestamp, idsIn, missingKeys } from './recovery.js';
 import type { Registry } from '../registry.js';
-import { coverAll } from '../routes.js';
 import { TimestampQueue } from './timestamp-queue.js';
 import { Timestamps, type TimestampDemand } from './timestamps.js';
 
@@ -58,6 +57,7 @@ export class TsoAllocator {
     this.#ids = new Ids(idsUntil);
     this.#idBound = new DurableBound(region, term, IDS_ROW, this.#ids);
     this.#recovery = until === 0 && !host.servesWithoutReports ? 'reports' : 'done';
+    for (const { route } of host.registry.routes) this.#ids.markUsed(route.regionId);
     this.refresh();
     if (this.#recovery === 'reports') {
       host.env.log.write('info', 'control plane waits for the reports of all regions', {
@@ -87,7 +87,8 @@ export class TsoAllocator {
 
   /** The cluster time, in milliseconds; undefined while PD may not give out timestamps. */
   get nowMs(): number | undefined {
-    return this.waitsFor === '' ? this.#timestamps.nowMs() : undefined;
+    const isReady = this.#recovery !== 'reports' && this.#timestamps.hasTime;
+    return isReady ? this.#timestamps.nowMs() : undefined;
   }
 
   /** Why PD gives out no timestamps yet; '' if it does. */
@@ -137,7 +138,7 @@ export class TsoAllocator {
       return;
     }
     this.#timestamps.resumeAbove(highestTimestamp(status));
-    if (!coverAll(registry.routes)) return;
+    if (!registry.isComplete) return;
     // A range that has changed proves an earlier PD, even if all regions with ids from it were merged away.
     const isRebuilt =
       this.#ids.isUsed || registry.routes.some(({ route }) => route.rangeVersion > 1);
@@ -147,12 +148,10 @@ export class TsoAllocator {
     env.log.write('info', 'control plane has the reports of all regions', {});
   }
 
-  /** Reads the stores and regions of the registry again. */
+  /** Reads the stores of the registry again. */
   refresh(): void {
-    const { stores, routes } = this.#host.registry;
-    const members = routes.flatMap(({ route }) => route.members.map(({ storeId }) => storeId));
-    this.#storeIds = [...new Set(members)];
+    const { stores, shares } = this.#host.registry;
+    this.#storeIds = shares.storeIds;
     for (const { storeId } of stores) this.#ids.markUsed(storeId);
-    for (const { route } of routes) this.#ids.markUsed(route.regionId);
   }
 }

@@ -25,7 +25,10 @@ export function highestTimestamp({ regions, clock }: NodeStatus): number {
 export function* idsIn({ storeId, stores, regions }: NodeStatus): Iterable<number> {
   yield storeId;
   for (const store of stores) yield store.storeId;
-  for (const { regionId, mergesInto } of regions) yield* [regionId, mergesInto];
+  for (const { regionId, mergesInto } of regions) {
+    yield regionId;
+    if (mergesInto !== 0) yield mergesInto;
+  }
 }
 
 /** Says which keys PD still waits for. Requires that the reported routes do not cover all keys. */

@@ -37,7 +37,7 @@ function showCluster(view: ClusterView): void {
   const { clusterId, stores } = view;
   const regions = view.regions.map(regionOf);
   byId('cluster', HTMLElement).textContent = clusterId;
-  tiles.show(stores, regions);
+  tiles.show(stores, regions, view.unlisted);
   showStores(view);
   alarms.stores = view.alarms ?? [];
   showAlarms([...alarms.members, ...alarms.stores]);

@@ -1,5 +1,5 @@
 /** Six summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
-import type { ReportedStore } from '../dashboard/view-types.js';
+import type { ClusterView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { bytesText, countText } from './format.js';
 import type { Region } from './region.js';
@@ -34,16 +34,22 @@ export class Tiles {
     byId('tiles', HTMLElement).append(...all.map((tile) => tile.element));
   }
 
-  show(stores: readonly ReportedStore[], regions: readonly Region[]): void {
+  show(
+    stores: readonly ReportedStore[],
+    regions: readonly Region[],
+    unlisted?: ClusterView['unlisted'],
+  ): void {
     const up = stores.filter(({ state }) => state !== 'silent' && state !== 'dead').length;
     const sum = (at: 'bytes' | 'writes' | 'reads'): string => {
-      const all = regions.reduce((so, region) => so + region[at], 0);
+      const all = regions.reduce((so, region) => so + region[at], unlisted?.[at] ?? 0);
       return at === 'bytes' ? bytesText(all) : countText(all);
     };
-    const bad = regions.filter(({ problem }) => problem !== '').length;
+    const bad = regions.filter(({ problem }) => problem !== '').length + (unlisted?.problems ?? 0);
     const isLess = up < stores.length;
     this.#stores.show(isLess ? `${up} of ${stores.length}` : String(up), 'stores up', isLess);
-    this.#regions.show(countText(regions.length), regions.length === 1 ? 'region' : 'regions');
+    const count = regions.length + (unlisted?.regions ?? 0);
+    const listed = unlisted === undefined ? '' : `, ${countText(regions.length)} listed`;
+    this.#regions.show(countText(count), count === 1 ? 'region' : `regions${listed}`);
     this.#bytes.show(sum('bytes'), 'of data, each copy');
     this.#writes.show(sum('writes'), 'rows written a second');
     this.#reads.show(sum('reads'), 'rows read a second');

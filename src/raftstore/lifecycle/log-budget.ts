@@ -29,6 +29,7 @@ export function logLimitsFor({ heapBytes }: MemorySize = AMPLE_MEMORY): LogLimit
 export class LogBudget {
   readonly #configured: LogLimits;
   #limits: LogLimits;
+  #diskBytesMax = Number.POSITIVE_INFINITY;
   #regions: number;
   #bytes: number;
 
@@ -63,6 +64,7 @@ export class LogBudget {
   /** Lowers the configured limits to what the disk has room for, until the next call. */
   limitTo(bytesMax: number): void {
     const { keptBytes, keptBytesMax } = this.#configured;
+    this.#diskBytesMax = bytesMax;
     this.#limits = {
       ...this.#configured,
       keptBytes: Math.min(keptBytes, bytesMax / 4),
@@ -72,7 +74,7 @@ export class LogBudget {
 
   /** The limit on the logs that are kept for followers that catch up after a Raft snapshot (snapshot/catch-up.ts). */
   get catchUpBytesMax(): number {
-    return 3 * this.#limits.keptBytesMax;
+    return Math.min(3 * this.#configured.keptBytesMax, this.#diskBytesMax);
   }
 
   /** Each region's share of `keptBytes`. */

@@ -31,6 +31,8 @@ const REPORT_MS_MAX = 4_000;
 const REPORT_MS_MIN = 200;
 /** A store that has had no timestamp for this long requests one, whether or not PD accepts its reports. */
 const PROBE_MS = 1_200;
+/** The interval after the leaders or their members have changed. PD waits for that report before it starts further operators. */
+const CHANGED_REPORT_MS = 90;
 /** A running PD has answered a store this long after the store's start. */
 const FIRST_ANSWER_MS = 2_000;
 /** A client's oldest read timestamp is reported to PD for at least this long, which holds back the safe point. */
@@ -97,8 +99,8 @@ export class StoreTimestamps {
   #isProbing: boolean;
   /** When `tick` last started a probe, by the monotonic clock. */
   #probedMs = 0;
-  /** When the last report was sent, by the monotonic clock, and how many regions it had. */
-  #reported: { readonly ms: number; readonly regions: number };
+  /** When the last report was sent, by the monotonic clock, how many regions it had, and its fingerprint. */
+  #reported: { readonly ms: number; readonly regions: number; readonly fingerprint: number };
   #isReporting: boolean;
   /** The oldest read timestamps of clients in the current and the previous period of OLDEST_MS. */
   #oldest: readonly [now: number, before: number];
@@ -117,7 +119,7 @@ export class StoreTimestamps {
     this.#firstReportMs = Infinity;
     this.#isUnreachable = false;
     this.#isProbing = false;
-    this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0 };
+    this.#reported = { ms: Number.NEGATIVE_INFINITY, regions: 0, fingerprint: 0 };
     this.#isReporting = false;
     this.#oldest = [Infinity, Infinity];
     this.#oldestAtMs = 0;
@@ -244,18 +246,26 @@ export class StoreTimestamps {
     this.#oldestAtMs = nowMs;
   }
 
-  /** Sends a report to PD if one is due. The store calls this at every tick. */
-  tick(status: () => NodeStatus): void {
+  /**
+   * Sends a report to PD if one is due. The store calls this at every tick. `fingerprint` is a number that changes when the store
+   * gains or loses a leadership, or when one of its leaders applies a configuration change.
+   */
+  tick(status: () => NodeStatus, fingerprint = 0): void {
     const nowMs = this.#clock.monotonicMs();
     if (this.silentMs > PROBE_MS && nowMs - this.#probedMs > PROBE_MS / 3) {
       this.#probedMs = nowMs;
       void this.#probe();
     }
     const minPauseMs = this.#isUnreachable || this.latest === 0 ? REPORT_MS_MIN : REPORT_MS;
-    const pauseMs = Math.min(REPORT_MS_MAX, Math.max(minPauseMs, this.#reported.regions));
+    const { regions } = this.#reported;
+    const isChanged = fingerprint !== this.#reported.fingerprint;
+    const wantedMs = isChanged
+      ? Math.max(CHANGED_REPORT_MS, regions / 2)
+      : Math.max(minPauseMs, regions);
+    const pauseMs = Math.min(REPORT_MS_MAX, wantedMs);
     if (this.#isReporting || nowMs < this.#reported.ms + pauseMs) return;
     const report = status();
-    this.#reported = { ms: nowMs, regions: report.regions.length };
+    this.#reported = { ms: nowMs, regions: report.regions.length, fingerprint };
     this.#firstReportMs = Math.min(this.#firstReportMs, nowMs);
     this.#isReporting = true;
     this.#rotateOldest();

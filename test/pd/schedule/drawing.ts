@@ -6,6 +6,7 @@
  *                                     (3x: store 3 runs, and has lost its replica); young=10s when its members changed 10 s ago
  *                                     rows=900 a second, for clients; split=10m when its range changed 10 min ago
  *                                     3+: store 3 is silent towards PD, but answers the leader; stale: no current leader reports
+ *     store 3 unfit                   the store has an alarm for its disk
  *     store 2 unheard                 the store has not reported to this leader of PD
  */
 import { MIB } from '../../../src/base/limits.js';
@@ -59,6 +60,7 @@ function storeOf(storeId: number, words: readonly string[]): StoreInfo {
     silentMs,
     isReporting: !words.includes('unheard') && silentMs <= SILENT_MS,
     isDrained: words.includes('drained'),
+    isUnfit: words.includes('unfit'),
     freeBytes: free === undefined ? undefined : Number(free) * MIB,
   };
 }

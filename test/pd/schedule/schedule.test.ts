@@ -21,6 +21,7 @@ describe('schedule', () => {
         isBalancing: !args.has('still'),
         mergeMs: 3_600_000,
         regionsMin: Number(args.get('many') ?? 100),
+        snapshotsMax: Number(args.get('snapshots') ?? DEFAULT_SCHEDULE.snapshotsMax),
       };
       const resting = new Set([Number(args.get('resting') ?? 0)]);
       const plan = schedule(readDrawing(input), options, [], resting);
