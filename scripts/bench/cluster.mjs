@@ -16,6 +16,10 @@
  *   --spread            each node leads as many regions; otherwise one leads all, as one member of etcd does
  *   --connections N     that all clients share, as in a program that connects once; otherwise each has its own
  *   --json              one line a measurement
+ *
+ * With --overload FACTOR, it measures the capacity for puts and then offers that many times as much, without etcd:
+ *
+ *   npm run bench:cluster -- --overload 10 --value-bytes 65536 --seconds 20
  */
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -41,12 +45,16 @@ const flags = orUsage(import.meta.url, () => {
       rounds: { type: 'string', default: '3' },
       etcd: { type: 'string', default: 'etcd' },
       'without-etcd': { type: 'boolean', default: false },
+      overload: { type: 'string' },
+      'value-bytes': { type: 'string', default: '65536' },
       json: { type: 'boolean', default: false },
     },
   });
   const unknown = values.operations.split(',').find((one) => !OPERATIONS.includes(one));
   if (unknown !== undefined) throw new RangeError(`there is no operation "${unknown}"`);
-  return values;
+  return values.overload === undefined
+    ? values
+    : { ...values, operations: 'put', 'without-etcd': true };
 });
 const operations = flags.operations
   .split(',')
@@ -230,8 +238,21 @@ function mustBeThere() {
   process.exit(2);
 }
 
-try {
-  const servers = [await startNokv()];
+async function showOverload() {
+  const { measureOverload } = await import('./cluster/overload.mjs');
+  const load = {
+    factor: Number(flags.overload),
+    valueBytes: Number(flags['value-bytes']),
+    seconds,
+  };
+  const row = await measureOverload(cluster.addresses, load);
+  if (flags.json) console.log(JSON.stringify(row));
+  else
+    for (const [name, value] of Object.entries(row))
+      console.log(`${name.padEnd(20)}${String(value).padStart(10)}`);
+}
+
+async function compare(servers) {
   if (!flags['without-etcd']) servers.push(await startEtcd());
   if (!flags.json) {
     if (servers.length > 1) console.log(`${versionOf(flags.etcd, '--version')}\n`);
@@ -242,6 +263,11 @@ try {
       show(measure(servers, operation, Number(clients)));
     }
   }
+}
+
+try {
+  const server = await startNokv();
+  await (flags.overload === undefined ? compare([server]) : showOverload());
 } finally {
   cluster?.kill();
   for (const child of children) child.kill('SIGKILL');

@@ -133,7 +133,7 @@ export class RequestRouter {
         return;
       }
       const untilMs = clock.monotonicMs() + request.leftMs;
-      (peer as Peer).handle({ request, untilMs, isGone, resolve });
+      (peer as Peer).handle({ request, untilMs, isGone, resolve: countedIn(request, resolve) });
       regions.schedule(peer as Peer);
     });
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
@@ -144,6 +144,15 @@ export class RequestRouter {
     const [clockMs, term] = [clock.monotonicMs(), peer?.term ?? 0];
     return { outcome, result, failure, clockMs, leaderStore, term };
   }
+}
+
+/** Makes `resolve` count the result at once, so that the next read of the same turn knows whether it has room. */
+function countedIn({ room }: Request, resolve: (reply: Reply) => void): (reply: Reply) => void {
+  if (room === undefined) return resolve;
+  return (reply) => {
+    if (reply.result !== undefined) room.add(reply.result);
+    resolve(reply);
+  };
 }
 
 function noPeerReply({ regions, bootstrap }: RequestRouterHost, regionId: number): Reply {

@@ -1,6 +1,7 @@
 /** Constructors for the replies of a store, and the common rejections. A client decides what to do by error code and outcome. */
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
 import type { Failure, Result, RpcResponse } from '../rpc/messages/calls.js';
+import { RESPONSES_UNREAD } from '../rpc/request-cost.js';
 
 /** A response without the fields that the request router adds: the store's clock, the leader and the term. */
 export type Reply = Omit<RpcResponse, 'clockMs' | 'leaderStore' | 'term'>;
@@ -81,6 +82,12 @@ export const OVERLOADED = refused(
     isRetryable: true,
   },
 );
+
+export const NO_RESPONSE_ROOM: Reply = {
+  outcome: 'none',
+  result: undefined,
+  failure: RESPONSES_UNREAD,
+};
 
 export const FORGOTTEN = refused(
   'NOKV_TIMEOUT',

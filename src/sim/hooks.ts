@@ -29,6 +29,7 @@ const KNOB_VALUES: Readonly<Partial<Record<Knob, readonly number[]>>> = {
   clearRowsMax: [2, 3, 5],
   runningCallsMax: [4, 16, 64],
   requestIdLifetimeMs: [50, 300, 1500],
+  admittedBytesMax: [4096, 16_384],
 };
 
 /** The judge of recorded transactions reads all versions from the disks, so only seeds without it `mayDropHistory`. */

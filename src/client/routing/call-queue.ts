@@ -4,7 +4,8 @@
  *
  * A call goes through these states:
  *
- *   waiting  The limit on running calls is reached, and the call waits in FIFO order.
+ *   waiting  The limit on running calls is reached, or the window of the call's store is full (store-window.ts). The call waits in
+ *            a backlog, which refuses it with BusyError if it cannot be sent in time (backlog.ts).
  *   sent     A request is in flight on a connection.
  *   idle     The call waits for a connection, or for its backoff after a retryable failure.
  *
@@ -27,8 +28,11 @@ import { MIB } from '../../base/limits.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ClientConnection } from '../../rpc/net/client-connection.js';
 import { VERSION_OF_CHANGES, VERSION_OF_ESTIMATES } from '../../rpc/format.js';
+import { isNewWork, isOverload } from '../../rpc/request-cost.js';
+import { Backlog } from './backlog.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
+import { StoreWindow } from './store-window.js';
 
 export const RUNNING_MAX = 1024;
 const RUNNING_BYTES_MAX = 64 * MIB;
@@ -56,9 +60,10 @@ export class CallQueue implements CallOwner {
   readonly #calls: Set<PendingCall>;
   readonly #shortDeadlines: Set<PendingCall>;
   #bytes: number;
-  /** The calls that wait for a running slot. Entries before `#firstWaiting` have already left the queue. */
-  #waiting: PendingCall[];
-  #firstWaiting: number;
+  /** The calls that wait for a running slot. */
+  readonly #waiting: Backlog;
+  #isStartingWaiting: boolean;
+  readonly #windows: Map<ClientConnection, StoreWindow>;
   #running: number;
   #runningBytes: number;
   /** Running calls that wait for a connection or for the end of their backoff. */
@@ -80,8 +85,9 @@ export class CallQueue implements CallOwner {
     this.#calls = new Set();
     this.#shortDeadlines = new Set();
     this.#bytes = 0;
-    this.#waiting = [];
-    this.#firstWaiting = 0;
+    this.#waiting = new Backlog(timeoutMs);
+    this.#isStartingWaiting = false;
+    this.#windows = new Map();
     this.#running = 0;
     this.#runningBytes = 0;
     this.#idle = [];
@@ -144,10 +150,12 @@ export class CallQueue implements CallOwner {
       reject(new ClosedError(name, 'client'));
       return undefined;
     }
-    if (
-      this.#calls.size >= CALLS_MAX ||
-      (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX)
-    ) {
+    // A transaction holds locks while it waits for these calls, so they are never refused and never queue behind others.
+    const isExempt =
+      call.kind === 'timestamp' || call.kind === 'settle' || call.kind === 'validate';
+    const isFull =
+      this.#calls.size >= CALLS_MAX || (this.#bytes > 0 && this.#bytes + bytes > CALLS_BYTES_MAX);
+    if (isFull && !isExempt) {
       reject(tooMany(this.#calls.size));
       return undefined;
     }
@@ -158,10 +166,9 @@ export class CallQueue implements CallOwner {
     this.#calls.add(pending);
     if (deadlineMs < latestMs) this.#shortDeadlines.add(pending);
     this.#bytes += bytes;
-    // A commit holds locks while it waits for its timestamp, so that request never queues behind other calls.
-    if (call.kind === 'timestamp') this.#send(pending);
-    else if (this.#hasRoom(bytes) && this.#waiting.length === 0) this.#start(pending);
-    else this.#waiting.push(pending);
+    if (isExempt) this.#send(pending);
+    else if (this.#hasRoom(bytes) && this.#waiting.isEmpty) this.#start(pending);
+    else if (!this.#waiting.offer(pending, this.nowMs())) this.#shed(pending);
     if (!this.#isPolling) void this.#poll();
     return pending;
   }
@@ -186,23 +193,26 @@ export class CallQueue implements CallOwner {
   }
 
   #startWaiting(): void {
-    for (;;) {
-      const next = this.#waiting[this.#firstWaiting];
-      if (next === undefined || !(next.isSettled || this.#hasRoom(next.bytes))) break;
-      this.#firstWaiting++;
-      if (!next.isSettled) this.#start(next);
+    // A call that is refused in the loop leads here again.
+    if (this.#isStartingWaiting) return;
+    this.#isStartingWaiting = true;
+    const waiting = this.#waiting;
+    for (let next = waiting.head; next !== undefined; next = waiting.head) {
+      const isTooLate = waiting.isTooLate(next, this.nowMs());
+      if (!isTooLate && !this.#hasRoom(next.bytes)) break;
+      waiting.shift();
+      if (isTooLate) this.#shed(next);
+      else this.#start(next);
     }
-    // The array is compacted only when half of it is consumed, which keeps the amortized cost per call constant.
-    if (2 * this.#firstWaiting < this.#waiting.length) return;
-    this.#waiting = this.#waiting.slice(this.#firstWaiting);
-    this.#firstWaiting = 0;
+    this.#isStartingWaiting = false;
   }
 
   /**
    * Starts an attempt, or makes the call idle if no connection is ready. The connection buffers the attempt, and `isSent` becomes
    * true only when it encodes the request (`PendingCall.request`). An attempt that ends before then has had no effect.
+   * `roomIn` is the window whose backlog the call has just left.
    */
-  #send(pending: PendingCall): void {
+  #send(pending: PendingCall, roomIn?: StoreWindow): void {
     const connection = this.#nodes?.connection(pending.regionId, pending.allowsAnyReplica);
     if (connection === undefined) {
       this.#idle.push(pending);
@@ -214,9 +224,56 @@ export class CallQueue implements CallOwner {
       pending.reject(refusal);
       return;
     }
+    if (isNewWork(pending.call)) {
+      const window = this.#windowOf(connection);
+      const nowMs = this.nowMs();
+      if (window !== roomIn && !(window.backlog.isEmpty && window.hasRoom(pending, nowMs))) {
+        if (!window.backlog.offer(pending, nowMs)) this.#shed(pending);
+        return;
+      }
+      window.onSent(pending, nowMs);
+    }
     pending.isSent = false;
     pending.connection = connection;
     pending.attemptId = connection.send(pending);
+  }
+
+  #windowOf(connection: ClientConnection): StoreWindow {
+    let window = this.#windows.get(connection);
+    if (window === undefined) {
+      window = new StoreWindow(this.timeoutMs, this.#env.random);
+      this.#windows.set(connection, window);
+    }
+    return window;
+  }
+
+  /** Sends the calls for which a window has room. Each is routed again, because its leader may have changed while it waited. */
+  #sendBacklog(window: StoreWindow, isClosed = false): void {
+    const { backlog } = window;
+    for (let next = backlog.head; next !== undefined; next = backlog.head) {
+      const nowMs = this.nowMs();
+      const isTooLate = backlog.isTooLate(next, nowMs);
+      if (!isTooLate && !isClosed && !window.hasRoom(next, nowMs)) return;
+      backlog.shift();
+      if (isTooLate) this.#shed(next);
+      else this.#send(next, window);
+    }
+  }
+
+  #pollWindows(nowMs: number): void {
+    for (const [connection, window] of this.#windows) {
+      if (!connection.isOpen) this.#windows.delete(connection);
+      window.releaseStuck(nowMs);
+      this.#sendBacklog(window, !connection.isOpen);
+    }
+  }
+
+  /** Refuses a call that is not in flight, and of which no attempt is in doubt. */
+  #shed(pending: PendingCall): void {
+    this.#settle(pending);
+    const details = { queue: 'overload', limit: this.timeoutMs, backoffMs: BACKOFF_MS_MAX };
+    const message = `Cannot ${pending.name} within ${this.timeoutMs} ms: calls arrive faster than the cluster serves them`;
+    pending.reject(new BusyError(message, details));
   }
 
   /** Sends the idle calls whose backoff has ended. It is also called when a connection opens. */
@@ -231,14 +288,26 @@ export class CallQueue implements CallOwner {
     }
   }
 
-  /**
-   * Settles the call, follows a redirect, or schedules a retry. The retry prefers another node, except after NOKV_BUSY, which
-   * reports overload and not a wrong route.
-   */
   onResponse(pending: PendingCall, response: RpcResponse): void {
     const { connection } = pending;
     pending.connection = undefined;
     if (connection === undefined) return;
+    const window = isNewWork(pending.call) ? this.#windows.get(connection) : undefined;
+    const { failure } = response;
+    if (failure === undefined) window?.onSuccess(pending, this.nowMs());
+    else if (isOverload(failure)) window?.onOverload(pending, this.nowMs());
+    else window?.release(pending);
+    if (failure === undefined && pending.hasRun && !this.#waiting.isEmpty)
+      this.#waiting.recordSuccess(pending, this.nowMs());
+    this.#endAttempt(pending, response, connection);
+    if (window !== undefined) this.#sendBacklog(window);
+  }
+
+  /**
+   * Settles the call, follows a redirect, or schedules a retry. The retry prefers another node, except after NOKV_BUSY, which
+   * reports overload and not a wrong route.
+   */
+  #endAttempt(pending: PendingCall, response: RpcResponse, connection: ClientConnection): void {
     const isElsewhere =
       this.#nodes?.recordLeaderHint(response, connection, pending.regionId) ?? false;
     if (response.result !== undefined) {
@@ -301,6 +370,7 @@ export class CallQueue implements CallOwner {
       const isStuck = this.#nodes?.detectUnresponsive(nowMs);
       if (isStuck !== undefined) this.#resendStuck(isStuck);
       this.resumeIdle();
+      this.#pollWindows(nowMs);
     }
     this.#isPolling = false;
   }
@@ -321,6 +391,7 @@ export class CallQueue implements CallOwner {
   /** Cancels the current attempt. If its request has been sent, the attempt may still take effect. */
   #cancelAttempt(pending: PendingCall, connection: ClientConnection): void {
     connection.cancel(pending.attemptId);
+    this.#windows.get(connection)?.release(pending);
     pending.connection = undefined;
     if (pending.isSent) pending.write.isInDoubt = true;
   }
@@ -350,7 +421,7 @@ export class CallQueue implements CallOwner {
       this.#running--;
       this.#runningBytes -= pending.bytes;
     }
-    if (this.#waiting.length > 0) this.#startWaiting();
+    if (!this.#waiting.isEmpty) this.#startWaiting();
     if (this.#calls.size === 0) this.#onDrained();
   }
 

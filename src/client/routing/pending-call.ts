@@ -1,8 +1,10 @@
 /** The state of an unsettled call: its request, the request id of a write, and the results of its earlier attempts. */
 import { NokvError, TimeoutError } from '../../base/errors.js';
 import type { Call, Request, Result, RpcResponse } from '../../rpc/messages/calls.js';
+import type { PrewriteCall } from '../../rpc/messages/txn.js';
 import type { Caller } from '../../rpc/net/caller.js';
 import type { PendingRequest, ClientConnection } from '../../rpc/net/client-connection.js';
+import { costOf } from '../../rpc/request-cost.js';
 
 /** The queue that owns a call and decides what happens after each attempt. */
 export interface CallOwner {
@@ -51,6 +53,8 @@ export class PendingCall implements PendingRequest {
   /** The request id and state of a write. For other calls its number is 0. */
   readonly write: WriteAttempts;
   readonly bytes: number;
+  /** The work that the call means for a store. */
+  readonly cost: number;
   /** The target region. It is 0 if the call concerns no region, or if the store finds the region of the first key. */
   readonly regionId: number;
   /** The epoch version that the region must have, or 0 for any. */
@@ -88,6 +92,7 @@ export class PendingCall implements PendingRequest {
     this.name = what.name;
     this.write = what.write;
     this.bytes = what.bytes;
+    this.cost = costOf(what.call, what.call.kind === 'lock' ? sizeOf(what.call) : what.bytes);
     this.regionId = what.regionId;
     this.rangeVersion = what.rangeVersion ?? 0;
     this.deadlineMs = what.deadlineMs;
@@ -104,6 +109,16 @@ export class PendingCall implements PendingRequest {
     this.lastFailure = undefined;
     this.hasRun = false;
     this.isSettled = false;
+  }
+
+  /** True if the call continues work that has begun: it is a retry, or the commit of a transaction that has read. */
+  get isUrgent(): boolean {
+    const { call } = this;
+    return (
+      this.failures > 0 ||
+      this.write.isInDoubt ||
+      ('unchanged' in call && (call.unchanged?.length ?? 0) > 0)
+    );
   }
 
   /** True if any replica may serve this attempt. That holds for the first attempt of a read of the past; retries go to the leader. */
@@ -149,4 +164,11 @@ export class PendingCall implements PendingRequest {
   onConnectionLost(reason: Error): void {
     this.#owner.onConnectionLost(this, reason);
   }
+}
+
+function sizeOf({ operations }: PrewriteCall): number {
+  return operations.reduce(
+    (sum, one) => sum + one.key.length + (one.type === 'put' ? one.value.length : 0),
+    0,
+  );
 }

@@ -9,7 +9,7 @@ import { descriptorLimit } from '../process-facts.js';
 /** The share of the process's descriptors that pending handshakes may use. */
 const SHARE = 1 / 8;
 const COUNT_MIN = 16;
-const COUNT_MAX = 1024;
+const COUNT_MAX = 4096;
 /** A live client finishes its handshake within this time. */
 const GIVEN_MS = 1000;
 

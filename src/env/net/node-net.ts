@@ -26,8 +26,8 @@ const HANDSHAKE_MS_MAX = 10_000;
 const SOCKET_PATH_BYTES_MAX = process.platform === 'linux' ? 107 : 103;
 /** The idle time before TCP keepalive probes start. Redis uses keepalive too. */
 export const KEEP_ALIVE_MS = 60_000;
-/** Connections that the system holds ready for us. */
-const BACKLOG = 511;
+/** The connections that the system queues until they are accepted. Linux caps this at net.core.somaxconn, by default 4096. */
+const BACKLOG = 8192;
 
 const SOCKET_OPTIONS = {
   noDelay: true,

@@ -113,7 +113,12 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     opened = await openStore(env, options.workdir, storeOptions, transport);
     service = new NodeService(env, opened, transport);
     provide(service);
-    const serverOptions = { storeId, tls, secret, allowEverybody };
+    const { alarms } = opened.regions;
+    const onOverload = (detail: string): void => {
+      if (detail === '') alarms.clear('overloaded');
+      else alarms.raise('overloaded', detail);
+    };
+    const serverOptions = { storeId, tls, secret, onOverload, allowEverybody };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
     const stopRepair = startReplicaRepair(env, opened, transport, options);

@@ -30,7 +30,7 @@ import { containsRead } from '../region/contains.js';
 import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
-import { found, NOT_LEADER, refusedFor } from '../responses.js';
+import { EXPIRED, found, NO_RESPONSE_ROOM, NOT_LEADER, refusedFor } from '../responses.js';
 import { keyLocked } from '../txn/lock-view.js';
 import { staleSnapshotAt } from './stale-read.js';
 import type { Proposal, Proposals } from '../write/proposals.js';
@@ -234,7 +234,10 @@ export class ReadQueue {
   }
 
   #answer(read: PendingRequest): void {
-    if (read.isGone()) return;
+    if (read.isGone() || read.request.room?.isFull === true) {
+      read.resolve(read.isGone() ? EXPIRED : NO_RESPONSE_ROOM);
+      return;
+    }
     try {
       const { call, rangeVersion } = read.request;
       // The range may have changed while the read waited.

@@ -25,6 +25,7 @@ import type { DiskSpace } from '../fitness/disk-space.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
 import {
+  EXPIRED,
   FORGOTTEN,
   found,
   NOT_LEADER,
@@ -172,7 +173,8 @@ export class WriteQueue implements AdminProposer {
     const isFull =
       this.#bytes + this.#host.proposals.bytes > PENDING_BYTES_MAX ||
       this.#waiting.length >= PENDING_REQUESTS_MAX;
-    if (isFull) {
+    // A commit or rollback releases locks, so refusing it would only make more requests wait.
+    if (isFull && pending.request.call.kind !== 'settle') {
       pending.resolve(OVERLOADED);
       return;
     }
@@ -311,7 +313,7 @@ export class WriteQueue implements AdminProposer {
     let entries = 0;
     for (const [i, write] of writes.entries()) {
       const { call } = write.request;
-      if (write.isGone() || this.#deduplicate(write) || this.#refuseTimestamps(write)) {
+      if (isAbandoned(write) || this.#deduplicate(write) || this.#refuseTimestamps(write)) {
         this.#bytes -= write.bytes;
         continue;
       }
@@ -555,6 +557,13 @@ export class WriteQueue implements AdminProposer {
     this.#bytes = [...this.#all()].reduce((sum, { bytes }) => sum + bytes, 0);
     return over;
   }
+}
+
+/** Answers a write whose caller has stopped waiting, so that the server releases it. Returns true if it did. */
+function isAbandoned({ isGone, resolve }: PendingWrite): boolean {
+  if (!isGone()) return false;
+  resolve(EXPIRED);
+  return true;
 }
 
 function evaluateTxnStep(context: TxnContext, call: PrewriteCall | ResolveCall): Result {

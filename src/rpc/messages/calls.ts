@@ -48,6 +48,16 @@ export interface Request {
   /** The request id, if the call is a write. */
   readonly requestId: RequestId | undefined;
   readonly call: Call;
+  /** The server sets this on a read that it has received. It is not part of the message. */
+  room?: ResponseRoom;
+}
+
+/** The memory that the responses to one caller may take until the caller reads them. */
+export interface ResponseRoom {
+  /** True if a read must be refused instead of evaluated. */
+  readonly isFull: boolean;
+  /** Counts a result. It must be called before the next read is evaluated. */
+  add(result: Result): void;
 }
 
 /** The fields of a NokvError, as they travel in a response. */

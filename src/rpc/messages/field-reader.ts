@@ -3,15 +3,22 @@ import { ByteReader } from '../../base/byte-reader.js';
 import { protocolViolation } from '../format.js';
 
 /** An item may take one byte on the wire and a hundred in memory. No valid message has a list of this length. */
-const LIST_ITEMS_MAX = 2 ** 21;
+export const LIST_ITEMS_MAX = 2 ** 21;
 
 export class FieldReader extends ByteReader {
+  /** The items that the lists of the current message have announced so far. */
+  items = 0;
+  /** The limit on `items` for the current message. */
+  itemsMax = Number.POSITIVE_INFINITY;
+
   /** Starts to read another message. */
   reset(bytes: Uint8Array, start: number, end: number): void {
     this.bytes = bytes;
     this.at = start;
     this.end = end;
     this.ok = true;
+    this.items = 0;
+    this.itemsMax = Number.POSITIVE_INFINITY;
   }
 
   /** Checks that all fields were valid and no bytes are left. Call it before using the fields. @throws NokvError NOKV_REFUSED */
@@ -52,7 +59,10 @@ export class FieldReader extends ByteReader {
   list<T>(item: (reader: FieldReader) => T): T[] {
     const items: T[] = [];
     const length = this.read();
-    if (length > LIST_ITEMS_MAX) this.ok = false;
+    // Each item takes at least one byte.
+    if (length > this.end - this.at) this.ok = false;
+    if (this.ok) this.items += length;
+    if (length > LIST_ITEMS_MAX || this.items > this.itemsMax) this.ok = false;
     while (items.length < length && this.ok) items.push(item(this));
     return items;
   }

@@ -62,6 +62,11 @@ export class Channel implements ConnectionHandler, Sender {
     return this.#isClosed;
   }
 
+  /** The memory that an incomplete frame takes. */
+  get heldBytes(): number {
+    return this.#frames.heldBytes;
+  }
+
   /** Raises the frame size limit after the handshake. */
   allow(frameBytesMax: number): void {
     this.#frames.bytesMax = frameBytesMax;
@@ -104,6 +109,7 @@ export class Channel implements ConnectionHandler, Sender {
       this.#host.receive(bytes[at + 4] as number, this.#fields);
       at = next;
     }
+    this.#fields.reset(NOTHING, 0, 0);
   }
 
   onDrain(): void {

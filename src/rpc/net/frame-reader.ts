@@ -38,6 +38,11 @@ export class FrameReader {
     this.#heldBytes = 0;
   }
 
+  /** The memory that an incomplete frame takes. */
+  get heldBytes(): number {
+    return this.#held.length;
+  }
+
   /** Supplies the next chunk of input. Requires that `next` has returned false. */
   add(input: Uint8Array): void {
     this.#input = input;
@@ -47,9 +52,11 @@ export class FrameReader {
   /** Advances to the next frame. Returns false if no complete frame is left. @throws NokvError NOKV_REFUSED for a malformed frame */
   next(): boolean {
     const isWhole = this.#heldBytes > 0 ? this.#nextHeld() : this.#nextOfInput();
-    // Releases the input, so that an idle connection holds no buffer.
-    if (!isWhole) this.#input = NOTHING;
-    return isWhole;
+    if (isWhole) return true;
+    // Releases the input and the last frame, so that an idle connection holds no buffer.
+    this.#input = NOTHING;
+    this.bytes = NOTHING;
+    return false;
   }
 
   #nextOfInput(): boolean {

@@ -8,7 +8,7 @@
 import type { Connection, Env, SharedSecret } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
-import type { Call, Failure, Request, RpcResponse } from '../messages/calls.js';
+import type { Call, Failure, Request, ResponseRoom, RpcResponse } from '../messages/calls.js';
 import {
   BLANK_RECORD,
   checkRemote,
@@ -21,7 +21,9 @@ import type { PeerMessage } from '../messages/peer.js';
 import { readPeerMessage } from '../messages/peer-codec.js';
 import { readRequest } from '../messages/request-codec.js';
 import { writeResponse } from '../messages/response-codec.js';
+import { BUSY, RESPONSES_UNREAD } from '../request-cost.js';
 import type { StoreService } from '../services.js';
+import type { Admission, Permit } from './admission.js';
 import { Channel, type ChannelHost } from './channel.js';
 import {
   CALLER_SILENCE_MS_MAX,
@@ -53,6 +55,7 @@ import {
 import { NO_HOLDER, RecordExchange } from './record-exchange.js';
 import type { RequestTimes } from './request-times.js';
 import type { TurnOutbox } from './turn-outbox.js';
+import { type ResponseBudget, UnsentResponses } from './unsent-responses.js';
 
 /** The settings and counters that all connections of a server share. */
 export interface ServerState {
@@ -61,23 +64,22 @@ export interface ServerState {
   readonly storeId: number;
   readonly secret: SharedSecret | undefined;
   readonly connectionsMax: number;
-  readonly requestsMax: number;
-  readonly requestBytesMax: number;
+  readonly admission: Admission;
+  readonly responses: ResponseBudget;
   readonly outbox: TurnOutbox;
   readonly times: RequestTimes;
   clients: number;
   stores: number;
-  /** The total size of the requests in progress on all connections. */
-  requestBytes: number;
+  /** The memory that the incomplete frames of all clients take. */
+  inputBytes: number;
   /** When each refusal was last logged, by caller and reason. */
   readonly refusals: Map<string, number>;
   readonly forget: (connection: ServedConnection) => void;
 }
 
-/** Backpressure: when this many bytes of responses are unsent, the server stops reading requests from the connection. */
-const UNREAD_BYTES_MAX = 64 * MIB;
-/** A paused connection is closed if its unsent bytes do not shrink for this long. */
+/** The server stops reading from a connection that has no room for responses, and closes it if its unsent bytes do not shrink for this long. */
 const UNREAD_MS_MAX = 30_000;
+const PAUSE_BYTES_MIN = MIB;
 /** The same refusal of the same caller is logged at most once in this interval. */
 const SAME_LINE_MS = 60_000;
 const REFUSALS_MAX = 1000;
@@ -87,16 +89,17 @@ const RESULT_BYTES_MAX = 4 * MIB;
 /** A request in progress. */
 class Served {
   readonly id: number;
-  readonly bytes: number;
   readonly beganMs: number;
+  /** Set while the request is admitted. */
+  permit: Permit | undefined;
   kind: Call['kind'];
   /** True once the caller has cancelled the request or disconnected. A cancelled request still gets a response. */
   isGone: boolean;
   answer: RpcResponse | undefined;
 
-  constructor(id: number, bytes: number, beganMs: number) {
+  constructor(id: number, beganMs: number) {
     this.id = id;
-    this.bytes = bytes;
+    this.permit = undefined;
     this.beganMs = beganMs;
     this.kind = 'status';
     this.isGone = false;
@@ -119,6 +122,9 @@ export class ServedConnection implements ChannelHost {
   /** False while the caller is a node that has not yet sent an acceptable cluster record. */
   #isAdmitted: boolean;
   readonly #requests: Map<number, Served>;
+  readonly #unsent: UnsentResponses;
+  /** This connection's part of the server's `inputBytes`. */
+  #inputBytes: number;
   #answered: Served[];
   #pings: number[];
   /** The peer messages of the current chunk of input. `received` delivers them as one batch at the end of the chunk. */
@@ -136,6 +142,8 @@ export class ServedConnection implements ChannelHost {
     this.#records = undefined;
     this.#isAdmitted = false;
     this.#requests = new Map();
+    this.#unsent = new UnsentResponses(connection, state.responses);
+    this.#inputBytes = 0;
     this.#answered = [];
     this.#pings = [];
     this.#notes = [];
@@ -183,10 +191,24 @@ export class ServedConnection implements ChannelHost {
   }
 
   received(): void {
+    if (this.#caller?.storeId === 0) this.#countInput();
     if (this.#notes.length === 0 || this.#caller === undefined) return;
     const notes = this.#notes;
     this.#notes = [];
     this.#state.service.receive(this.#caller.storeId, notes);
+  }
+
+  /** @throws NokvError NOKV_REFUSED if the clients together have begun more frames than the node has memory for */
+  #countInput(): void {
+    const state = this.#state;
+    const growth = this.channel.heldBytes - this.#inputBytes;
+    this.#inputBytes += growth;
+    state.inputBytes += growth;
+    if (growth <= 0 || state.inputBytes <= state.admission.inputBytesMax) return;
+    throw new NokvError(
+      'NOKV_REFUSED',
+      'Cannot receive the request: too many large requests are arriving at once',
+    );
   }
 
   #open(kind: number, fields: FieldReader): void {
@@ -304,21 +326,32 @@ export class ServedConnection implements ChannelHost {
 
   #request(fields: FieldReader): void {
     const state = this.#state;
-    const bytes = fields.end - fields.at;
-    const request = new Served(fields.read(), bytes, state.env.clock.monotonicMs());
+    const { admission } = state;
+    const wireBytes = fields.end - fields.at;
+    const request = new Served(fields.read(), state.env.clock.monotonicMs());
     if (this.#requests.has(request.id))
       throw protocolViolation('a request with an id that is already in use');
+    if (this.#caller?.storeId === 0) fields.itemsMax = admission.itemsMax;
     const decoded = readRequest(fields);
-    fields.finish();
     request.kind = decoded.call.kind;
     this.#requests.set(request.id, request);
-    state.requestBytes += bytes;
-    if (this.#requests.size > state.requestsMax || state.requestBytes > state.requestBytesMax) {
+    if (fields.items > fields.itemsMax) {
+      this.#respond(request, this.#failed('none', tooManyItems(fields.itemsMax)));
+      return;
+    }
+    fields.finish();
+    const limited = withinLimits(decoded, this.#unsent);
+    if (limited.room?.isFull === true) {
+      this.#respond(request, this.#failed('none', RESPONSES_UNREAD));
+      return;
+    }
+    request.permit = admission.admit(limited, wireBytes, fields.items, this.#requests.size);
+    if (request.permit === undefined) {
       this.#respond(request, this.#failed('none', BUSY));
       return;
     }
     state.service
-      .handle(withinLimits(decoded), () => request.isGone, this.#records?.remote)
+      .handle(limited, () => request.isGone, this.#records?.remote)
       .then(
         (response) => this.#respond(request, response),
         (error: unknown) => {
@@ -335,12 +368,17 @@ export class ServedConnection implements ChannelHost {
 
   #respond(request: Served, response: RpcResponse): void {
     const { env, times } = this.#state;
-    this.#state.requestBytes -= request.bytes;
+    this.#release(request);
     times.record(request.kind, env.clock.monotonicMs() - request.beganMs, response);
     if (this.channel.isClosed) return;
     request.answer = response;
     this.#answered.push(request);
     this.channel.scheduleFlush();
+  }
+
+  #release(request: Served): void {
+    if (request.permit !== undefined) this.#state.admission.release(request.permit);
+    request.permit = undefined;
   }
 
   compose(writer: FrameWriter): void {
@@ -352,6 +390,7 @@ export class ServedConnection implements ChannelHost {
       writer.clock(clock.monotonicMs());
       writer.end();
     }
+    this.#unsent.onEncoded();
     const answered = this.#answered;
     this.#answered = [];
     for (const { id, answer: response } of answered) {
@@ -361,6 +400,7 @@ export class ServedConnection implements ChannelHost {
   }
 
   onDrain(): void {
+    this.#unsent.recount();
     if (this.#unreadMs === 0) return;
     this.#unreadMs = 0;
     this.channel.connection.resume();
@@ -381,7 +421,8 @@ export class ServedConnection implements ChannelHost {
     this.#recheckRecords();
     if (this.#unreadMs === 0) {
       if (silentMs > CALLER_SILENCE_MS_MAX) this.close();
-      if (bufferedBytes <= UNREAD_BYTES_MAX) return;
+      // Only a socket with buffered data reports that it has drained.
+      if (!this.#unsent.isFull || bufferedBytes <= PAUSE_BYTES_MIN) return;
       channel.connection.pause();
     } else if (bufferedBytes >= this.#unreadBytes) {
       if (nowMs - this.#unreadMs > UNREAD_MS_MAX) this.close();
@@ -400,7 +441,12 @@ export class ServedConnection implements ChannelHost {
     state.forget(this);
     if (this.#caller?.storeId === 0) state.clients--;
     else if (this.#caller !== undefined) state.stores--;
-    for (const request of this.#requests.values()) request.isGone = true;
+    state.inputBytes -= this.#inputBytes;
+    this.#unsent.close();
+    for (const request of this.#requests.values()) {
+      request.isGone = true;
+      this.#release(request);
+    }
     this.#requests.clear();
     if (!(reason instanceof NokvError) || reason.code !== 'NOKV_REFUSED') return;
     const { remoteAddress } = this.channel.connection;
@@ -428,23 +474,26 @@ function remoteOf({ storeId, versionMax }: Hello): Remote {
 }
 
 /**
- * Caps the page size of a request, so that one response cannot exhaust the memory. The client fetches the rest with further
- * requests.
+ * Gives a read the room for its response, and caps its page size, so that one response cannot exhaust the memory. The client fetches
+ * the rest with further requests.
  */
-function withinLimits(request: Request): Request {
+function withinLimits(request: Request, room: ResponseRoom): Request {
   const { call } = request;
   if (call.kind !== 'get' && call.kind !== 'scan' && call.kind !== 'changes') return request;
+  request.room = room;
   if (call.bytesMax <= RESULT_BYTES_MAX) return request;
   return { ...request, call: { ...call, bytesMax: RESULT_BYTES_MAX } };
 }
 
-const BUSY: Failure = {
-  code: 'NOKV_BUSY',
-  message: 'Cannot accept the request: too many requests are in progress',
-  hint: 'Retry after a moment, or send fewer requests at once',
-  isRetryable: true,
-  details: { queue: 'requests' },
-};
+function tooManyItems(limit: number): Failure {
+  return {
+    code: 'NOKV_INVALID',
+    message: `Cannot accept the request: it has more than ${limit} keys and operations`,
+    hint: 'Send it in parts, or give the node a larger heap with --max-old-space-size',
+    isRetryable: false,
+    details: { limit },
+  };
+}
 
 const INTERNAL_ERROR: Failure = {
   code: 'NOKV_IO',

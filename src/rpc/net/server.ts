@@ -1,7 +1,6 @@
 /**
  * The RPC server of a node. It accepts connections from clients and other stores, and passes their requests to a StoreService.
- * Connections and requests in progress are limited (docs/internals/formats/rpc.md). A request beyond the limits fails with
- * NOKV_BUSY and has no effect.
+ * Connections and requests in progress are limited (admission.ts). A request beyond the limits fails with NOKV_BUSY and has no effect.
  */
 import type {
   Connection,
@@ -13,13 +12,13 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import { MIB } from '../../base/limits.js';
 import type { StoreService } from '../services.js';
+import { Admission, type AdmissionOptions } from './admission.js';
 import { ServedConnection, type ServerState } from './served-connection.js';
 import { RequestTimes } from './request-times.js';
 import { TurnOutbox } from './turn-outbox.js';
 
-export interface RpcServerOptions {
+export interface RpcServerOptions extends AdmissionOptions {
   readonly storeId: number;
   /** Without `ca`, TLS encrypts the traffic but does not authenticate callers. */
   readonly tls?: TlsMaterial | undefined;
@@ -31,10 +30,6 @@ export interface RpcServerOptions {
   readonly allowEverybody?: boolean;
   /** The limit on client connections. Connections from stores are always accepted. Default: 4096. */
   readonly connectionsMax?: number;
-  /** The limit on requests in progress per connection. Default: 4096. */
-  readonly requestsMax?: number;
-  /** The limit on the total size of requests in progress. Default: 256 MiB. */
-  readonly requestBytesMax?: number;
 }
 
 export interface RpcServer {
@@ -48,8 +43,8 @@ export interface RpcServer {
   close(): Promise<void>;
 }
 
-/** The limit on connections that have not completed the handshake. */
-const OPENING_MAX = 512;
+/** The limit on connections that have not completed the handshake. It lets all permitted clients connect at once. */
+const OPENING_MAX = 4096 + 512;
 /** The interval of the liveness check of connections. */
 const CHECK_MS = 1_000;
 
@@ -106,19 +101,20 @@ class Server implements RpcServer {
     this.listener = undefined;
     this.#connections = new Set();
     this.#isClosed = false;
+    const admission = new Admission(env, options);
     this.#state = {
       env,
       service,
       storeId: options.storeId,
       secret: options.secret,
       connectionsMax: options.connectionsMax ?? 4096,
-      requestsMax: options.requestsMax ?? 4096,
-      requestBytesMax: options.requestBytesMax ?? 256 * MIB,
+      admission,
+      responses: { bytesMax: admission.responseBytesMax, bytes: 0 },
       outbox: new TurnOutbox(env.clock),
       times: new RequestTimes(),
       clients: 0,
       stores: 0,
-      requestBytes: 0,
+      inputBytes: 0,
       refusals: new Map(),
       forget: (connection) => void this.#connections.delete(connection),
     };
@@ -155,6 +151,7 @@ class Server implements RpcServer {
       if (this.#isClosed) return;
       const nowMs = this.#state.env.clock.monotonicMs();
       for (const connection of [...this.#connections]) connection.checkLiveness(nowMs);
+      this.#state.admission.onSecond();
       this.#scheduleCheck();
     });
   }

@@ -1,0 +1,89 @@
+/**
+ * The congestion window of a client for one store: the cost of the requests that may be in flight. A store has to receive a request
+ * before it can refuse it, so clients that simply retried would keep an overloaded store busy with refusals.
+ *
+ * The window follows TCP. It doubles with each round trip until the store first reports overload, halves with each such report, and
+ * then grows slowly. If the store refuses even a single request, the window closes for a backoff.
+ */
+import type { Random } from '../../base/env.js';
+import { KIB, MIB } from '../../base/limits.js';
+import { CLIENT_COST_MAX } from '../../rpc/request-cost.js';
+import { Backlog } from './backlog.js';
+import type { PendingCall } from './pending-call.js';
+
+const FIRST_COST = 2 * MIB;
+/** The growth per round trip after the first refusal, unless one request costs more. */
+const STEP_COST = 32 * KIB;
+/** A request leaves the window after this time, so that a region without a quorum does not block the other regions of the store. */
+const STUCK_MS = 1000;
+const PAUSE_MS_MIN = 20;
+const PAUSE_MS_MAX = 2000;
+/** The refusal of a large request costs the store more, so the first pause grows by a millisecond for this much cost. */
+const COST_PER_PAUSE_MS = KIB;
+
+export class StoreWindow {
+  readonly backlog: Backlog;
+  readonly #random: Random;
+  /** The requests in flight, oldest first, with the monotonic times at which they were sent. */
+  readonly #inFlight = new Map<PendingCall, number>();
+  #cost = 0;
+  #costMax = FIRST_COST;
+  /** When the window was last halved. A refusal of a request that was sent before then says nothing new. */
+  #halvedMs = Number.NEGATIVE_INFINITY;
+  /** The number of pauses since the last success. */
+  #pauses = 0;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(timeoutMs: number, random: Random) {
+    this.backlog = new Backlog(timeoutMs);
+    this.#random = random;
+  }
+
+  hasRoom({ cost }: PendingCall, nowMs: number): boolean {
+    return nowMs >= this.#pausedUntilMs && (this.#cost === 0 || this.#cost + cost <= this.#costMax);
+  }
+
+  onSent(pending: PendingCall, nowMs: number): void {
+    this.#inFlight.set(pending, nowMs);
+    this.#cost += pending.cost;
+  }
+
+  /** Takes a request out of the window, if it is there. */
+  release(pending: PendingCall): void {
+    if (this.#inFlight.delete(pending)) this.#cost -= pending.cost;
+  }
+
+  releaseStuck(nowMs: number): void {
+    for (const [pending, sentMs] of this.#inFlight) {
+      if (nowMs - sentMs < STUCK_MS) return;
+      this.release(pending);
+    }
+  }
+
+  onSuccess(pending: PendingCall, nowMs: number): void {
+    this.release(pending);
+    this.#pauses = 0;
+    // The window grows only while it holds calls back.
+    if (this.backlog.isEmpty) return;
+    this.backlog.recordSuccess(pending, nowMs);
+    const { cost } = pending;
+    const isSlowStart = this.#halvedMs === Number.NEGATIVE_INFINITY;
+    const growth = isSlowStart
+      ? cost
+      : (cost * Math.max(cost, STEP_COST)) / Math.max(cost, this.#costMax);
+    this.#costMax = Math.min(CLIENT_COST_MAX, this.#costMax + growth);
+  }
+
+  onOverload(pending: PendingCall, nowMs: number): void {
+    const sentMs = this.#inFlight.get(pending);
+    if (sentMs !== undefined && sentMs >= this.#halvedMs) {
+      this.#costMax = Math.min(this.#costMax, this.#cost) / 2;
+      this.#halvedMs = nowMs;
+    }
+    this.release(pending);
+    if (this.#cost > 0) return;
+    const firstMs = PAUSE_MS_MIN + pending.cost / COST_PER_PAUSE_MS;
+    const longestMs = Math.min(PAUSE_MS_MAX, firstMs * 2 ** this.#pauses++);
+    this.#pausedUntilMs = nowMs + longestMs * (0.5 + this.#random.u32() / 2 ** 33);
+  }
+}
