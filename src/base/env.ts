@@ -223,6 +223,8 @@ export interface Listener {
 }
 
 export interface Net {
+  /** True if the process has recently closed incoming connections to keep its reserve of file descriptors. */
+  readonly isShortOfDescriptors?: boolean;
   /**
    * `accept` is called for every connection.
    * @throws IoError when the address cannot be taken; NokvError NOKV_INVALID for bad certificates

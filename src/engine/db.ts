@@ -529,6 +529,12 @@ export class Db {
     await this.#background?.unthrottled(() => (this.#queue?.waiting ?? 0) > 0);
   }
 
+  /** The error, such as a failed sync, after which the database takes no writes until it is opened again. Undefined if there was none. */
+  get failure(): Error | undefined {
+    const cause = this.#queue?.refusal()?.cause;
+    return cause instanceof Error ? cause : this.#core.tree.manifest.failure;
+  }
+
   stats(): Stats {
     if (this.#state === undefined) throw new ClosedError('stats');
     return collectStats({

@@ -15,7 +15,7 @@ export function createNodeHost(): Host {
 }
 
 /** Reads the descriptor limit from /proc on Linux. process.report has it on other systems too, but takes milliseconds. */
-function readOpenFilesMax(): number | undefined {
+export function readOpenFilesMax(): number | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');
     const soft = /^Max open files +(\d+)/m.exec(limits)?.[1];

@@ -20,6 +20,7 @@ import type { Clock, TlsMaterial } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
 import { PACKAGE_VERSION } from '../base/version.js';
 import { checkNames } from '../engine/requests.js';
+import { budgetConnections } from '../env/net/descriptor-budget.js';
 import { NodeClock } from '../env/node-clock.js';
 import { commandLine, memoryFigures, processFigures } from '../env/process-facts.js';
 import {
@@ -133,6 +134,7 @@ export async function startMetricsServer(
     void endpoint.answer(request, response);
   };
   const server = tls === undefined ? createServer(answer) : createTlsServer(tlsOf(tls), answer);
+  budgetConnections(server);
   await listen(server, host, port);
   const address = server.address();
   const actual = typeof address === 'object' && address !== null ? address.port : port;

@@ -13,7 +13,7 @@
  */
 import { AssertionError, INVARIANTS } from '../base/assert.js';
 import type { Env } from '../base/env.js';
-import { CorruptionError } from '../base/errors.js';
+import { CorruptionError, hasCode, NokvError } from '../base/errors.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import { type ClusterDb, INCOMING_DIRECTORY } from '../engine/region/cluster-db.js';
 import type { Request, RpcResponse } from '../rpc/messages/calls.js';
@@ -96,12 +96,14 @@ export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundi
   readonly cluster: ClusterState;
 }
 
+const RESTART_HINT = 'Check the disk and the log of the node, and start the node again';
 /** Message types that only a leader sends, and only to peers that it counts as part of its group. */
 const LEADER_MESSAGES: readonly number[] = [MSG_APP, MSG_HEARTBEAT, MSG_SNAP];
 /** Handling a Ready can produce the next one. This limit per peer and turn keeps one peer from starving the others. */
 const READYS_MAX = 8;
 
 export class Store implements StoreService {
+  #onFailed: (reason: NokvError) => void = () => undefined;
   readonly options: StoreOptions;
   readonly regions: Regions;
   readonly addressBook: AddressBook;
@@ -109,6 +111,8 @@ export class Store implements StoreService {
   readonly syncer: LogSyncer;
   /** Counters for the metrics. */
   readonly counters = { turns: 0, records: 0, requests: 0 };
+  /** Resolves with the reason when the store has stopped for good. Its process should then exit, to be started again. */
+  readonly failed = new Promise<NokvError>((resolve) => (this.#onFailed = resolve));
   readonly #env: Env;
   readonly #db: ClusterDb;
   readonly #log: RaftLog;
@@ -349,6 +353,7 @@ export class Store implements StoreService {
       isSyncHung: () => this.syncer.isHung,
       isRotating: () => this.#truncator.isRotating,
       applyError: () => this.#applier.stuckBy,
+      engineFailure: () => this.#db.db.failure,
       onFailure: (error) => {
         this.#fail(error);
       },
@@ -626,6 +631,7 @@ export class Store implements StoreService {
     this.#sender.tick();
     this.#receiver.tick();
     checkSelf(this.regions, this.syncer, this.#stall);
+    if (this.#failure !== '') return;
     this.#hibernation.tick();
     this.#clocks.tick();
     this.#handover.tick();
@@ -643,6 +649,8 @@ export class Store implements StoreService {
       peer.giveUpLeadership();
       return;
     }
+    // A Raft core that could not read its log has lost its state, and only a restart rebuilds it.
+    if (peer.problem !== '' && hasCode(peer.node.failure, 'NOKV_IO')) this.#fail(peer.node.failure);
     this.#handover.visit(peer);
     if (this.#hibernation.shouldSkipTick(peer)) return;
     this.#destroyer.checkStalePeer(peer);
@@ -697,6 +705,8 @@ export class Store implements StoreService {
     const message = isPlain ? error.message : String(error);
     this.#failure = `Cannot go on until the node is started again: ${message}`;
     this.#env.log.write('error', 'store stopped', { message });
+    const code = hasCode(error, 'NOKV_CORRUPTION') ? 'NOKV_CORRUPTION' : 'NOKV_READ_ONLY';
+    this.#onFailed(new NokvError(code, this.#failure, { cause: error, hint: RESTART_HINT }));
     this.#applier.stop();
     for (const peer of this.peers) peer.close();
   }

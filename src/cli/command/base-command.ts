@@ -21,6 +21,7 @@ import { harmless, harmlessJson } from '../../base/harmless-text.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
+import { type Served, serveUntilFailure } from './server-failure.js';
 import { Output } from '../io/output.js';
 import { selectTarget } from '../flags/target.js';
 import { toPlain } from '../format/plain.js';
@@ -124,13 +125,13 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
     });
   }
 
-  /** Announces that a server is ready (`ready` as JSON, or `lines` as text), waits for SIGINT or SIGTERM, and stops the server. */
+  /** Announces that a server is ready (`ready` as JSON, or `lines` as text), waits for SIGINT or SIGTERM, and stops the server. @throws the reason if the server fails */
   protected async serveUntilSignal(
-    served: { stop(): Promise<void> },
+    served: Served,
     ready: object,
     lines: readonly string[],
   ): Promise<void> {
-    try {
+    await serveUntilFailure(served, async () => {
       const { version } = this.config;
       if (this.jsonEnabled())
         await this.jsonLine({ event: 'ready', ...ready, nokv_version: version });
@@ -138,9 +139,7 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       await this.output.flush();
       await this.interrupted();
       this.note('stopping');
-    } finally {
-      await served.stop();
-    }
+    });
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
     else await this.output.line('stopped');
   }

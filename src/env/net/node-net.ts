@@ -14,6 +14,7 @@ import type {
   TlsMaterial,
 } from '../../base/env.js';
 import { IoError, NokvError } from '../../base/errors.js';
+import { admitSocket, budgetConnections, isShortOfDescriptors } from './descriptor-budget.js';
 import { limitHandshakes } from './handshake-queue.js';
 import { NetInput } from './net-input.js';
 import { NetOutbox, NO_DESCRIPTOR } from './net-outbox.js';
@@ -42,6 +43,10 @@ export class NodeNet implements Net {
 
   constructor() {
     this.#dialed = undefined;
+  }
+
+  get isShortOfDescriptors(): boolean {
+    return isShortOfDescriptors();
   }
 
   async listen(
@@ -173,8 +178,8 @@ async function plainServer(outbox: NetOutbox, accept: Accept): Promise<Server> {
   const options = { ...SOCKET_OPTIONS, pauseOnConnect: true };
   return net.createServer(options, (socket) => {
     const handle = takeHandle(socket);
-    if (handle === undefined) attachStream(socket, outbox, accept);
-    else attachReader(net.Socket, handle, input, outbox, accept);
+    if (handle !== undefined) attachReader(net.Socket, handle, input, outbox, accept);
+    else if (admitSocket(socket)) attachStream(socket, outbox, accept);
   });
 }
 
@@ -199,6 +204,7 @@ async function tlsServer(
     const server = createServer(options, open);
     server.on('tlsClientError', (_error, socket) => socket.destroy());
     limitHandshakes(server);
+    budgetConnections(server);
     return server;
   } catch (cause) {
     throw badCertificate('listen', cause);
@@ -346,11 +352,12 @@ function attachReader(
   outbox: NetOutbox,
   accept: Accept,
 ): void {
-  const onread = readInto(input, outbox, () => handler);
+  const onread: OnReadOpts = readInto(input, outbox, () => handler);
   const options = { handle, allowHalfOpen: true, onread };
   // Input begins in a later turn: the handler is there by then.
   const descriptor = typeof handle.fd === 'number' ? handle.fd : NO_DESCRIPTOR;
-  const handler = attach(new SocketClass(options), outbox, accept, descriptor);
+  const socket = new SocketClass(options);
+  const handler = admitSocket(socket) ? attach(socket, outbox, accept, descriptor) : undefined;
 }
 
 function readInto(

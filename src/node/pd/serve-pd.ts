@@ -40,6 +40,8 @@ export interface ServePdOptions extends TlsFiles {
 export interface ServedPd {
   readonly address: string;
   readonly httpUrl: string | undefined;
+  /** Resolves with the reason when the member has stopped for good. */
+  readonly failed: Promise<NokvError>;
   stop(): Promise<void>;
 }
 
@@ -83,6 +85,7 @@ export async function servePd(options: ServePdOptions): Promise<ServedPd> {
     return {
       address: member.server.address,
       httpUrl: http?.url,
+      failed: member.store.failed,
       stop: async () => {
         await http?.close();
         link?.close();

@@ -13,10 +13,10 @@ import type {
 import { NokvError } from '../../base/errors.js';
 import { decodeText } from '../../base/text.js';
 import { readInputFile } from '../../env/input-file.js';
+import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
   availableMemory,
-  descriptorLimit,
   memoryFigures,
   platformFacts,
   processorFigures,
@@ -61,6 +61,8 @@ export interface RedisNodeOptions {
   readonly password?: string | undefined;
   readonly appendFsync: AppendFsync;
   readonly clientsMax: number;
+  /** The number of clients for which there are file descriptors. Default: all that the process has for clients. */
+  readonly clientsRoom?: number;
   /** Redis' protected mode: without a password, only local clients are accepted. */
   readonly isProtected: boolean;
   readonly timeoutSeconds: number;
@@ -81,9 +83,6 @@ export interface TlsFiles {
   readonly caFile?: string | undefined;
 }
 
-/** Half of the process's file descriptors are reserved for the database, within these bounds. */
-const RESERVED_DESCRIPTORS_MAX = 256;
-const RESERVED_DESCRIPTORS_MIN = 64;
 /** How long clients may take to read their last replies at shutdown. */
 const GRACE_MS = 3000;
 
@@ -225,6 +224,11 @@ export class RedisNode {
     gateway.start();
   }
 
+  /** Resolves with the reason when the embedded database can take no more writes until it is opened again. */
+  get failed(): Promise<NokvError> {
+    return this.#store.failed;
+  }
+
   /** The password that clients must give now; CONFIG SET can change it. Empty if there is none. */
   get password(): string {
     return this.#gateway?.config.password.toString() ?? '';
@@ -254,7 +258,7 @@ export class RedisNode {
         appendFsync: options.appendFsync,
         ...(options.password === undefined ? {} : { password: options.password }),
         clientsMax: options.clientsMax,
-        clientsRoom: clientsRoom(descriptorLimit()),
+        clientsRoom: options.clientsRoom ?? clientsRoom(),
         isProtected: options.isProtected,
         scriptMsMax: options.scriptMsMax,
         timeoutSeconds: options.timeoutSeconds,
@@ -341,15 +345,6 @@ export class RedisNode {
     await this.#metrics?.close();
     await this.#store.close();
   }
-}
-
-/** Returns how many clients fit into the descriptor limit after the database's share. */
-function clientsRoom(descriptors: number): number {
-  const own = Math.min(
-    RESERVED_DESCRIPTORS_MAX,
-    Math.max(RESERVED_DESCRIPTORS_MIN, descriptors / 2),
-  );
-  return Math.max(1, Math.floor(descriptors - own));
 }
 
 type Files = ReturnType<typeof createNodeEnv>['fs'];

@@ -46,6 +46,8 @@ export interface NodeOptions {
   readonly peerTls?: ClientTls | undefined;
   readonly secret?: SharedSecret | undefined;
   readonly allowEverybody?: boolean | undefined;
+  /** The number of client connections for which there are file descriptors. Default: unlimited. */
+  readonly clientsRoom?: number | undefined;
   readonly times?: RaftTimes | undefined;
   readonly engine?: OpenOptions | undefined;
   readonly raftLog?: RaftLogOptions | undefined;
@@ -80,7 +82,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   const { clusterId, storeId, stores, secret, tls, peerTls, allowEverybody = false } = options;
   // Check the security settings before the workdir is bootstrapped.
   checkReach(options.listen, { tls, secret, allowEverybody });
-  const { pd: addresses = [] } = options;
+  const { pd: addresses = [], clientsRoom } = options;
   addresses.forEach(addressOf);
   const { records, provide } = pendingRecords();
   const own = { storeId, secret, tls: peerTls };
@@ -118,7 +120,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
       if (detail === '') alarms.clear('overloaded');
       else alarms.raise('overloaded', detail);
     };
-    const serverOptions = { storeId, tls, secret, onOverload, allowEverybody };
+    const serverOptions = { storeId, tls, secret, onOverload, allowEverybody, clientsRoom };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
     const stopRepair = startReplicaRepair(env, opened, transport, options);

@@ -1,5 +1,6 @@
 /** The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway. */
 import { NokvError } from '../../base/errors.js';
+import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
@@ -56,6 +57,8 @@ export interface ServedNode {
   readonly redisAddress: string | undefined;
   /** The fatal error that has stopped the store, or '' while it runs. */
   readonly failure: string;
+  /** Resolves with that error. */
+  readonly failed: Promise<NokvError>;
   stop(): Promise<void>;
 }
 
@@ -72,6 +75,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     secret: secret === undefined ? undefined : sharedSecretOf(secret),
     times: { ...DEFAULT_TIMES, tickMs },
     engine,
+    clientsRoom: roomOf(options),
   });
   let metrics: MetricsServer | undefined;
   let redis: RedisNode | undefined;
@@ -95,6 +99,7 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
       get failure() {
         return node.store.failure;
       },
+      failed: node.store.failed,
       stop: async () => {
         await redis?.stop();
         await metrics?.close();
@@ -106,6 +111,11 @@ export async function serve(options: ServeOptions): Promise<ServedNode> {
     await node.close();
     throw error;
   }
+}
+
+/** The number of clients that each server of the node has descriptors for. The store and its gateway share them equally. */
+function roomOf({ redis }: ServeOptions): number {
+  return Math.ceil(clientsRoom() / (redis === undefined ? 1 : 2));
 }
 
 /** The gateway is an ordinary client of the cluster. This node's address comes first in its list. */
@@ -129,6 +139,7 @@ async function startRedis(
     keyspaceEvents: redis.keyspaceEvents,
     appendFsync: 'always',
     clientsMax: 10_000,
+    clientsRoom: roomOf(options),
     isProtected: true,
     timeoutSeconds: 0,
     slowlogMicroseconds: 10_000,

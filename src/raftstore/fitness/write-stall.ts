@@ -33,11 +33,13 @@ export function isTransient(error: unknown): error is NokvError {
 }
 
 export interface WriteStallHost {
-  readonly env: Pick<Env, 'clock' | 'log'>;
+  readonly env: Pick<Env, 'clock' | 'log' | 'net'>;
   isSyncHung(): boolean;
   isRotating(): boolean;
   /** The error with which the current apply batch keeps failing. */
   applyError(): NokvError | undefined;
+  /** The permanent failure of the engine, if there was one. */
+  engineFailure(): Error | undefined;
   /** The store cannot go on. */
   onFailure(error: unknown): void;
 }
@@ -137,8 +139,21 @@ export class WriteStall {
     const { reason } = this;
     if (reason === '' || this.isOutOfSpace) alarms.clear('disk-error');
     else alarms.raise('disk-error', reason);
+    this.#checkDescriptors(alarms, nowMs);
+    const failure = this.#host.engineFailure();
+    if (failure !== undefined) this.#host.onFailure(failure);
+  }
+
+  #checkDescriptors(alarms: Alarms, nowMs: number): void {
     const error = this.#error;
-    if (error === undefined || !lacksDescriptors(error)) this.#noShortageMs = nowMs;
-    else if (nowMs - this.#noShortageMs > SHORTAGE_MS_MAX) this.#host.onFailure(error);
+    if (error !== undefined && lacksDescriptors(error)) {
+      alarms.raise('descriptors', error.message);
+      if (nowMs - this.#noShortageMs > SHORTAGE_MS_MAX) this.#host.onFailure(error);
+      return;
+    }
+    this.#noShortageMs = nowMs;
+    if (this.#host.env.net?.isShortOfDescriptors === true)
+      alarms.raise('descriptors', 'new connections are closed at once');
+    else alarms.clear('descriptors');
   }
 }

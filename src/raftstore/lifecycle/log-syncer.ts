@@ -80,17 +80,25 @@ export class LogSyncer {
     this.isSyncing = true;
     this.#sinceMs = clock.monotonicMs();
     this.syncs++;
-    log.sync().then(() => {
-      this.isSyncing = false;
-      this.isHung = false;
-      const nowMs = clock.monotonicMs();
-      this.times.record(nowMs - this.#sinceMs);
-      this.#recent.record(nowMs - this.#sinceMs, nowMs);
-      this.#releaseResponses();
-      wake();
-      // Records that were written during this sync need not wait for the next turn.
-      if (!this.#isClosed) this.sync();
-    }, onFailure);
+    log.sync().then(
+      () => {
+        this.isSyncing = false;
+        this.isHung = false;
+        const nowMs = clock.monotonicMs();
+        this.times.record(nowMs - this.#sinceMs);
+        this.#recent.record(nowMs - this.#sinceMs, nowMs);
+        this.#releaseResponses();
+        wake();
+        // Records that were written during this sync need not wait for the next turn.
+        if (!this.#isClosed) this.sync();
+      },
+      (error: unknown) => {
+        // The store closes the log next, and waits for this flag. No sync follows a failed one.
+        this.isSyncing = false;
+        this.#isClosed = true;
+        onFailure(error);
+      },
+    );
   }
 
   /** The durations of the latest syncs, including the one in progress. */

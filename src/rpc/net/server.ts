@@ -30,6 +30,8 @@ export interface RpcServerOptions extends AdmissionOptions {
   readonly allowEverybody?: boolean;
   /** The limit on client connections. Connections from stores are always accepted. Default: 4096. */
   readonly connectionsMax?: number;
+  /** Lowers that limit to the number of clients for which the process has file descriptors. */
+  readonly clientsRoom?: number | undefined;
 }
 
 export interface RpcServer {
@@ -107,7 +109,7 @@ class Server implements RpcServer {
       service,
       storeId: options.storeId,
       secret: options.secret,
-      connectionsMax: options.connectionsMax ?? 4096,
+      connectionsMax: Math.min(options.connectionsMax ?? 4096, options.clientsRoom ?? Infinity),
       admission,
       responses: { bytesMax: admission.responseBytesMax, bytes: 0 },
       outbox: new TurnOutbox(env.clock),

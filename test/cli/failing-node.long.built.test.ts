@@ -1,0 +1,127 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { freePorts } from '../ports.js';
+import { hasPosix } from '../requires.js';
+import { temporaryDirectory } from './redis-process.js';
+import { cleanEnv, nokv, RUN_JS } from './spawn.js';
+
+/** Makes every sync of the main thread fail once the process has received SIGUSR2. */
+const FAILING_DISK = `const fs = require('node:fs');
+  let isBroken = false;
+  process.on('SIGUSR2', () => (isBroken = true));
+  for (const name of ['fsync', 'fdatasync']) {
+    const real = fs[name];
+    fs[name] = (fd, done) => (isBroken ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : real(fd, done));
+  }
+  require('node:module').syncBuiltinESMExports();`;
+
+/** Starts a server with 200 file descriptors in a new workdir, and resolves when it is ready. */
+async function start(...args: string[]) {
+  const directory = temporaryDirectory();
+  const preload = join(directory, 'disk.cjs');
+  writeFileSync(preload, FAILING_DISK);
+  const command = [
+    process.execPath,
+    '-r',
+    preload,
+    RUN_JS,
+    ...args,
+    '--workdir',
+    join(directory, 'data'),
+    '--json',
+  ];
+  const child = spawn('/bin/sh', ['-c', 'ulimit -n 200; exec "$0" "$@"', ...command], {
+    env: cleanEnv(),
+  });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  let log = '';
+  child.stderr.on('data', (text: Buffer) => (log += String(text)));
+  const ended = once(child, 'close').then(([status]) => ({ status: status as number, log }));
+  await once(createInterface(child.stdout), 'line');
+  return { child, ended };
+}
+
+function dial(port: number): Socket {
+  const socket = connect(port, '127.0.0.1').on('error', () => undefined);
+  onTestFinished(() => void socket.destroy());
+  return socket.resume();
+}
+
+/** Sends a request again and again, until the test ends. */
+function keepSending(send: () => void): void {
+  const timer = setInterval(send, 100);
+  onTestFinished(() => clearInterval(timer));
+}
+
+describe.runIf(hasPosix())('a server whose sync fails says why and exits with status 1', () => {
+  it('nokv serve, which has kept descriptors for its store and for RPC clients during a flood of Redis clients', async () => {
+    const [port, redis] = (await freePorts(2)) as [number, number];
+    const address = `127.0.0.1:${port}`;
+    const { child, ended } = await start(
+      'serve',
+      '--store',
+      '1',
+      '--init',
+      '--addr',
+      address,
+      '--redis-addr',
+      `127.0.0.1:${redis}`,
+    );
+    const first = dial(redis);
+    await once(first, 'connect');
+    const flood = Array.from({ length: 300 }, () => dial(redis));
+    await expect
+      .poll(() => flood.filter((socket) => socket.readableEnded || socket.destroyed).length, {
+        timeout: 30_000,
+      })
+      .toBe(251);
+    expect(nokv(['put', 'a', '1', '--cluster', address]).status).toBe(0);
+    child.kill('SIGUSR2');
+    keepSending(() => first.write('SET a 1\r\n'));
+    expect(await ended).toEqual({
+      status: 1,
+      log: expect.stringMatching(/store stopped.*EIO/) as string,
+    });
+  });
+
+  it('nokv pd', async () => {
+    const [port, http] = (await freePorts(2)) as [number, number];
+    const flags = [
+      '--addr',
+      `127.0.0.1:${port}`,
+      '--metrics-addr',
+      `127.0.0.1:${http}`,
+      '--serve-without-reports',
+    ];
+    const { child, ended } = await start('pd', '--init', ...flags);
+    child.kill('SIGUSR2');
+    keepSending(() => void fetch(`http://127.0.0.1:${http}/tso`).catch(() => undefined));
+    expect(await ended).toEqual({
+      status: 1,
+      log: expect.stringMatching(/store stopped.*EIO/) as string,
+    });
+  });
+
+  it('nokv redis', async () => {
+    const [port] = (await freePorts(1)) as [number];
+    const { child, ended } = await start(
+      'redis',
+      '--addr',
+      `127.0.0.1:${port}`,
+      '--appendfsync',
+      'always',
+    );
+    child.kill('SIGUSR2');
+    const client = dial(port);
+    keepSending(() => client.write('SET a 1\r\n'));
+    expect(await ended).toEqual({
+      status: 1,
+      log: expect.stringMatching(/gateway stopped.*EIO/) as string,
+    });
+  });
+});
