@@ -3,8 +3,8 @@
  * `Cache-Bytes`, or `bytes` in a table `[cache]`), and sizes may be written as "64MiB".
  *
  * Only this file imports the TOML parser, so `open()` and commands without --options do not pay for loading it. The parser does
- * not report the positions of values. To find the line for an error, this file looks for the shortest prefix of the text that
- * parses and contains the key.
+ * not report the positions of values. To find the line for an error, this file does a binary search for the shortest
+ * sequence of statements that contains the key.
  */
 import { parse, TomlDate, TomlError, type TomlTable } from 'smol-toml';
 import { parseBytes } from '../base/byte-size.js';
@@ -18,6 +18,9 @@ import { readInputFile } from '../env/input-file.js';
 
 /** A larger file cannot be an options file, and is rejected. */
 const FILE_BYTES_MAX = MIB;
+
+/** A table with a longer name counts as one unknown option. This bounds the depth of tables, and the cost of each key in them. */
+const TABLE_NAME_LENGTH_MAX = 256;
 
 /** A setting as the file spells it. */
 interface Setting {
@@ -164,20 +167,32 @@ class OptionsText {
 
   /** Returns the 1-based line of the first statement that makes `isThere` true for the file up to that statement. */
   #lineWhere(isThere: (table: TomlTable) => boolean): number | undefined {
-    const lines = this.#text.split('\n');
-    let after = 0;
-    for (let count = 1; count <= lines.length; count++) {
-      let table: TomlTable;
-      try {
-        table = parse(lines.slice(0, count).join('\n'));
-      } catch {
-        continue; // The statement continues on the next line.
-      }
-      if (isThere(table)) return after + 1;
-      after = count;
+    const text = this.#text;
+    const starts = statementStarts(text);
+    let [low, high] = [0, starts.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (isThere(parse(text.slice(0, starts[middle + 1])))) high = middle;
+      else low = middle + 1;
     }
-    return undefined;
+    return low === starts.length ? undefined : text.slice(0, starts[low]).split('\n').length;
   }
+}
+
+/** The four kinds of strings, comments, brackets and line ends. */
+const TOKEN =
+  /"""(?:[^\\]|\\[^])*?"{3,5}|'''[^]*?'{3,5}|"(?:[^"\\]|\\[^])*"|'[^']*'|#[^\n]*|[[\]{}\n]/g;
+
+/** Returns the offsets of the lines that do not continue a statement. Requires valid TOML. */
+function statementStarts(text: string): number[] {
+  const starts = [0];
+  let depth = 0;
+  for (const { 0: token, index } of text.matchAll(TOKEN)) {
+    if (token === '[' || token === '{') depth++;
+    else if (token === ']' || token === '}') depth--;
+    else if (token === '\n' && depth === 0) starts.push(index + 1);
+  }
+  return starts;
 }
 
 function parseToml(text: string, file: string): TomlTable {
@@ -200,7 +215,7 @@ function settingsOf(
 ): Settings {
   for (const [key, value] of Object.entries(table)) {
     const spelling = `${prefix}${key}`;
-    if (isTable(value)) {
+    if (isTable(value) && spelling.length <= TABLE_NAME_LENGTH_MAX) {
       settingsOf(value, `${spelling}.`, onRepeat, settings);
       continue;
     }

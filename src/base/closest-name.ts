@@ -5,6 +5,8 @@ export function closestName(wrong: string, names: readonly string[]): string | u
   let best: string | undefined;
   let bestDistance = Math.max(2, Math.floor(wrong.length / 3)) + 1;
   for (const name of names) {
+    // The distance is at least the difference in length, so a very long input costs nothing.
+    if (Math.abs(wrong.length - name.length) >= bestDistance) continue;
     const distance = editDistance(wrong.toLowerCase(), name.toLowerCase());
     if (distance < bestDistance) {
       best = name;

@@ -5,6 +5,7 @@ import { readableKey } from '../base/escaped-text.js';
 import { MIB } from '../base/limits.js';
 import { readInputFile } from '../env/input-file.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { memorySize } from '../env/process-facts.js';
 import { writeWhole } from '../log/write-whole.js';
 import { newClusterId } from './cluster-id.js';
 import { evenSplitKeys } from './split-keys.js';
@@ -24,10 +25,16 @@ export const REPLICAS = 3;
 
 /** The limit allows for thousands of regions with long keys. */
 const FILE_BYTES_MAX = 64 * MIB;
+/** JSON of many empty objects takes this much heap for each of its bytes. */
+const HEAP_PER_FILE_BYTE = 32;
 
 /** @throws NokvError NOKV_NOT_FOUND, NOKV_INVALID; IoError */
 export function readTopology(path: string): Topology {
   const { fs } = createNodeEnv();
+  const bytesMax = Math.min(
+    FILE_BYTES_MAX,
+    MIB * Math.floor(memorySize().heapBytes / HEAP_PER_FILE_BYTE / MIB),
+  );
   const stat = fs.stat(path);
   if (stat === undefined) {
     throw new NokvError('NOKV_NOT_FOUND', `Cannot read the topology: there is no ${path}`, {
@@ -35,13 +42,13 @@ export function readTopology(path: string): Topology {
       hint: 'Make one with "nokv config init", or name it with --config',
     });
   }
-  if (stat.isDirectory || stat.bytes > FILE_BYTES_MAX) {
+  if (stat.isDirectory || stat.bytes > bytesMax) {
     throw new NokvError(
       'NOKV_INVALID',
-      `Cannot read the topology: ${path} is a directory or is larger than 64 MiB`,
+      `Cannot read the topology: ${path} is a directory or is larger than ${bytesMax / MIB} MiB`,
     );
   }
-  return parseTopology(readInputFile(fs, path, FILE_BYTES_MAX), path);
+  return parseTopology(readInputFile(fs, path, bytesMax), path);
 }
 
 export interface NewTopology {

@@ -22,6 +22,7 @@ import * as pack from 'msgpackr/pack';
 import { bufferOver } from '../base/bytes.js';
 import { isBytes, isError } from '../base/realms.js';
 import { isUtf8Text } from '../base/utf8.js';
+import { checkArrayLengths } from './msgpack-lengths.js';
 
 /** The msgpackr entry point without native code and streams. It has no type declarations, hence the cast. */
 const { addExtension, Packr } = pack as unknown as typeof Msgpackr;
@@ -89,6 +90,7 @@ export function decodeMsgpack(bytes: Uint8Array): unknown {
   if (bytes.length === 1 && bytes[0] === NEVER_USED) throw new Error('it is no MessagePack');
   // Decoded byte arrays get the class of the input, so pass a plain Uint8Array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
+  checkArrayLengths(plain);
   return packr.unpack(plain);
 }
 

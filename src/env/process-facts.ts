@@ -34,7 +34,7 @@ export function memoryFigures(): MemoryFigures {
 }
 
 /** Memory that the process can have: of the machine, or of its container if that has less. Bytes. */
-export function availableMemory(): number {
+function availableMemory(): number {
   const limit = process.constrainedMemory();
   return limit > 0 ? Math.min(limit, os.totalmem()) : os.totalmem();
 }

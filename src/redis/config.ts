@@ -2,6 +2,7 @@
  * The settings of CONFIG GET and CONFIG SET. Only a few can be changed. The others exist because clients query them, and describe
  * how this server behaves. The error texts are those of Redis.
  */
+import { AMPLE_MEMORY, type MemorySize } from '../base/memory-size.js';
 import { GIB, MIB } from '../base/limits.js';
 import { OUTPUT_BYTES_MAX, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './session/client-output.js';
 import { matchesGlob } from './protocol/glob-pattern.js';
@@ -37,6 +38,8 @@ export interface GatewayConfigInput {
   readonly slowlogMicroseconds?: number;
   /** The memory budget in bytes for the unread replies of all clients together. */
   readonly outputBytesMax?: number;
+  /** The memory of the process, from which several limits follow. Default: AMPLE_MEMORY. */
+  readonly memory?: MemorySize | undefined;
   /** See KeyspaceSettings. The default always reports that memory is free. */
   readonly usedMemoryShare?: () => number;
   /** notify-keyspace-events, as `parseEventFlags` gives it. */
@@ -69,6 +72,7 @@ export class GatewayConfig {
   busyMs: number;
   scriptMsMax: number;
   readonly outputBytesMax: number;
+  readonly memory: MemorySize;
   readonly usedMemoryShare: () => number;
   pushLimit: PushLimit;
   eventFlags: number;
@@ -94,7 +98,10 @@ export class GatewayConfig {
     this.streamNodeEntries = DEFAULT_SETTINGS.streamNodeEntries;
     this.trackedKeysMax = 1_000_000;
     this.usedMemoryShare = input.usedMemoryShare ?? DEFAULT_SETTINGS.usedMemoryShare;
-    this.outputBytesMax = input.outputBytesMax ?? OUTPUT_BYTES_MAX;
+    this.memory = input.memory ?? AMPLE_MEMORY;
+    const { heapBytes, totalBytes } = this.memory;
+    this.outputBytesMax =
+      input.outputBytesMax ?? Math.floor(Math.min(OUTPUT_BYTES_MAX, totalBytes / 4, heapBytes / 2));
     this.pushLimit = PUSH_LIMIT_DEFAULT;
     this.eventFlags = input.eventFlags ?? 0;
     this.isExpiryActive = true;

@@ -9,6 +9,7 @@ import { DENIED, isOfThisMachine } from './session/admission.js';
 import type { Backend } from './backend.js';
 import { BlockedClients } from './blocking/blocked-clients.js';
 import { WaitQueues } from './blocking/wait-queues.js';
+import { ClientMemory } from './client-memory.js';
 import { ClosureRunner } from './closure-runner.js';
 import type { Client, Command, Entry, ServerFacts } from './session/client.js';
 import { OutputBudget } from './session/client-output.js';
@@ -84,6 +85,7 @@ export class Gateway implements SessionHost, QuickGetHost {
   readonly blocked: BlockedClients;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
+  readonly clientMemory: ClientMemory;
   readonly writer: RespWriter;
   readonly quickGet: QuickGet | undefined;
   readonly runId: string;
@@ -134,7 +136,8 @@ export class Gateway implements SessionHost, QuickGetHost {
     this.microseconds = new MicrosecondCounter(options.random);
     this.slots = new SlotPool();
     this.pause = new ClientPause(options.clock, () => this.#resumeClients());
-    this.broker = new Broker(this.backend.relay, () => this.#dropSubscribers());
+    this.clientMemory = new ClientMemory(options.config.memory);
+    this.broker = new Broker(this.backend.relay, this.clientMemory, () => this.#dropSubscribers());
     this.monitors = new Monitors(options.clock);
     this.tracking = new Tracking(this);
     this.waitLines = new WaitQueues(this.backend.relay, (line) => void this.blocked.serve([line]));

@@ -150,6 +150,32 @@ describe('parseOptions', () => {
     expect(error.hint).not.toBe('');
   });
 
+  it('finds the line in a long file, past strings and comments that look like statements', () => {
+    const rule = [
+      '[[value_policies]] # ] " [',
+      'prefix = """',
+      'nope = [ \\"""',
+      '""""',
+      "strategy = '''#{",
+      "'''",
+    ];
+    const lines = [
+      ...Array.from({ length: 500 }, () => rule).flat(),
+      '[no]',
+      'such_option = [',
+      ...Array<string>(20_000).fill('1,'),
+      ']',
+    ];
+    expect(failureOf(lines.join('\n')).details).toMatchObject({
+      option: 'no.such_option',
+      line: 3002,
+    });
+  });
+
+  it('refuses deeply nested tables as an unknown option', () => {
+    expect(failureOf(`\n${'a.'.repeat(20_000)}a = 1`).details).toMatchObject({ line: 2 });
+  });
+
   it('names no line for a value that the file leaves to the default', () => {
     const { message } = failureOf('l0_compaction_trigger = 30');
     expect(message).toContain('nokv.toml: "l0SlowdownTrigger" must be at least');

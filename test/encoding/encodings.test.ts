@@ -120,6 +120,44 @@ describe('msgpack', () => {
     expect(() => coderOf('msgpack', 'valueEncoding').encode(value)).toThrow(reason);
   });
 
+  it('refuses arrays that announce more elements than the input holds, before it allocates them', () => {
+    const { encode, decode } = coderOf('msgpack', 'valueEncoding');
+    for (const hex of [
+      'dd00ffffff'.repeat(20),
+      `dc0300${'dc0200'.repeat(300)}`,
+      '82a161c401dda162d47300dd7fffffff',
+    ])
+      expect(() => decode(Buffer.from(hex, 'hex'))).toThrow('more elements than it has bytes');
+    // Every type of value may contain the bytes that begin an array.
+    const marks = Uint8Array.from({ length: 70_000 }, (_, i) => (i % 2 === 0 ? 0xdd : 0xff));
+    const sizes = [1, 2, 4, 8, 15, 300, 70_000];
+    const parts = [
+      ...sizes.flatMap((size) => [
+        marks.slice(0, size),
+        new Int8Array(marks.slice(0, size)),
+        '\u0750'.repeat(size),
+      ]),
+      ...[
+        0xdd,
+        0xdddd,
+        0xdddddddd,
+        -35,
+        -8739,
+        -572662307,
+        -1.45e144,
+        0xddddddddddddddddn,
+        new Date(0xdddddddd * 1000),
+      ],
+      ...[
+        new Set(Array.from({ length: 20 }, (_, i) => i)),
+        new Map([[0xdd, 1]]),
+        Array<number>(70_000).fill(0),
+      ],
+    ];
+    const stored = Buffer.from(bytesOf(encode(parts)));
+    expect(stored.equals(bytesOf(encode(decode(stored))))).toBe(true);
+  });
+
   it('refuses bytes that are none', () => {
     const { encode, decode } = coderOf('msgpack', 'valueEncoding');
     const whole = Uint8Array.from(bytesOf(encode({ name: 'Ada', list: [1, 2, 3] })));

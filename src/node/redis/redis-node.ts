@@ -16,7 +16,6 @@ import { readInputFile } from '../../env/input-file.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
-  availableMemory,
   memoryFigures,
   platformFacts,
   processorFigures,
@@ -24,7 +23,6 @@ import {
 } from '../../env/process-facts.js';
 import type { ServerFacts } from '../../redis/session/client.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
-import { OUTPUT_BYTES_MAX } from '../../redis/session/client-output.js';
 import {
   type Compatibility,
   commandTable,
@@ -264,7 +262,7 @@ export class RedisNode {
         timeoutSeconds: options.timeoutSeconds,
         slowlogMicroseconds: options.slowlogMicroseconds,
         eventFlags: eventFlagsOf(options),
-        outputBytesMax: Math.min(OUTPUT_BYTES_MAX, Math.floor(availableMemory() / 4)),
+        memory: this.#env.host.memory,
         usedMemoryShare,
         fixed: {
           dir: options.workdir ?? '',

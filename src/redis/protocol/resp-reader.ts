@@ -33,6 +33,8 @@ const GATHERED_PARTS = 4;
 
 /** The #spans array is reused only while it has at most this many entries. */
 const SPANS_KEPT = 1024;
+/** The heap for one entry of #spans, including the spare room of the array. */
+const SPAN_BYTES = 12;
 
 const CR = 0x0d;
 const LF = 0x0a;
@@ -71,6 +73,7 @@ export class RespReader {
   /** The protocol error, worded as Redis does after "ERR ". It is sent to the client before the connection is closed. */
   failure: string | undefined;
   bulkBytesMax: number;
+  argumentsMax: number;
   /** True if the client has yet to authenticate. Its commands then have tight size limits. */
   isStranger: boolean;
 
@@ -92,6 +95,7 @@ export class RespReader {
     this.#spanEnd = 0;
     this.failure = undefined;
     this.bulkBytesMax = BULK_BYTES_MAX;
+    this.argumentsMax = ARGUMENTS_MAX;
     this.isStranger = false;
   }
 
@@ -105,8 +109,22 @@ export class RespReader {
     return this.#memory.byteLength;
   }
 
+  /** The heap that the parsed arguments of an incomplete command take. */
+  get heapBytes(): number {
+    return SPAN_BYTES * this.#spanEnd;
+  }
+
+  /** Drops the pending input and stops parsing, because the input takes too much memory. */
+  overflow(): void {
+    this.#fail('too big query');
+    this.#spans = [];
+    this.#spanEnd = 0;
+    this.#nothing();
+  }
+
   /** Adds input. The caller must not reuse the chunk, because the reader and the returned arguments refer to it. */
   push(chunk: Buffer): void {
+    if (this.failure !== undefined) return;
     if (this.#start === this.#end) {
       this.#lieIn(chunk, false);
       this.#at = 0;
@@ -115,7 +133,7 @@ export class RespReader {
       return;
     }
     this.#gather(chunk);
-    if (this.pendingBytes > QUERY_BYTES_MAX) this.failure ??= 'Protocol error: too big query';
+    if (this.pendingBytes > QUERY_BYTES_MAX) this.overflow();
   }
 
   /** Appends the chunk to the pending bytes, moving them to a larger buffer if necessary. */
@@ -302,7 +320,7 @@ export class RespReader {
     const eol = this.#lineEnd('too big mbulk count string');
     if (eol < 0) return false;
     const count = this.#integer(this.#at + 1, eol);
-    if (!(count <= ARGUMENTS_MAX)) return this.#fail('invalid multibulk length');
+    if (!(count <= this.argumentsMax)) return this.#fail('invalid multibulk length');
     if (this.isStranger && count > STRANGER_ARGUMENTS_MAX) {
       return this.#fail('unauthenticated multibulk length');
     }

@@ -2,6 +2,7 @@
  * Routes pub/sub messages and keyspace events between the clients of this gateway and other gateways. It listens to the cluster
  * only while it has subscribers.
  */
+import type { ClientMemory } from '../client-memory.js';
 import type { CommitSignal } from '../backend.js';
 import { EVENT_EXPIRED } from '../keyspace/events.js';
 import { partlyDone } from '../partly-done.js';
@@ -22,8 +23,8 @@ export class Broker {
   #stopExpiry: StopListening | undefined;
 
   /** `onGap`: messages of other gateways may be lost. */
-  constructor(relay: Relay | undefined, onGap: () => void) {
-    this.channels = new Channels(() => this.#steer());
+  constructor(relay: Relay | undefined, memory: ClientMemory, onGap: () => void) {
+    this.channels = new Channels(memory, () => this.#steer());
     this.eventClasses = 0;
     this.#relay = relay;
     this.#onGap = onGap;

@@ -1,6 +1,7 @@
 /** The subscriptions on this gateway, and the delivery of messages to subscribers. Names are strings with one character per byte. */
 import { MIB } from '../../base/limits.js';
 import { type CommitSignal, watchName } from '../backend.js';
+import { type ClientMemory, MemoryAccount } from '../client-memory.js';
 import { matchesGlob } from '../protocol/glob-pattern.js';
 import type { Message } from '../relay.js';
 import { RedisError } from '../protocol/reply.js';
@@ -14,6 +15,8 @@ const NAME_BYTES_MAX = MIB;
 /** The memory limit for the subscriptions of one client. Each is charged its name plus SUBSCRIPTION_BYTES. */
 const CLIENT_BYTES_MAX = 256 * MIB;
 const SUBSCRIPTION_BYTES = 128;
+/** The heap that a subscription takes beside its name, if it is the only one to its topic. */
+const SUBSCRIPTION_HEAP_BYTES = 450;
 /** The approximate protocol overhead of a message. */
 const FRAME_BYTES = 32;
 
@@ -26,7 +29,12 @@ export class Subscriptions {
   readonly channel = new Set<string>();
   readonly pattern = new Set<string>();
   readonly shard = new Set<string>();
+  readonly account: MemoryAccount;
   bytes = 0;
+
+  constructor(memory: ClientMemory) {
+    this.account = new MemoryAccount(memory);
+  }
 }
 
 export interface Subscriber extends Receiver {
@@ -42,11 +50,13 @@ export interface Topic {
 
 export class Channels {
   readonly #topics: Readonly<Record<TopicKind, Map<string, Topic>>>;
+  readonly #memory: ClientMemory;
   readonly #onUse: () => void;
   #subscribers: number;
 
   /** `onUse` is called when `isUsed` has changed. */
-  constructor(onUse: () => void) {
+  constructor(memory: ClientMemory, onUse: () => void) {
+    this.#memory = memory;
     this.#topics = { channel: new Map(), pattern: new Map(), shard: new Map() };
     this.#onUse = onUse;
     this.#subscribers = 0;
@@ -62,23 +72,28 @@ export class Channels {
 
   /** @throws RedisError when the client may not subscribe to all of these */
   checkRoom(subscriber: Subscriber, names: readonly Buffer[]): void {
-    let bytes = subscriber.subscriptions?.bytes ?? 0;
+    const own = subscriber.subscriptions ?? new Subscriptions(this.#memory);
+    let bytes = 0;
     for (const { length } of names) {
       if (length > NAME_BYTES_MAX) {
         throw new RedisError(`ERR channel is too long: ${length} bytes exceed ${NAME_BYTES_MAX}`);
       }
-      bytes += length + SUBSCRIPTION_BYTES;
+      bytes += length;
     }
-    if (bytes > CLIENT_BYTES_MAX) throw new RedisError('ERR too many subscriptions for one client');
+    if (own.bytes + bytes + names.length * SUBSCRIPTION_BYTES > CLIENT_BYTES_MAX)
+      throw new RedisError('ERR too many subscriptions for one client');
+    if (!own.account.hasRoom(bytes + names.length * SUBSCRIPTION_HEAP_BYTES, bytes))
+      throw new RedisError('ERR too many subscriptions for the memory of the server');
   }
 
   subscribe(subscriber: Subscriber, kind: TopicKind, bytes: Buffer): void {
     const name = watchName(bytes);
     const isFirst = subscriber.subscriptions === undefined;
-    const own = (subscriber.subscriptions ??= new Subscriptions());
+    const own = (subscriber.subscriptions ??= new Subscriptions(this.#memory));
     if (own[kind].has(name)) return;
     own[kind].add(name);
     own.bytes += name.length + SUBSCRIPTION_BYTES;
+    own.account.add(name.length + SUBSCRIPTION_HEAP_BYTES, name.length);
     const topics = this.#topics[kind];
     const topic = topics.get(name) ?? { name: Buffer.from(bytes), subscribers: new Set() };
     topic.subscribers.add(subscriber);
@@ -103,6 +118,7 @@ export class Channels {
     subscribers.delete(subscriber);
     if (subscribers.size === 0) this.#topics[kind].delete(name);
     own.bytes -= name.length + SUBSCRIPTION_BYTES;
+    own.account.add(-name.length - SUBSCRIPTION_HEAP_BYTES, -name.length);
     if (own.bytes > 0) return;
     subscriber.subscriptions = undefined;
     if (--this.#subscribers === 0) this.#onUse();

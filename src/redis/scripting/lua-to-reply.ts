@@ -35,10 +35,11 @@ export function lineOf(lua: Lua): string {
 class Converter {
   readonly #lua: Lua;
   readonly #protocol: Protocol;
-  readonly #budget = new CopyBudget();
+  readonly #budget: CopyBudget;
 
   constructor(lua: Lua, protocol: Protocol) {
     this.#lua = lua;
+    this.#budget = new CopyBudget(lua.limits);
     this.#protocol = protocol;
   }
 

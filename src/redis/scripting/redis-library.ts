@@ -90,7 +90,7 @@ function commandOf(lua: Lua): Buffer[] | RedisError {
   const { top } = lua;
   if (top === 0) return NO_COMMAND;
   const args: Buffer[] = [];
-  const budget = new CopyBudget();
+  const budget = new CopyBudget(lua.limits);
   for (let i = 1; i <= top; i++) {
     const type = lua.type(i);
     if (type !== STRING && type !== NUMBER) return BAD_ARGUMENT;

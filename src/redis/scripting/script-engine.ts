@@ -6,7 +6,14 @@ import { AbortedError, RedisError, type Reply } from '../protocol/reply.js';
 import { MicrosecondCounter } from '../protocol/time-replies.js';
 import { Interpreter } from './interpreter.js';
 import type { Invocation } from './invocation.js';
-import { compileLua, isCrash, type LuaCode, MEMORY_BYTES_MAX, OutOfMemory } from './lua/machine.js';
+import {
+  compileLua,
+  isCrash,
+  type LuaCode,
+  OutOfMemory,
+  type ScriptLimits,
+  scriptLimitsOf,
+} from './lua/machine.js';
 import type { Script } from './script.js';
 import { type RunHost, ScriptRun, type ScriptServer } from './script-run.js';
 import { SlowRun, SlowScripts } from './slow-scripts.js';
@@ -26,6 +33,7 @@ export interface ScriptTools {
 
 export class ScriptEngine implements RunHost {
   readonly slow: SlowScripts;
+  readonly limits: ScriptLimits;
   readonly #tools: ScriptTools;
   #code: LuaCode | undefined;
   #interpreter: Interpreter | undefined;
@@ -39,6 +47,7 @@ export class ScriptEngine implements RunHost {
     tools: ScriptTools,
   ) {
     this.slow = new SlowScripts(server, log);
+    this.limits = scriptLimitsOf(server.config.memory);
     this.#tools = tools;
     this.#microseconds = new MicrosecondCounter(server.random);
   }
@@ -119,7 +128,9 @@ export class ScriptEngine implements RunHost {
     } catch (error) {
       if (error === TIME_IS_UP) throw resumed ?? new SlowRun(this.slow, sha, budgetMs);
       if (error instanceof OutOfMemory)
-        throw stopped(`it needs more than ${MEMORY_BYTES_MAX / MIB} MiB of memory`);
+        throw stopped(
+          `it needs more than ${Math.floor(Math.min(this.limits.bytes, this.limits.heapBytes) / MIB)} MiB of memory`,
+        );
       throw interpreter.hasFailed && isCrash(error) ? stopped(error.message) : error;
     } finally {
       this.#deadlineMs = Infinity;
@@ -128,7 +139,7 @@ export class ScriptEngine implements RunHost {
   }
 
   #load(): Interpreter {
-    this.#code ??= compileLua(this.#tools.luaBinary());
+    this.#code ??= compileLua(this.#tools.luaBinary(), this.limits);
     return new Interpreter(this.#code, this.#tools.sha1, () => this.checkTime());
   }
 }

@@ -10,6 +10,7 @@ import { OK, RedisError, type Reply } from '../protocol/reply.js';
 import type { Protocol } from '../protocol/resp-writer.js';
 import { timeReply } from '../protocol/time-replies.js';
 import { CopyBudget } from './copy-budget.js';
+import type { ScriptLimits } from './lua/machine.js';
 import type { Invocation } from './invocation.js';
 import type { ScriptCalls } from './redis-library.js';
 
@@ -18,7 +19,7 @@ const WRONG_ARITY = new RedisError('ERR Wrong number of args calling Redis comma
 const NOT_ALLOWED = new RedisError('ERR This Redis command is not allowed from script');
 const READ_ONLY = new RedisError('ERR Write commands are not allowed from read-only scripts.');
 /** The approximate memory overhead of a write that the backend holds until the commit. */
-const WRITE_BYTES = 384;
+const WRITE_BYTES = 512;
 const LOG_LINES_MAX = 1000;
 
 export interface ScriptServer extends Server {
@@ -29,6 +30,7 @@ export interface ScriptServer extends Server {
 export interface RunHost {
   readonly server: ScriptServer;
   readonly log: Log;
+  readonly limits: ScriptLimits;
   /** Throws when the time of the script is used up. */
   checkTime(): void;
   /** Below 1000; grows from call to call within one millisecond. */
@@ -42,7 +44,7 @@ export class ScriptRun implements ScriptCalls {
   readonly #invocation: Invocation;
   readonly #isReadOnly: boolean;
   /** Writes stay in memory until the script ends. */
-  readonly #written = new CopyBudget();
+  readonly #written: CopyBudget;
   #untrackedKeys: readonly Buffer[];
   #reports = 0;
   #logLines = 0;
@@ -57,6 +59,7 @@ export class ScriptRun implements ScriptCalls {
     isReadOnly: boolean,
   ) {
     this.#host = host;
+    this.#written = new CopyBudget(host.limits);
     this.#keyspace = keyspace;
     this.#invocation = invocation;
     this.#untrackedKeys = keys;
@@ -106,7 +109,7 @@ export class ScriptRun implements ScriptCalls {
     const keyspace = this.#keyspace;
     keyspace.protocol = this.protocol;
     keyspace.listener?.onCommand(command, keyspace.db, 'lua', args);
-    if (isWrite) this.#written.take(args.reduce(addLength, WRITE_BYTES));
+    if (isWrite) this.#written.take(args.reduce(addLength, 0), WRITE_BYTES);
     try {
       if (command.kind === 'session') return this.#runSession(command, args);
       if (!isWrite) this.#trackDeclaredKeys(command);

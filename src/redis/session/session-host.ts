@@ -1,4 +1,5 @@
 /** The services that a session needs from its gateway. */
+import type { ClientMemory } from '../client-memory.js';
 import type { Client, Entry, Server } from './client.js';
 import type { OutputBudget } from './client-output.js';
 import type { TransactionHost } from './execute-transaction.js';
@@ -22,6 +23,7 @@ export interface SessionHost extends Server, TransactionHost {
   readonly slots: SlotPool;
   readonly names: NameCache;
   readonly outputBudget: OutputBudget;
+  readonly clientMemory: ClientMemory;
   /** Returns the error for a Redis command that is unsupported here, or undefined if Redis does not have the command either. */
   unsupported(name: Buffer): RedisError | undefined;
   /** The cached wall time in milliseconds. It is refreshed at the start of a turn and after a slow command. */

@@ -12,6 +12,7 @@
 import type { Connection, ConnectionHandler } from '../../base/env.js';
 import { isSameSecret } from './admission.js';
 import type { CommitSignal } from '../backend.js';
+import { MemoryAccount } from '../client-memory.js';
 import type { Command } from './client.js';
 import { ClientOutput, UNREAD_BYTES_MAX, UNREAD_MS_MAX } from './client-output.js';
 import { ClientState } from './client-state.js';
@@ -23,7 +24,7 @@ import { Backlog } from '../push/push-limit.js';
 import { type RepliedClient, Replies } from './replies.js';
 import { RedisError, type Reply } from '../protocol/reply.js';
 import type { ReplyQueue } from './reply-queue.js';
-import { RespReader } from '../protocol/resp-reader.js';
+import { ARGUMENTS_MAX, RespReader } from '../protocol/resp-reader.js';
 import type { SessionHost } from './session-host.js';
 import { Transaction } from './transaction.js';
 
@@ -31,6 +32,8 @@ import { Transaction } from './transaction.js';
 const TURN_BYTES_MAX = 256 * 1024;
 /** The maximum input that is buffered behind a blocked command. */
 const BLOCKED_INPUT_BYTES_MAX = 64 * 1024 * 1024;
+/** A command may have one argument for this many bytes of heap, which its execution may need. */
+const HEAP_BYTES_PER_ARGUMENT = 512;
 /** How long a client may take to close its end after ours is closed. */
 export const LINGER_MS = 1000;
 
@@ -46,6 +49,7 @@ export class Session
   readonly #connection: Connection;
   readonly #output: ClientOutput;
   readonly #reader: RespReader;
+  readonly #inputMemory: MemoryAccount;
   readonly #queue: ReplyQueue;
   readonly #replies: Replies;
   readonly #dispatcher: Dispatcher;
@@ -71,11 +75,16 @@ export class Session
     this.id = id;
     this.server = server;
     this.connectedMs = nowMs;
-    this.transaction = new Transaction<Command>();
+    this.transaction = new Transaction<Command>(server.clientMemory);
     this.lastActiveMs = nowMs;
     this.#connection = connection;
     this.#output = new ClientOutput(connection, server.outputBudget);
     this.#reader = new RespReader(server.names);
+    this.#reader.argumentsMax = Math.min(
+      ARGUMENTS_MAX,
+      server.config.memory.heapBytes / HEAP_BYTES_PER_ARGUMENT,
+    );
+    this.#inputMemory = new MemoryAccount(server.clientMemory);
     this.#replies = new Replies(this, server);
     this.#queue = this.#replies.queue;
     this.#dispatcher = new Dispatcher(this, this.#replies);
@@ -162,6 +171,7 @@ export class Session
   onClose(): void {
     this.#leave();
     this.#output.clear();
+    this.#inputMemory.clear();
     this.transaction.end();
     this.server.onSessionClosed(this);
   }
@@ -194,6 +204,10 @@ export class Session
       this.#dispatcher.execute(args);
       this.stepReplyMode();
       if (writer.pendingBytes >= TURN_BYTES_MAX) this.#send();
+    }
+    if (!this.#inputMemory.resize(reader.heapBytes, reader.pendingBytes)) {
+      reader.overflow();
+      this.#inputMemory.clear();
     }
     if (this.#holds !== 0) return;
     if (reader.failure !== undefined) this.#refuseInput(reader.failure);

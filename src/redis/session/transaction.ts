@@ -1,6 +1,7 @@
 /** What one client has queued between MULTI and EXEC, and which keys it watches. */
 import { GIB, MIB } from '../../base/limits.js';
 import type { Stamp } from '../backend.js';
+import { type ClientMemory, MemoryAccount } from '../client-memory.js';
 import type { CommandSpec } from '../command.js';
 import type { TableEntry } from '../command-table.js';
 import { RedisError } from '../protocol/reply.js';
@@ -14,6 +15,10 @@ const WATCHED_CHARACTERS_MAX = 16 * MIB;
 const NEVER = -1;
 /** Charged for each argument beside its bytes. */
 const ARGUMENT_OVERHEAD = 64;
+/** The heap that a queued command, each of its arguments and a watched key take. */
+const COMMAND_HEAP_BYTES = 100;
+const ARGUMENT_HEAP_BYTES = 110;
+const WATCH_HEAP_BYTES = 100;
 
 export interface QueuedCommand<C extends CommandSpec> {
   readonly entry: TableEntry<C>;
@@ -23,13 +28,19 @@ export interface QueuedCommand<C extends CommandSpec> {
 export class Transaction<C extends CommandSpec> {
   #queued: QueuedCommand<C>[];
   #queuedBytes: number;
+  readonly #queuedMemory: MemoryAccount;
+  #isTooLarge: boolean;
   readonly #watched: Map<string, Stamp>;
   #watchedCharacters: number;
+  readonly #watchedMemory: MemoryAccount;
   isOpen: boolean;
   /** A command was refused: EXEC will refuse all. */
   isBroken: boolean;
 
-  constructor() {
+  constructor(memory: ClientMemory) {
+    this.#queuedMemory = new MemoryAccount(memory);
+    this.#isTooLarge = false;
+    this.#watchedMemory = new MemoryAccount(memory);
     this.#queued = [];
     this.#queuedBytes = 0;
     this.#watched = new Map();
@@ -51,16 +62,23 @@ export class Transaction<C extends CommandSpec> {
   }
 
   /**
-   * Queues a command with a copy of its arguments. If the size limit is exceeded, it marks the transaction as broken and returns
+   * Queues a command with a copy of its arguments. If the size limit or the memory budget is exceeded, it marks the transaction as broken and returns
    * false.
    */
   add(entry: TableEntry<C>, args: readonly Buffer[]): boolean {
-    for (const arg of args) this.#queuedBytes += arg.length + ARGUMENT_OVERHEAD;
-    if (this.#queuedBytes > QUEUED_BYTES_MAX) {
+    let bytes = 0;
+    for (const arg of args) bytes += arg.length;
+    const heapBytes = COMMAND_HEAP_BYTES + args.length * ARGUMENT_HEAP_BYTES;
+    this.#queuedBytes += bytes + args.length * ARGUMENT_OVERHEAD;
+    this.#isTooLarge ||=
+      this.#queuedBytes > QUEUED_BYTES_MAX || !this.#queuedMemory.hasRoom(heapBytes, bytes);
+    if (this.#isTooLarge) {
       this.isBroken = true;
       this.#queued = [];
+      this.#queuedMemory.clear();
       return false;
     }
+    this.#queuedMemory.add(heapBytes, bytes);
     this.#queued.push({ entry, args: args.map((arg) => Buffer.from(arg)) });
     return true;
   }
@@ -69,14 +87,18 @@ export class Transaction<C extends CommandSpec> {
   watch(name: string, stamp: Stamp): void {
     if (this.#watched.has(name)) return;
     this.#watchedCharacters += name.length;
+    const heapBytes = (this.#watched.size + 1) * WATCH_HEAP_BYTES + this.#watchedCharacters;
     const isTooMuch =
-      this.#watched.size >= WATCHED_MAX || this.#watchedCharacters > WATCHED_CHARACTERS_MAX;
+      this.#watched.size >= WATCHED_MAX ||
+      this.#watchedCharacters > WATCHED_CHARACTERS_MAX ||
+      !this.#watchedMemory.resize(heapBytes, 0);
     if (isTooMuch) this.unwatch();
     this.#watched.set(name, isTooMuch ? NEVER : stamp);
   }
 
   unwatch(): void {
     this.#watched.clear();
+    this.#watchedMemory.clear();
     this.#watchedCharacters = 0;
   }
 
@@ -92,6 +114,8 @@ export class Transaction<C extends CommandSpec> {
   end(): void {
     this.#queued = [];
     this.#queuedBytes = 0;
+    this.#queuedMemory.clear();
+    this.#isTooLarge = false;
     this.isOpen = false;
     this.isBroken = false;
     this.unwatch();

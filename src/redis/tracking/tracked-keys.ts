@@ -20,13 +20,19 @@ export class TrackedKeys {
   /** Pairs of row and reader. */
   items = 0;
   readonly #clock: Clock;
+  readonly #bytesMax: number;
   readonly #onInvalid: (tracker: Tracker, name: string) => void;
   /** By the name of the row, oldest first. */
   readonly #keys = new Map<string, Map<Tracker, Reading>>();
   #bytes = 0;
 
-  constructor(clock: Clock, onInvalid: (tracker: Tracker, name: string) => void) {
+  constructor(
+    clock: Clock,
+    heapBytes: number,
+    onInvalid: (tracker: Tracker, name: string) => void,
+  ) {
     this.#clock = clock;
+    this.#bytesMax = Math.min(TABLE_BYTES_MAX, heapBytes / 8);
     this.#onInvalid = onInvalid;
   }
 
@@ -79,7 +85,7 @@ export class TrackedKeys {
   /** Invalidates the oldest rows if the table is full. With `keysMax` 0, only the byte limit applies. */
   trim(keysMax: number): void {
     const fits = (share: number): boolean =>
-      this.#bytes <= share * TABLE_BYTES_MAX &&
+      this.#bytes <= share * this.#bytesMax &&
       (keysMax === 0 || this.size <= Math.ceil(share * keysMax));
     if (fits(1)) return;
     for (const name of this.#keys.keys()) {

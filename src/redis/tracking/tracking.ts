@@ -4,6 +4,7 @@
  * Invariant: every reply that becomes stale is followed by an invalidation. A spurious invalidation does no harm, so the messages
  * do not wait for commits. On a cluster, the writes of other gateways arrive through the relay.
  */
+import type { MemorySize } from '../../base/memory-size.js';
 import type { Clock } from '../../base/env.js';
 import { runSoon } from '../../base/microtask.js';
 import {
@@ -27,7 +28,7 @@ export interface TrackingHost {
   readonly backend: Backend;
   readonly clock: Clock;
   readonly clients: ReadonlyMap<number, CachingClient>;
-  readonly config: { readonly trackedKeysMax: number };
+  readonly config: { readonly trackedKeysMax: number; readonly memory: MemorySize };
 }
 
 export interface TrackedClosure {
@@ -54,7 +55,9 @@ export class Tracking {
   constructor(host: TrackingHost) {
     this.#host = host;
     this.#clockOffsetMs = host.clock.nowMs() - host.clock.monotonicMs();
-    this.keys = new TrackedKeys(host.clock, (tracker, name) => this.#tell(tracker, keyName(name)));
+    this.keys = new TrackedKeys(host.clock, host.config.memory.heapBytes, (tracker, name) =>
+      this.#tell(tracker, keyName(name)),
+    );
   }
 
   get prefixCount(): number {

@@ -177,7 +177,7 @@ export class ServedConnection implements ChannelHost {
       case KIND_CANCEL: {
         const request = this.#requests.get(fields.read());
         fields.finish();
-        if (request !== undefined) request.isGone = true;
+        if (request !== undefined) this.#abandon(request);
         return;
       }
       case KIND_PING:
@@ -376,6 +376,12 @@ export class ServedConnection implements ChannelHost {
     this.channel.scheduleFlush();
   }
 
+  /** The caller has stopped waiting. The request is released now, because a stuck store may not answer it for a long time. */
+  #abandon(request: Served): void {
+    request.isGone = true;
+    this.#release(request);
+  }
+
   #release(request: Served): void {
     if (request.permit !== undefined) this.#state.admission.release(request.permit);
     request.permit = undefined;
@@ -443,10 +449,7 @@ export class ServedConnection implements ChannelHost {
     else if (this.#caller !== undefined) state.stores--;
     state.inputBytes -= this.#inputBytes;
     this.#unsent.close();
-    for (const request of this.#requests.values()) {
-      request.isGone = true;
-      this.#release(request);
-    }
+    for (const request of this.#requests.values()) this.#abandon(request);
     this.#requests.clear();
     if (!(reason instanceof NokvError) || reason.code !== 'NOKV_REFUSED') return;
     const { remoteAddress } = this.channel.connection;

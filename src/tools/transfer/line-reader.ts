@@ -6,9 +6,12 @@
  */
 import { crc32 } from '../../base/crc32.js';
 import { NokvError } from '../../base/errors.js';
-import { LINE_BYTES_MAX } from '../../base/limits.js';
+import { LINE_BYTES_MAX, MIB } from '../../base/limits.js';
+import { memorySize } from '../../env/process-facts.js';
 
 const LINE_END = 0x0a;
+/** The parser holds a line as a string, and then its fields. Each may take two bytes for a character. */
+const HEAP_PER_LINE_BYTE = 4;
 
 export class LineReader {
   /** The current line is `bytes[start, end)`, without its line ending. It is valid only until the next call. */
@@ -21,6 +24,7 @@ export class LineReader {
   line: number;
   /** CRC-32 of every byte before `offset`. */
   crc: number;
+  readonly #lineBytesMax: number;
   #chunk: Buffer;
   #at: number;
   /** The pieces of a line whose end has not arrived yet. */
@@ -28,7 +32,11 @@ export class LineReader {
   #partialBytes: number;
 
   /** Starts at the given position, which an earlier reader may have reached. */
-  constructor(offset: number, line: number, crc: number) {
+  constructor(offset: number, line: number, crc: number, { heapBytes } = memorySize()) {
+    this.#lineBytesMax = Math.min(
+      LINE_BYTES_MAX,
+      MIB * Math.floor(heapBytes / HEAP_PER_LINE_BYTE / MIB),
+    );
     this.bytes = Buffer.alloc(0);
     this.start = 0;
     this.end = 0;
@@ -81,10 +89,10 @@ export class LineReader {
   #keep(piece: Buffer): void {
     this.#partial.push(Buffer.from(piece));
     this.#partialBytes += piece.length;
-    if (this.#partialBytes <= LINE_BYTES_MAX) return;
+    if (this.#partialBytes <= this.#lineBytesMax) return;
     throw new NokvError('NOKV_INVALID', `Cannot import line ${this.line + 1}: it is too long`, {
-      hint: 'The file has no line ends, or is not in JSON Lines format; a line has at most 256 MiB',
-      details: { line: this.line + 1, offset: this.offset, line_limit: LINE_BYTES_MAX },
+      hint: `The file has no line ends, or is not in JSON Lines format; a line has at most ${this.#lineBytesMax / MIB} MiB`,
+      details: { line: this.line + 1, offset: this.offset, line_limit: this.#lineBytesMax },
     });
   }
 

@@ -12,6 +12,7 @@
  * WATCH and commands over all keys run as tasks outside the batches. A task starts when the batches before it are done, and later
  * commands wait only until its snapshot is fixed. See docs/internals/redis-storage.md.
  */
+import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env } from '../../../base/env.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
 import { keyAfter } from '../../../engine/key-range.js';
@@ -34,6 +35,7 @@ import { ApproximateCounts } from './approximate-counts.js';
 import { Batch, type BatchHost } from './batch.js';
 import { stampOf } from './batch-write.js';
 import { clearRows } from './clear-steps.js';
+import { readLimitsOf } from './command-limits.js';
 import { ClusterReader } from './cluster-reader.js';
 import type { ClusterView } from './cluster-view.js';
 import { SharedSnapshots, needsNewSnapshot, PdUnavailable } from './shared-snapshots.js';
@@ -71,6 +73,7 @@ export class ClusterBackend implements Backend {
       clock,
       random,
       reader: new ClusterReader(calls),
+      readLimits: readLimitsOf(env.host.memory ?? AMPLE_MEMORY),
       snapshots: new SharedSnapshots(calls),
       cursors: new ScanCursors(random.u32() / 2 ** 32),
       onAnswered: ({ hits, misses, changes }: ClusterView) => {

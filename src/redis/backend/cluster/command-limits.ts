@@ -1,5 +1,7 @@
 /** The limits on what one command, transaction or script may read and write on a cluster. See docs/reference/redis.md. */
 import { MIB } from '../../../base/limits.js';
+import type { MemorySize } from '../../../base/memory-size.js';
+import type { AbortedError } from '../../protocol/reply.js';
 import { TOO_MANY_ROWS, tooLargeForCluster } from '../../keyspace/write-limit.js';
 import { WRITE_BYTES_MAX, WRITE_OPERATIONS_MAX } from '../../../rpc/messages/kv.js';
 import type { Changes } from './changes.js';
@@ -9,15 +11,31 @@ export const WRITE_ROWS_MAX = WRITE_OPERATIONS_MAX - 100;
 /** Fetched rows stay in memory between the runs of a closure, where MemoryGuard does not count them. */
 const READ_ROWS_MAX = 2_500_000;
 export const READ_BYTES_MAX = 1024 * MIB;
+/** A command may read one row for this many bytes of heap. */
+const HEAP_BYTES_PER_ROW = 800;
 
 const TOO_MANY_BYTES = tooLargeForCluster(
   `keys and values exceed the ${WRITE_BYTES_MAX / MIB} MiB of one write`,
   'write them in smaller parts',
 );
-export const TOO_MUCH_READ = tooLargeForCluster(
-  `one command reads up to ${READ_ROWS_MAX} rows and ${READ_BYTES_MAX / MIB} MiB`,
-  'read ranges, or use HSCAN, SSCAN or ZSCAN',
-);
+
+/** What one command may read, and the error beyond that. */
+export interface ReadLimits {
+  readonly rows: number;
+  readonly bytes: number;
+  readonly error: AbortedError;
+}
+
+export function readLimitsOf({ heapBytes, totalBytes }: MemorySize): ReadLimits {
+  const rows = Math.min(READ_ROWS_MAX, Math.floor(heapBytes / HEAP_BYTES_PER_ROW));
+  const bytes = Math.min(READ_BYTES_MAX, MIB * Math.floor(totalBytes / 4 / MIB));
+  const what = `one command reads up to ${rows} rows and ${bytes / MIB} MiB`;
+  return {
+    rows,
+    bytes,
+    error: tooLargeForCluster(what, 'read ranges, or use HSCAN, SSCAN or ZSCAN'),
+  };
+}
 
 /** Checks that a command's changes and its read set (`dependencies`) fit into one write. @throws AbortedError */
 export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, Uint8Array>): void {
@@ -35,8 +53,4 @@ export function checkWrite(changes: Changes, dependencies: ReadonlyMap<string, U
 export function checkChanges({ byName, bytes }: Changes): void {
   if (byName.size > WRITE_ROWS_MAX) throw TOO_MANY_ROWS;
   if (bytes > 2 * WRITE_BYTES_MAX) throw TOO_MANY_BYTES;
-}
-
-export function canRead(rows: number, bytes: number): boolean {
-  return rows <= READ_ROWS_MAX && bytes <= READ_BYTES_MAX;
 }

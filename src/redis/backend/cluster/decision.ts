@@ -10,7 +10,7 @@ import type { ClusterCalls } from '../../../client/routing/cluster-calls.js';
 import { CHANGED, type CursorStore, type Stamp } from '../../backend.js';
 import { databaseOf, hasDatabase } from '../../keyspace/row-keys.js';
 import { Postponed } from '../../postponed.js';
-import { canRead, checkWrite, TOO_MUCH_READ } from './command-limits.js';
+import { checkWrite, type ReadLimits } from './command-limits.js';
 import { Changes } from './changes.js';
 import { type ClusterReader, rowKeyIn } from './cluster-reader.js';
 import { ClusterView, Dependencies } from './cluster-view.js';
@@ -40,6 +40,7 @@ export interface DecisionHost {
   readonly random: Random;
   readonly reader: ClusterReader;
   readonly cursors: CursorStore;
+  readonly readLimits: ReadLimits;
 }
 
 export class Decision {
@@ -91,10 +92,10 @@ export class Decision {
       );
       if (job.postponed !== undefined) return outcomes.length > 0;
       if (outcome === undefined) {
-        if (!canRead(this.reads.rows.size + wants.keys.size, this.reads.bytes)) {
+        const { rows, bytes, error } = this.#host.readLimits;
+        if (this.reads.rows.size + wants.keys.size > rows || this.reads.bytes > bytes) {
           // Only the first job fails here. A later one is tried again as the first job of another batch.
-          if (outcomes.length === 0)
-            this.#add({ job, view: undefined, result: undefined, error: TOO_MUCH_READ });
+          if (outcomes.length === 0) this.#add({ job, view: undefined, result: undefined, error });
           wants.keys.clear();
           return true;
         }

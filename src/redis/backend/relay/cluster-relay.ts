@@ -3,6 +3,7 @@
  * directly: they write rows and watch the cluster's change feed. The relay is idle while no client publishes, subscribes or
  * blocks. See docs/guides/redis-pubsub.md.
  */
+import { AMPLE_MEMORY } from '../../../base/memory-size.js';
 import type { Env } from '../../../base/env.js';
 import { MIB } from '../../../base/limits.js';
 import type { ReachedCluster } from '../../../client/routing/reach-cluster.js';
@@ -38,7 +39,8 @@ export class ClusterRelay implements Relay {
   constructor(env: Env, { calls, nodes }: ReachedCluster) {
     const { clock, log, random } = env;
     const id = Array.from({ length: ID_WORDS }, () => random.u32().toString(16)).join('-');
-    this.#host = { calls, clock, log, watchCalls: new WatchCalls(env, calls, nodes) };
+    const { heapBytes } = env.host.memory ?? AMPLE_MEMORY;
+    this.#host = { calls, clock, log, heapBytes, watchCalls: new WatchCalls(env, calls, nodes) };
     this.#key = Buffer.concat([MESSAGE_ROWS.start, Buffer.from(id)]);
     this.#outbox = new Outbox(this.#host, this.#key);
     this.#watches = new RowWatches(this.#host);

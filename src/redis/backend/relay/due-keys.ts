@@ -16,11 +16,13 @@ export interface DueKey {
 export class DueKeys {
   readonly #byName = new Map<string, DueKey>();
   readonly #bySlot = new Map<number, Set<DueKey>>();
+  readonly #bytesMax: number;
   #bytes = 0;
   /** All slots before this one are empty. */
   #firstSlot: number;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, heapBytes: number) {
+    this.#bytesMax = Math.min(BYTES_MAX, heapBytes / 8);
     this.#firstSlot = Math.floor(nowMs / SLOT_MS);
   }
 
@@ -35,7 +37,7 @@ export class DueKeys {
 
   /** Adds a key, which must not be present. Returns false if the memory limit is reached. */
   add(name: string, expiresAt: number): boolean {
-    if (this.#bytes > BYTES_MAX) return false;
+    if (this.#bytes > this.#bytesMax) return false;
     const slot = Math.max(this.#firstSlot, Math.ceil(expiresAt / SLOT_MS));
     const key = { name, expiresAt, slot };
     this.#byName.set(name, key);

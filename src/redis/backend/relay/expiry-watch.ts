@@ -33,7 +33,7 @@ export class ExpiryWatch implements RowListener {
     this.#host = host;
     this.#span = span;
     this.#onExpired = onExpired;
-    this.#keys = new DueKeys(host.clock.nowMs());
+    this.#keys = new DueKeys(host.clock.nowMs(), host.heapBytes);
     this.#timer = undefined;
     this.#hasWarned = false;
     this.#follower = new Follower(host, { family: FAMILY_DEFAULT, ...span }, this);
@@ -66,7 +66,7 @@ export class ExpiryWatch implements RowListener {
   }
 
   onGap(): void {
-    this.#keys = new DueKeys(this.#host.clock.nowMs());
+    this.#keys = new DueKeys(this.#host.clock.nowMs(), this.#host.heapBytes);
   }
 
   #track(row: Uint8Array, expiresAt: number): void {

@@ -15,6 +15,8 @@ export interface RelayHost {
   readonly watchCalls: WatchCalls;
   readonly clock: Clock;
   readonly log: Log;
+  /** The limit of the process's heap. */
+  readonly heapBytes: number;
 }
 
 export interface RowListener {

@@ -4,7 +4,8 @@
  *
  * Lua catches only a longjmp. Any other exception unwinds through all of Lua's frames, including pcall.
  */
-import { GIB, KIB } from '../../../base/limits.js';
+import { GIB, KIB, MIB } from '../../../base/limits.js';
+import type { MemorySize } from '../../../base/memory-size.js';
 import type { CApi, CFunction } from './c-api.js';
 import { FUEL_ADDRESS, withLoopChecks } from './loop-checks.js';
 
@@ -18,7 +19,6 @@ declare const WebAssembly: {
   readonly RuntimeError: new () => Error;
 };
 
-export const MEMORY_BYTES_MAX = GIB;
 const PAGE_BYTES = 64 * KIB;
 /** The number of loop iterations between two time checks, which is about a millisecond. */
 const FUEL = 100_000;
@@ -29,7 +29,7 @@ const LONGJMP = Symbol('longjmp');
 /** (module (func (export "f") (import "m" "f") (param i32) (result i32))): a table takes only such exports. */
 const ADAPTER = '0061736d01000000' + '01060160017f017f' + '020701016d01660000' + '07050101660000';
 
-/** A script wants more than MEMORY_BYTES_MAX. */
+/** A script exceeds its ScriptLimits. */
 export class OutOfMemory extends Error {}
 
 /** True if the interpreter has run out of native stack or hit a trap. */
@@ -37,23 +37,38 @@ export function isCrash(error: unknown): error is Error {
   return error instanceof RangeError || error instanceof WebAssembly.RuntimeError;
 }
 
+export interface ScriptLimits {
+  /** The limit on the memory of the interpreter, and on the values that are copied out of it. */
+  readonly bytes: number;
+  /** The limit on the heap that the objects of those values take. */
+  readonly heapBytes: number;
+}
+
+export function scriptLimitsOf({ heapBytes, totalBytes }: MemorySize): ScriptLimits {
+  const bytes = Math.min(GIB, MIB * Math.floor(totalBytes / 2 / MIB));
+  return { bytes, heapBytes: heapBytes / 2 };
+}
+
 /** Compiled once, for any number of machines. */
 export interface LuaCode {
   readonly interpreter: object;
   readonly adapter: object;
+  readonly limits: ScriptLimits;
 }
 
-export function compileLua(binary: Uint8Array): LuaCode {
+export function compileLua(binary: Uint8Array, limits: ScriptLimits): LuaCode {
   const { Module } = WebAssembly;
   const callee = Module.imports(new Module(binary)).findIndex(({ name }) => name === CHECK_IMPORT);
   return {
     interpreter: new Module(withLoopChecks(binary, callee)),
     adapter: new Module(Buffer.from(ADAPTER, 'hex')),
+    limits,
   };
 }
 
 export class Machine {
   readonly c: CApi;
+  readonly limits: ScriptLimits;
   /** The Lua thread that calls of the API work on. In a host function it is the caller. */
   state: number;
   /** Views of all memory. Any call that allocates may replace them. */
@@ -65,7 +80,8 @@ export class Machine {
   readonly #functions: (CFunction | undefined)[] = [];
 
   /** `checkTime` is called at any point of the interpreter. After it has thrown, the machine must not be used. */
-  constructor({ interpreter, adapter }: LuaCode, checkTime: () => void) {
+  constructor({ interpreter, adapter, limits }: LuaCode, checkTime: () => void) {
+    this.limits = limits;
     this.#adapter = adapter;
     this.#checkTime = checkTime;
     this.c = new WebAssembly.Instance(interpreter, this.#imports(interpreter)).exports as CApi;
@@ -156,8 +172,8 @@ export class Machine {
   }
 
   #grow(bytes: number): boolean {
-    if (bytes > MEMORY_BYTES_MAX) throw new OutOfMemory();
-    const wanted = Math.min(Math.max(bytes, 2 * this.heap.length), MEMORY_BYTES_MAX);
+    if (bytes > this.limits.bytes) throw new OutOfMemory();
+    const wanted = Math.min(Math.max(bytes, 2 * this.heap.length), this.limits.bytes);
     this.c.memory.grow(Math.ceil((wanted - this.heap.length) / PAGE_BYTES));
     this.heap = Buffer.from(this.c.memory.buffer);
     this.words = new Int32Array(this.c.memory.buffer);

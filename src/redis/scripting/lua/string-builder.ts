@@ -1,6 +1,6 @@
 /** A Lua string that a library puts together. It cannot outgrow the memory of a script. */
 import type { Lua } from './lua.js';
-import { MEMORY_BYTES_MAX, OutOfMemory } from './machine.js';
+import { OutOfMemory } from './machine.js';
 
 export class StringBuilder {
   /** Replaced when it grows. */
@@ -17,7 +17,7 @@ export class StringBuilder {
     const at = this.length;
     this.length += count;
     if (this.length <= this.bytes.length) return at;
-    if (this.length > MEMORY_BYTES_MAX / 2) throw new OutOfMemory();
+    if (this.length > this.#lua.limits.bytes / 2) throw new OutOfMemory();
     const grown = Buffer.allocUnsafe(2 * this.length);
     this.bytes.copy(grown, 0, 0, at);
     this.bytes = grown;

@@ -4,7 +4,8 @@ import { MIB } from '../../../../src/base/limits.js';
 import type { ClusterCalls } from '../../../../src/client/routing/cluster-calls.js';
 import { NO_EXPIRY, type View } from '../../../../src/redis/backend.js';
 import { Batch, type BatchHost } from '../../../../src/redis/backend/cluster/batch.js';
-import { TOO_MUCH_READ } from '../../../../src/redis/backend/cluster/command-limits.js';
+import { AMPLE_MEMORY } from '../../../../src/base/memory-size.js';
+import { readLimitsOf } from '../../../../src/redis/backend/cluster/command-limits.js';
 import { ClusterReader } from '../../../../src/redis/backend/cluster/cluster-reader.js';
 import { Caller, Job } from '../../../../src/redis/backend/cluster/request.js';
 
@@ -45,5 +46,5 @@ it('reads 1 GiB in few runs of the command', async () => {
 });
 
 it('refuses more than that, and answers the commands beside it', async () => {
-  expect((await read(1, 300, 2)).answers).toEqual([1, TOO_MUCH_READ, 2]);
+  expect((await read(1, 300, 2)).answers).toEqual([1, readLimitsOf(AMPLE_MEMORY).error, 2]);
 });
