@@ -1,5 +1,6 @@
-/** The function of a transaction need not await its own commit. Vitest fails the file on an unhandled rejection. */
+/** The function of a transaction need not await its own commit. An unhandled rejection fails the test. */
 import { expect, it } from 'vitest';
+import { intercept, refusal } from './intercept.js';
 import { SplitWorld } from './split-world.js';
 
 it('retries a conflict of a commit that the function did not await, without an unhandled rejection', async () => {
@@ -14,4 +15,35 @@ it('retries a conflict of a commit that the function did not await, without an u
   });
   await world.settled(running);
   expect(await world.settled(db.get('a'))).toEqual(Uint8Array.of(2));
+});
+
+it('reports once that the transaction expired before a commit that the function did not await', async () => {
+  const world = await new SplitWorld(2, []).start();
+  const db = await world.connect();
+  const running = db.transaction(
+    async (txn) => {
+      txn.put('a', 'v');
+      await world.nap(100);
+      void txn.commit();
+    },
+    { timeoutMs: 50 },
+  );
+  expect(await world.settled(running.catch(String))).toContain('longer than its time limit');
+});
+
+it('retries if a read met a conflict before a commit that the function did not await', async () => {
+  const world = await new SplitWorld(3, []).start();
+  const db = await world.connect();
+  const undo = intercept((call, handle) =>
+    call.kind === 'get' ? refusal('NOKV_CHANGED') : handle(),
+  );
+  let runs = 0;
+  const running = db.transaction(async (txn) => {
+    await txn.get('a').catch(undo);
+    if (txn.isOpen) txn.put('a', 'v');
+    runs++;
+    void txn.commit();
+  });
+  await world.settled(running);
+  expect([runs, await world.settled(db.has('a'))]).toEqual([2, true]);
 });

@@ -25,12 +25,11 @@ import {
   familyOf,
   isLimit,
   type Key,
-  rejectedWith,
   type Value,
   valueBytes,
 } from '../../engine/requests.js';
 import { shownKey } from '../../engine/shown-key.js';
-import type { Attempted } from '../../engine/txn/attempts.js';
+import { type Attempted, refusedCommit } from '../../engine/txn/attempts.js';
 import type { Call, Result } from '../../rpc/messages/calls.js';
 import type { FoundValue, ReadSnapshot, RowOperation } from '../../rpc/messages/kv.js';
 import { ClusterScan, ownValue, type ScanPlan } from '../cluster-scan.js';
@@ -381,7 +380,7 @@ export class ClusterTransaction implements Attempted<object> {
       this.#mustBeOpen('commit');
       checkNames(options, new Set(['durability']));
     } catch (error) {
-      return rejectedWith(error);
+      return refusedCommit(error, this.#state, this.#isRun);
     }
     this.#state = 'committing';
     this.#abortScans();

@@ -7,8 +7,9 @@
  * transactions spread out.
  */
 import { assert } from '../../base/assert.js';
-import { ConflictError } from '../../base/errors.js';
+import { ConflictError, type TransactionEnd } from '../../base/errors.js';
 import type { Env } from '../../base/env.js';
+import { rejectedWith } from '../requests.js';
 
 /** What an attempt needs of a transaction. */
 export interface Attempted<C> {
@@ -46,6 +47,21 @@ export function checkBody(fn: unknown): void {
   if (typeof fn !== 'function') {
     throw new TypeError('Cannot run transaction: its body must be a function');
   }
+}
+
+/**
+ * Returns the promise of a `commit` that could not start. If the transaction of a retry loop (`isRun`) has already failed, `conclude`
+ * reports that failure. The promise is then marked as handled, because the user's function need not await it.
+ */
+export function refusedCommit(
+  error: unknown,
+  state: 'open' | 'committing' | TransactionEnd,
+  isRun: boolean,
+): Promise<never> {
+  const refusal = rejectedWith(error);
+  const hasFailed = state === 'failed' || state === 'expired' || state === 'closed';
+  if (isRun && hasFailed) refusal.catch(() => undefined);
+  return refusal;
 }
 
 /**

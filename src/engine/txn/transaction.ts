@@ -39,7 +39,6 @@ import {
   type PutOptions,
   rangeToDelete,
   rangeOf,
-  rejectedWith,
   type ReadOptions,
   type ScanOptions,
   type Value,
@@ -52,6 +51,7 @@ import { ScanSpan } from '../read/scan-span.js';
 import { openSources } from '../read/sources.js';
 import type { ValueMemory } from '../read/value-memory.js';
 import type { ValueLogReader } from '../vlog/reader.js';
+import { refusedCommit } from './attempts.js';
 import { keyText, type PendingWrite, type Savepoint, WriteSet } from './write-set.js';
 import { ReadSet } from './read-set.js';
 import { TxnCursor } from './txn-cursor.js';
@@ -335,7 +335,7 @@ export class Transaction {
       const hasWork = this.writes.count > 0 || isSync;
       this.#outcome = this.#commit(hasWork, version, durability);
     } catch (error) {
-      return rejectedWith(error);
+      return refusedCommit(error, this.#state, this.#isRun);
     }
     if (this.#isRun) this.#outcome.catch(() => undefined);
     return this.#outcome;

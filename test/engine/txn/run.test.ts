@@ -35,6 +35,14 @@ describe('a run', () => {
     expect(get('k')).toBeUndefined();
   });
 
+  it('leaves no unhandled rejection when the function does not await a commit after the expiry', async () => {
+    const run = db.transaction((txn) => {
+      env.clock.advance(1000);
+      void txn.commit();
+    });
+    await expect(run).rejects.toMatchObject({ code: 'NOKV_TXN_EXPIRED' });
+  });
+
   it('rejects when the database was closed while the function ran', async () => {
     const run = db.transaction(async (txn) => {
       txn.put('k', '1');
