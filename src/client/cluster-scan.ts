@@ -94,10 +94,16 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** Returns the next `count` rows, or fewer if the scan ends. @throws (rejects) the errors of `ClusterClient.get` */
   async take(count: number): Promise<Row[]> {
     const rows: Row[] = [];
-    while (rows.length < count) {
-      const more = await this.page(count - rows.length);
-      if (more.length === 0) break;
-      for (const row of more) rows.push(row);
+    try {
+      while (rows.length < count) {
+        const more = await this.page(count - rows.length);
+        if (more.length === 0) break;
+        for (const row of more) rows.push(row);
+      }
+    } catch (error) {
+      // The caller has not received these rows, and must get them if it reads on after the error.
+      if (!this.#isClosed) [this.#rows, this.#at] = [[...rows, ...this.#rows.slice(this.#at)], 0];
+      throw error;
     }
     return rows;
   }

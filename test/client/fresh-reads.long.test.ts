@@ -180,6 +180,21 @@ describe('a scan', () => {
   });
 });
 
+it('a scan omits no row when `take` is called again after a page has failed', async () => {
+  const world = await new SplitWorld(12, []).start();
+  const db = await world.connect({ timeoutMs: 1000 });
+  await world.settled(putAll(db, ROWS));
+  const undo = intercept((call, handle) =>
+    call.kind === 'scan' && call.at !== undefined
+      ? refusal('NOKV_BUSY', { isRetryable: true })
+      : handle(),
+  );
+  const scan = db.scan();
+  await expect(world.settled(scan.take(200))).rejects.toMatchObject({ code: 'NOKV_TIMEOUT' });
+  undo();
+  expect((await world.settled(scan.take(200))).map(({ key }) => text(key))).toEqual(ROWS);
+});
+
 it('a read with staleMs returns the newest rows when a region takes its time for a future one', async () => {
   const world = await new SplitWorld(9).start();
   const db = await world.connect();
