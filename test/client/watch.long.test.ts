@@ -1,6 +1,7 @@
 /** `watch` on a cluster of simulated machines. */
 import { describe, expect, it } from 'vitest';
 import type { Change } from '../../src/base/change.js';
+import { KEY_BYTES_MAX } from '../../src/base/limits.js';
 import type { ClusterWatch } from '../../src/client/index.js';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import { intercept, refusal } from './intercept.js';
@@ -175,12 +176,31 @@ describe('a watcher', () => {
     expect(() => db.watch()).toThrow('closed');
   });
 
+  it('sends no more requests after it was left between two retries', async () => {
+    const world = await new SplitWorld(5, []).start();
+    const db = await world.connect();
+    await world.settled(db.put('a', '1'));
+    let requests = 0;
+    // Without a status response, each retry pauses for 50 ms.
+    intercept((call) => {
+      if (call.kind === 'changes') requests++;
+      return refusal('NOKV_EPOCH');
+    });
+    const watch = db.watch();
+    await world.world.run(25);
+    await world.settled(watch.return());
+    await world.world.run(1000);
+    expect(requests).toBe(1);
+  });
+
   it('refuses what is no token, and options that it does not have', async () => {
     const world = await new SplitWorld(6, []).start();
     const db = await world.connect();
     for (const after of ['', 'c', 'x12', 'c12.', 'c12.1%', 'C12']) {
       expect(() => db.watch({ after }), after).toThrow('not a cluster token');
     }
+    const longKey = Buffer.alloc(KEY_BYTES_MAX + 1).toString('base64url');
+    expect(() => db.watch({ after: `c12.1${longKey}` })).toThrow('not a cluster token');
     expect(() => db.watch({ from: 'a' } as object)).toThrow('unknown name "from"');
     expect(() => db.watch({ columnFamily: 'none' as 'lock' })).toThrow('no such family');
     await world.settled(db.close());

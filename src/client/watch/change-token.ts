@@ -8,6 +8,7 @@
  * Older clients, and clients of a cluster that has no identity yet, omit the identity. Every cluster accepts such a token.
  */
 import { NokvError } from '../../base/errors.js';
+import { KEY_BYTES_MAX } from '../../base/limits.js';
 import type { ChangePosition } from '../../rpc/messages/changes.js';
 import { identityText } from '../../rpc/messages/cluster-record.js';
 
@@ -31,7 +32,7 @@ export function positionOf(token: string, family: number, identity: number): Cha
   if (typeof token !== 'string') throw new TypeError('Cannot watch: after must be a token');
   const [, digits, place, key, cluster] = TOKEN.exec(token) ?? [];
   const version = Number.parseInt(digits ?? '', 36);
-  if (!Number.isSafeInteger(version)) {
+  if (!Number.isSafeInteger(version) || Buffer.byteLength(key ?? '', 'base64url') > KEY_BYTES_MAX) {
     throw new NokvError('NOKV_INVALID', 'Cannot watch: the value of after is not a cluster token', {
       hint: 'Pass change.token or watch.token unchanged',
     });

@@ -101,13 +101,15 @@ export class WatchCalls {
     return this.#running < RUNNING_MAX ? WAIT_MS : WAIT_MS_SHORT;
   }
 
-  /** Requests changes from the leader of a region. */
+  /** Requests changes from the leader of a region. @throws (rejects) ClosedError if the watch has ended; the errors of `CallQueue.run` */
   async fetch(
     watcher: Watcher,
     regionId: number,
     call: Omit<ChangesCall, 'kind'>,
     clocks?: ReadonlyMap<Caller, number>,
   ): Promise<ChangesResult> {
+    // A watch that ends during a pause has no request that `leave` could reject, so its feed stops here.
+    if (!this.#watchers.has(watcher)) throw new ClosedError('watch', 'client');
     const { requests } = watcher;
     let asked: PendingCall | undefined;
     this.#running++;
