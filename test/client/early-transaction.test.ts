@@ -7,7 +7,7 @@ it.each<[string, (txn: ClusterTransaction) => Promise<unknown>]>([
   ['get', (txn) => txn.get('z')],
   ['scan', (txn) => txn.scan().take(5)],
 ])(
-  'repeats a transaction whose %s meets a region that does not know its moment',
+  'takes a snapshot of all regions, so that a %s in another region causes no retry',
   async (_, read) => {
     const world = await new SplitWorld(1).start();
     const db = await world.connect();
@@ -19,7 +19,7 @@ it.each<[string, (txn: ClusterTransaction) => Promise<unknown>]>([
       txn.put('z', '1');
     });
     await world.settled(written);
-    expect([attempts, await world.settled(db.has('z'))]).toEqual([2, true]);
+    expect([attempts, await world.settled(db.has('z'))]).toEqual([1, true]);
     await world.settled(db.close());
   },
 );

@@ -32,6 +32,7 @@ import { isNewWork, isOverload } from '../../rpc/request-cost.js';
 import { Backlog } from './backlog.js';
 import type { IsStuck, Nodes } from './nodes.js';
 import { type CallOwner, type CallPlan, PendingCall, WriteAttempts } from './pending-call.js';
+import { noRoute } from './routes.js';
 import { StoreWindow } from './store-window.js';
 
 export const RUNNING_MAX = 1024;
@@ -284,8 +285,22 @@ export class CallQueue implements CallOwner {
     for (const pending of idle) {
       if (pending.isSettled) continue;
       if (pending.retryMs > nowMs) this.#idle.push(pending);
-      else this.#send(pending);
+      else this.#retry(pending);
     }
+  }
+
+  /**
+   * Sends an idle call again. If a split or merge has removed its region from the routes, the call goes back to its caller for a new
+   * route, because the stores remember only a limited number of merged regions.
+   */
+  #retry(pending: PendingCall): void {
+    const { regionId, name } = pending;
+    if (regionId === 0 || this.#nodes?.routes.byId(regionId) !== undefined) {
+      this.#send(pending);
+      return;
+    }
+    this.#settle(pending);
+    pending.reject(noRoute(name));
   }
 
   onResponse(pending: PendingCall, response: RpcResponse): void {

@@ -37,7 +37,7 @@ import { LockResolver, type LockInfo } from '../txn/lock-resolver.js';
 import type { Nodes } from './nodes.js';
 import { WriteAttempts } from './pending-call.js';
 import { RetryPause } from './retry-pause.js';
-import type { Route } from './routes.js';
+import { noRoute, type Route } from './routes.js';
 import { SnapshotScopes } from '../snapshot-scopes.js';
 import { splitWrite, type WritePart } from '../txn/split-write.js';
 import { Timestamps } from './timestamps.js';
@@ -224,8 +224,9 @@ export class ClusterCalls {
    * the outcome.
    */
   async #refresh(name: string, endMs: number, cause?: unknown): Promise<void> {
-    const isOver = this.nowMs() + REFRESH_MS >= endMs;
-    if (isOver || this.#env.simulation?.buggify('deadline at retry') === true) {
+    // The reload starts even if the deadline is near. A client with a short timeout would otherwise keep its stale routes forever.
+    await this.#reloadRoutes(Math.min(REFRESH_MS, Math.max(0, endMs - this.nowMs())));
+    if (this.nowMs() >= endMs || this.#env.simulation?.buggify('deadline at retry') === true) {
       const message = `Cannot ${name}: no node reports a region that contains the key`;
       throw new TimeoutError(message, {
         outcome: 'none',
@@ -233,17 +234,16 @@ export class ClusterCalls {
         hint: 'Check the regions with nokv regions',
       });
     }
-    await this.#reloadRoutes();
   }
 
-  #reloadRoutes(): Promise<void> {
-    return Promise.race([this.#nodes.refresh(), this.#env.clock.sleep(REFRESH_MS)]);
+  #reloadRoutes(waitMs = REFRESH_MS): Promise<void> {
+    return Promise.race([this.#nodes.refresh(), this.#env.clock.sleep(waitMs)]);
   }
 
   /**
    * Sends a call to the leader of one region, and sends it again after resolving any lock that it meets. Without a route, the
    * store finds the region. A read that takes a new snapshot sends the epoch of its route, so that the range of the snapshot is
-   * known.
+   * known. Without a route that range is unknown, so the result is discarded, and the read starts again with new routes.
    */
   async #send(
     name: string,
@@ -253,14 +253,19 @@ export class ClusterCalls {
     endMs: number,
     write = new WriteAttempts(),
   ): Promise<Result> {
-    const takesSnapshot = route !== undefined && 'at' in call && call.at === undefined;
-    const [regionId, epoch] = [route?.regionId ?? 0, takesSnapshot ? route.rangeVersion : 0];
+    const takesSnapshot = 'at' in call && call.at === undefined;
+    const [regionId, epoch] = [
+      route?.regionId ?? 0,
+      takesSnapshot ? (route?.rangeVersion ?? 0) : 0,
+    ];
     let pause: RetryPause | undefined;
     for (;;) {
       try {
         const result = await this.#queue.run(name, call, bytes, regionId, endMs, write, epoch);
         this.#recordTime(result);
-        if (takesSnapshot && 'at' in result) this.scopes.add(result.at, route);
+        if (!takesSnapshot || !('at' in result)) return result;
+        if (route === undefined) throw noRoute(name);
+        this.scopes.add(result.at, route);
         return result;
       } catch (error) {
         pause ??= new RetryPause(this.#env, name, endMs);

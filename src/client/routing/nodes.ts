@@ -134,6 +134,8 @@ export class Nodes {
       if (connection === undefined) this.#pool.connectInBackground(endpoint, nowMs);
       else if (!isUnresponsive(connection, nowMs)) return connection;
     }
+    // All stores of the route may have been replaced. No response then reveals that the route is stale, so the other nodes are asked.
+    this.#broadcastThrottled(this.#unresponsive(nowMs), nowMs);
     return undefined;
   }
 
@@ -153,9 +155,7 @@ export class Nodes {
    * that wait on an unresponsive node which no longer leads their region.
    */
   detectUnresponsive(nowMs: number): IsStuck | undefined {
-    const unresponsive = this.#pool.endpoints.filter(
-      ({ connection }) => connection !== undefined && isUnresponsive(connection, nowMs),
-    );
+    const unresponsive = this.#unresponsive(nowMs);
     if (unresponsive.length === 0) return undefined;
     this.#broadcastThrottled(unresponsive, nowMs);
     return (connection, regionId) =>
@@ -164,6 +164,12 @@ export class Nodes {
           endpoint.connection === connection &&
           endpoint.storeId !== this.routes.leaderOf(regionId).store,
       );
+  }
+
+  #unresponsive(nowMs: number): Endpoint[] {
+    return this.#pool.endpoints.filter(
+      ({ connection }) => connection !== undefined && isUnresponsive(connection, nowMs),
+    );
   }
 
   /** Requests the status of all nodes, to update a stale or incomplete routing table. Resolves with the first response. */

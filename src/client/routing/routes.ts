@@ -2,6 +2,7 @@
  * The client's region cache: the key range, stores and leader of each region. It is built from the nodes' status reports and
  * responses, and may be stale. A node that receives a misrouted call refuses it, and the client then updates the cache.
  */
+import { NokvError } from '../../base/errors.js';
 import type { NodeStatus, RegionStatus } from '../../rpc/messages/status.js';
 import { RegionMap, type RegionRange } from '../../rpc/region-map.js';
 
@@ -18,6 +19,14 @@ export interface Leader {
 }
 
 const NO_LEADER: Leader = { store: 0, term: 0 };
+
+/** The error of a call that lacks a current route. Its code makes the caller refresh the routes and send the call again. */
+export function noRoute(name: string): NokvError {
+  return new NokvError(
+    'NOKV_EPOCH',
+    `Cannot ${name}: no node reports a region that contains the key`,
+  );
+}
 
 export class Routes {
   readonly #regions: RegionMap<Route>;

@@ -14,9 +14,9 @@
  *      more pages until that position is the goal.
  */
 import { compareArrays } from '../../base/bytes.js';
-import { NokvError } from '../../base/errors.js';
 import type { ChangedRow, ChangePosition, ChangesResult } from '../../rpc/messages/changes.js';
 import type { Caller } from '../../rpc/net/caller.js';
+import { noRoute } from '../routing/routes.js';
 import type { Watcher, WatchCalls } from './watch-calls.js';
 
 export interface FeedRange {
@@ -198,12 +198,7 @@ export class RangeFeed {
       const found: RegionPart[] = [];
       for (let from = start; ;) {
         const route = routes.find(from);
-        if (route === undefined) {
-          throw new NokvError(
-            'NOKV_EPOCH',
-            'Cannot watch: no node reports a region that contains the key',
-          );
-        }
+        if (route === undefined) throw noRoute('watch');
         const isLast =
           route.end === undefined || (end !== undefined && compareArrays(route.end, end) >= 0);
         const { regionId } = route;
