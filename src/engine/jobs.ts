@@ -10,6 +10,7 @@ import { type BackupFileJob, runBackupFile } from './backup/file-copy.js';
 import { BlockCache } from './cache/block-cache.js';
 import { runCompaction } from './compaction/job.js';
 import type { CompactionJob, FlushJob, TableSettings } from './compaction/job-spec.js';
+import { runSalvage, type SalvageJob } from './compaction/salvage-job.js';
 import type { TableAccess } from './compaction/table-access.js';
 import { type ExportJob, runExport } from './external/export-history.js';
 import { type IngestJob, runIngest } from './external/ingest-job.js';
@@ -54,6 +55,11 @@ function startIn(memory: JobMemory, job: Job, outer: JobEnv): Generator<void, un
     case 'compaction': {
       const spec = job as CompactionJob;
       return runCompaction(spec, env, tableAccess(env, memory, spec.table, readaheadBytes(spec)));
+    }
+    case 'salvage': {
+      const spec = job as SalvageJob;
+      const access = tableAccess(env, memory, spec.table, READAHEAD_BYTES_MAX);
+      return runSalvage(spec, env, access, memory.cache);
     }
     case 'export': {
       const spec = job as ExportJob;

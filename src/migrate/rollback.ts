@@ -8,6 +8,7 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import type { BatchOperation } from '../engine/batch.js';
 import { type ClusterDb, continueAbove, openClusterDb } from '../engine/region/cluster-db.js';
+import { LOST_RANGES_KEY } from '../engine/region/lost-ranges.js';
 import { passFullDisk } from '../engine/write/disk-room.js';
 import { FAMILY_SYSTEM } from '../engine/key.js';
 import {
@@ -109,8 +110,11 @@ async function dropOldVersions(db: ClusterDb, nowMs: number): Promise<void> {
   await db.db.compact().catch(passFullDisk);
 }
 
-/** @throws NokvError NOKV_REFUSED */
+/** @throws NokvError NOKV_REFUSED; CorruptionError if the replica has lost rows */
 function mustBeAlone(db: ClusterDb): void {
+  // An embedded database would serve a lost range as if it were complete.
+  db.lost.load();
+  db.lost.checkRange({ start: undefined, end: undefined });
   for (const { regionId, state, stores } of regionRows(db)) {
     if (state !== 'live') throw staleReplicaError(db.db.workdir, regionId);
     if (stores.size <= 1) continue;
@@ -172,5 +176,10 @@ function clusterRows(db: ClusterDb): BatchOperation[] {
   const kept = rows.some(({ keepsHistory }) => keepsHistory)
     ? [systemPut(KEPT_HISTORY_KEY, Uint8Array.of(1))]
     : [];
-  return [...[LOG_KEY, RECORD_KEY, TIME_OFFSET_KEY, ...keys, STORE_KEY].map(systemDelete), ...kept];
+  return [
+    ...[LOG_KEY, RECORD_KEY, TIME_OFFSET_KEY, LOST_RANGES_KEY, ...keys, STORE_KEY].map(
+      systemDelete,
+    ),
+    ...kept,
+  ];
 }

@@ -10,7 +10,7 @@
  */
 import { assert } from '../base/assert.js';
 import type { Env } from '../base/env.js';
-import { ProposalDroppedError, RaftError } from '../base/errors.js';
+import { CorruptionError, ProposalDroppedError, RaftError } from '../base/errors.js';
 import { MIB } from '../base/limits.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
 import {
@@ -28,6 +28,7 @@ import type { RegionLog } from '../raft/log/region-log.js';
 import { encodeRegionEntry, type RegionEntry } from './region/entry.js';
 import { assertAdvances } from './region/invariants.js';
 import { assignsOwnTimestamps, type RegionMeta } from './region/metadata.js';
+import { isRepairedBy } from './repair/lost-rows.js';
 import type { SafePoints } from '../rpc/messages/pd.js';
 import {
   EXPIRED,
@@ -119,6 +120,8 @@ export class Peer {
   readonly clock: RegionClock;
   readonly locks: LockTable;
   readonly traffic: TrafficMeter;
+  /** The error that makes this replica corrupt, or ''. The store's Repair sets it (repair/repair.ts). */
+  corruption = '';
   /** The store ids, by peer id, of peers that joined through a configuration change that this replica has not applied yet. */
   readonly #newPeerStores: Map<number, number>;
   readonly #host: PeerHost;
@@ -513,7 +516,9 @@ export class Peer {
   }
 
   /** True if the log or the engine already has everything that a snapshot with this metadata would bring. */
-  coversSnapshot({ applied, appliedTerm, dependsOn: dependency }: RegionMeta): boolean {
+  coversSnapshot(snapshot: RegionMeta): boolean {
+    if (isRepairedBy(this.#host.db.lost, this, snapshot)) return false;
+    const { applied, appliedTerm, dependsOn: dependency } = snapshot;
     // A merge source (a live region with `dependsOn`) does not change after its prepare entry. Once this store has reported the
     // source as ready, the target may take over the data at any moment, so a snapshot must not replace it.
     if (dependency !== undefined && dependency.index === this.#region.dependsOn?.index) return true;
@@ -741,6 +746,7 @@ export class Peer {
       message: this.#problem,
     });
     this.#refuseAll();
+    if (error instanceof CorruptionError) this.#host.db.salvager.report(error);
     return refused('NOKV_RAFT', 'Cannot write: the replica failed', {
       outcome: 'unknown',
       isRetryable: true,

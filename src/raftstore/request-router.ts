@@ -16,8 +16,16 @@ import { NO_ROWS } from './read/region-reader.js';
 import { containsKey } from './region/contains.js';
 import { WHOLE_REGION } from './region/initial-regions.js';
 import type { Regions } from './regions.js';
+import type { Repair } from './repair/repair.js';
 import { futureTimestampRefusal } from './request-checks.js';
-import { NO_LEADER, NOT_LEADER, OVERLOADED, refused, type Reply } from './responses.js';
+import {
+  CORRUPT_REPLICA,
+  NO_LEADER,
+  NOT_LEADER,
+  OVERLOADED,
+  refused,
+  type Reply,
+} from './responses.js';
 import type { SnapshotInstaller } from './snapshot/install.js';
 import type { ClockExchange } from './time/clock-exchange.js';
 import { forwardAllocation, forwardToPd } from './time/store-timestamps.js';
@@ -32,6 +40,7 @@ export interface RequestRouterHost {
   readonly admin: AdminCommands;
   readonly clockExchange: ClockExchange;
   readonly installer: SnapshotInstaller;
+  readonly repair: Repair;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
   /** The reply of a store that cannot process requests while its disk hangs. Undefined at other times. */
@@ -136,6 +145,11 @@ export class RequestRouter {
       (peer as Peer).handle({ request, untilMs, isGone, resolve: countedIn(request, resolve) });
       regions.schedule(peer as Peer);
     });
+    if (reply.failure?.code === 'NOKV_CORRUPTION' && peer !== undefined) {
+      const isServedElsewhere = this.#host.repair.onFailedRequest(peer, reply.failure);
+      // A digest is about this very replica, so no other one can answer in its place.
+      if (isServedElsewhere && request.call.kind !== 'digest') reply = CORRUPT_REPLICA;
+    }
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();
     const leaderStore = peer?.storeOf(peer.leader) ?? 0;
     if (reply === NOT_LEADER && leaderStore === 0) reply = NO_LEADER;

@@ -52,6 +52,12 @@ export const NO_LEADER = refused('NOKV_NOT_LEADER', 'Cannot answer: the region h
   isRetryable: true,
 });
 
+/** The replica has met corruption, and the leadership moves to a healthy one. Clients of all releases follow this code to the leader. */
+export const CORRUPT_REPLICA = refused('NOKV_NOT_LEADER', 'Cannot answer: the replica is corrupt', {
+  hint: 'A healthy replica takes over. "nokv doctor" shows the state of the repair',
+  isRetryable: true,
+});
+
 export const EXPIRED = refused('NOKV_TIMEOUT', 'Cannot answer in time: no quorum responded', {
   isRetryable: true,
 });

@@ -60,6 +60,8 @@ import { regionKey } from './region/store-rows.js';
 import { wallMsOf } from './region/timestamp.js';
 import { Regions } from './regions.js';
 import { LostLogDetector } from './repair/lost-log.js';
+import { REJOIN_HINT } from './repair/corrupt-store.js';
+import { Repair } from './repair/repair.js';
 import { RequestRouter } from './request-router.js';
 import { refused, type Reply, STOPPING } from './responses.js';
 import { SnapshotInstaller } from './snapshot/install.js';
@@ -109,6 +111,7 @@ export class Store implements StoreService {
   readonly addressBook: AddressBook;
   readonly bootstrap: Bootstrap;
   readonly syncer: LogSyncer;
+  readonly repair: Repair;
   /** Counters for the metrics. */
   readonly counters = { turns: 0, records: 0, requests: 0 };
   /** Resolves with the reason when the store has stopped for good. Its process should then exit, to be started again. */
@@ -174,7 +177,9 @@ export class Store implements StoreService {
     this.#activity = new FollowerActivity(times.electionTicks);
     this.#admin = this.#newAdmin();
     this.#truncator = new LogTruncator(db, log, regions.logShare, (peer) =>
-      this.#installer.isInstallingFor(peer) ? 0 : this.#sender.catchUps.truncationLimitOf(peer),
+      this.#installer.isInstallingFor(peer)
+        ? 0
+        : Math.min(this.#sender.catchUps.truncationLimitOf(peer), this.#receiver.indexFor(peer)),
     );
     this.#sender = new SnapshotSender({ env, db, transport, regions, options });
     this.#installer = this.#newInstaller();
@@ -195,6 +200,7 @@ export class Store implements StoreService {
       fitness: regions.fitness,
       activity: this.#activity,
     });
+    this.repair = this.#newRepair();
     this.#router = this.#newRouter();
     this.#scheduleTick();
   }
@@ -360,6 +366,19 @@ export class Store implements StoreService {
     });
   }
 
+  #newRepair(): Repair {
+    return new Repair({
+      ...{ env: this.#env, db: this.#db, regions: this.regions },
+      ...{ transport: this.#transport, activity: this.#activity, sender: this.#sender },
+      send: (leader, message) => {
+        this.#send(leader, message);
+      },
+      onFailure: (error) => {
+        this.#fail(error);
+      },
+    });
+  }
+
   #newRouter(): RequestRouter {
     return new RequestRouter({
       clock: this.#env.clock,
@@ -370,6 +389,7 @@ export class Store implements StoreService {
       admin: this.#admin,
       clockExchange: this.#clocks,
       installer: this.#installer,
+      repair: this.repair,
       stoppedReply: () => this.#stoppedReply(),
       blockedReply: () => this.#stall.blockedReply,
     });
@@ -435,6 +455,9 @@ export class Store implements StoreService {
         return;
       case 'removal':
         this.#destroyer.receive(fromStore, message.note);
+        return;
+      case 'repair':
+        this.repair.receive(fromStore, message.note);
         return;
       case 'rest':
         this.#hibernation.receive(
@@ -637,6 +660,7 @@ export class Store implements StoreService {
     this.#handover.tick();
     for (const peer of this.peers) if (!this.#installer.isInstallingFor(peer)) this.#tickPeer(peer);
     this.#merges.tick();
+    this.repair.tick();
     this.#orphanedData.tick();
     this.regions.requestIds.expire(this.#env.clock.monotonicMs());
     this.#runMaintenance();
@@ -704,6 +728,10 @@ export class Store implements StoreService {
     const isPlain = error instanceof Error && !(error instanceof AssertionError);
     const message = isPlain ? error.message : String(error);
     this.#failure = `Cannot go on until the node is started again: ${message}`;
+    if (error instanceof CorruptionError) {
+      this.#failure = `Cannot go on: ${message}. ${REJOIN_HINT}`;
+      this.regions.alarms.raise('corrupt-store', message);
+    }
     this.#env.log.write('error', 'store stopped', { message });
     const code = hasCode(error, 'NOKV_CORRUPTION') ? 'NOKV_CORRUPTION' : 'NOKV_READ_ONLY';
     this.#onFailed(new NokvError(code, this.#failure, { cause: error, hint: RESTART_HINT }));

@@ -51,6 +51,7 @@ export const KIND_RECORD = 17;
 export const KIND_IDENTITY = 18;
 export const KIND_CLOCK = 19;
 export const KIND_FITNESS = 24;
+export const KIND_REPAIR = 26;
 
 /** The frame size limit during the handshake, when the other side is not yet authenticated. */
 export const FRAME_BYTES_MAX_OPENING = 4 * KIB;

@@ -440,6 +440,9 @@ export class RandomMessages {
     if (this.#random.chance(1, 6)) {
       return { kind: 'rest', note: { regionId, term: this.#int(), index: this.#int() } };
     }
+    if (this.#random.chance(1, 12)) {
+      return { kind: 'repair', note: { regionId, peerId: this.#int() } };
+    }
     if (this.#random.chance(1, 6)) {
       const [handicap, syncUs] = [this.#int(), this.#int()];
       const spareBytes = this.#oneOf([0, 16_384, Infinity]);

@@ -5,11 +5,11 @@
  *
  * A job that fails with an I/O error or a full disk leaves its inputs untouched, and is retried after a pause. A compaction that
  * finds corruption stops all compaction, because rewriting corrupt data would hide the problem. Reads keep reporting the corrupt
- * file.
+ * file. A cluster store instead quarantines that file, and compaction goes on with the others (region/salvager.ts).
  */
 import { DurationHistogram } from '../../base/duration-histogram.js';
 import type { Env, Timer } from '../../base/env.js';
-import { ClosedError, hasCode, NokvError } from '../../base/errors.js';
+import { ClosedError, CorruptionError, hasCode, NokvError } from '../../base/errors.js';
 import { KIB } from '../../base/limits.js';
 import { hidesMuch, mayHideMuch } from './hidden-bytes.js';
 import type { LoggedMemtable } from '../write/logged-memtable.js';
@@ -92,6 +92,8 @@ interface SealedMemtable {
 
 export class Background {
   readonly counters: BackgroundCounters;
+  /** Takes the corruption that a compaction has found. Returns true if the corrupt file is in quarantine. */
+  onCorruption: ((error: CorruptionError) => boolean) | undefined;
   readonly #env: Env;
   readonly #options: Options;
   readonly #tree: Tree;
@@ -118,6 +120,9 @@ export class Background {
   #flushFailure: NokvError | undefined;
   #compactionFailure: NokvError | undefined;
   #isCompactionStopped: boolean;
+  #isSalvaging = false;
+  /** The error of a file that stays in quarantine. Such a file can keep compaction from ever draining L0. */
+  #quarantineError: NokvError | undefined;
   /** True if writers are waiting for a flush to free disk space. */
   #isFlushAwaited: boolean;
   #slowdownDebtBytes: number;
@@ -181,6 +186,18 @@ export class Background {
     return this.#flushFailure ?? this.#compactionFailure;
   }
 
+  get compactionRunner(): CompactionRunner {
+    return this.#compactionRunner;
+  }
+
+  /** A full L0 stalls no write during a salvage, because the salvage writes system rows before it can unblock compaction. */
+  setSalvaging(isSalvaging: boolean, quarantineError?: NokvError): void {
+    this.#isSalvaging = isSalvaging;
+    this.#quarantineError = quarantineError;
+    this.#host.onPressureChanged();
+    this.kick();
+  }
+
   get isFlushing(): boolean {
     return this.#flushing !== undefined;
   }
@@ -216,7 +233,7 @@ export class Background {
       return { mode: 'stop', reason, permille: 1000 };
     }
     // Nothing would drain L0, so a stall would never end. A user who turns compaction off controls the size of L0.
-    if (!autoCompaction) return NO_PRESSURE;
+    if (!autoCompaction || this.#isSalvaging) return NO_PRESSURE;
     if (runs >= l0StopTrigger)
       return { mode: 'stop', reason: `L0 tables ${runs}/${l0StopTrigger}`, permille: 1000 };
     if (runs >= l0SlowdownTrigger) {
@@ -273,7 +290,7 @@ export class Background {
   /** Returns the error of the job that a stall is waiting for, or undefined if that job has not failed. */
   stuckBy(): NokvError | undefined {
     const isMemory = this.#sealed.length >= this.#options.memtableCount - 1;
-    return isMemory ? this.#flushFailure : this.#compactionFailure;
+    return isMemory ? this.#flushFailure : (this.#compactionFailure ?? this.#quarantineError);
   }
 
   /** Takes over a sealed memtable; it is flushed when its last write is visible. */
@@ -573,6 +590,8 @@ export class Background {
   #onJobFailure(job: 'flush' | 'compaction', error: unknown): void {
     if (!(error instanceof NokvError)) throw error;
     this.#env.log.write('error', `${job} failed`, { code: error.code, message: error.message });
+    if (job === 'compaction' && error instanceof CorruptionError && this.onCorruption?.(error))
+      return;
     if (job === 'flush') {
       this.#flushFailure = error;
       this.#flushRetry ??= this.#retryTimer(() => (this.#flushRetry = undefined));

@@ -22,6 +22,7 @@ import {
   pickManual,
   type PickOptions,
 } from '../compaction/picker.js';
+import type { SalvageResult } from '../compaction/salvage-job.js';
 import { treeShape, type TreeShape } from '../compaction/score.js';
 import type { Core } from '../core.js';
 import { freeBytes } from '../write/free-bytes.js';
@@ -41,7 +42,10 @@ const IDLE_GC_RATIO = 0.25;
 
 export const COMPACTION_LANE = 'compaction';
 
-export type CompactionPlan = CompactionPick;
+export interface CompactionPlan extends CompactionPick {
+  /** Makes the job a salvage (compaction/salvage-job.ts). It gets the ranges that the job has lost, and rejects to discard the outputs. */
+  readonly checkLoss?: (lost: readonly KeyRange[]) => Promise<void>;
+}
 
 export interface CompactionHost {
   readonly retention: RetentionSource;
@@ -258,7 +262,10 @@ export class CompactionRunner {
 
   /** Chooses segments to collect, smallest first, as long as the disk has room for a copy of their live values, and at least one. */
   #segmentsToCollect(ratio: number): ReadonlySet<number> {
-    const segments = this.report(ratio).filter(({ verdict }) => verdict === 'collect');
+    const segments = this.report(ratio).filter(
+      ({ verdict, fileNumber }) =>
+        verdict === 'collect' && !this.claims.quarantined.has(fileNumber),
+    );
     const chosen = new Set<number>();
     if (segments.length === 0) return chosen;
     let free = freeBytes(this.#env, this.#core.workdir);
@@ -298,6 +305,7 @@ export class CompactionRunner {
           }),
     };
     try {
+      if (plan.checkLoss !== undefined) await plan.checkLoss((result as SalvageResult).lost);
       await tree.apply(edit);
     } catch (error) {
       tree.abandon(result.outputs.map(({ fileNumber }) => tree.tablePath(fileNumber)));
@@ -311,7 +319,8 @@ export class CompactionRunner {
   async #build(plan: CompactionPlan): Promise<CompactionResult> {
     const job = this.#job(plan);
     try {
-      return (await this.#env.executor.run(COMPACTION_LANE, job)) as CompactionResult;
+      const kind = plan.checkLoss === undefined ? job.kind : 'salvage';
+      return (await this.#env.executor.run(COMPACTION_LANE, { ...job, kind })) as CompactionResult;
     } catch (error) {
       const { tree } = this.#core;
       tree.abandonTables(job.fileNumbers.first, job.fileNumbers.count);

@@ -25,6 +25,8 @@ export interface Claimable extends KeyRange {
 }
 
 export class Claims {
+  /** The numbers of the corrupt tables and value-log segments, which only a salvage may read (region/salvager.ts). */
+  readonly quarantined = new Set<number>();
   readonly #claims = new Map<number, Claim>();
   readonly #files = new Set<number>();
   #lastNumber = 0;
@@ -55,7 +57,13 @@ export class Claims {
     for (const file of claim.files) this.#files.delete(file);
   }
 
+  /** True if no compaction may pick the table. */
   hasTable(meta: TableMeta): boolean {
+    return this.isClaimed(meta) || this.quarantined.has(meta.fileNumber);
+  }
+
+  /** True if a running job holds the table. */
+  isClaimed(meta: TableMeta): boolean {
     return this.#files.has(meta.fileNumber);
   }
 

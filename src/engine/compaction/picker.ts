@@ -46,6 +46,8 @@ export type CompactionReason =
   | 'small-tables'
   /** The database is idle, and L0 is large relative to the other levels. */
   | 'idle'
+  /** A cluster store rewrites a table without its corrupt parts (region/salvager.ts). */
+  | 'salvage'
   /** The user requested the compaction. */
   | 'manual';
 

@@ -16,6 +16,8 @@ export const VALUE_LOG_DIRECTORY = 'vlog';
 /** Where a cluster store keeps the tables of Raft snapshots that it receives and sends. It empties both when it starts. */
 export const INCOMING_DIRECTORY = 'incoming';
 export const OUTGOING_DIRECTORY = 'outgoing';
+/** Where a cluster store keeps corrupt files until their replicas are repaired. */
+export const CORRUPT_DIRECTORY = 'corrupt';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
 /** The name prefixes of the tables in INCOMING_DIRECTORY and OUTGOING_DIRECTORY. */

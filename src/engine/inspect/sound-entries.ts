@@ -23,7 +23,7 @@ type OnDamage = (lower: Uint8Array, upper: Uint8Array) => void;
 export function* soundEntries(
   table: TableReader,
   range: EntryRange,
-  findings: FindingList,
+  findings: Pick<FindingList, 'addError'>,
   onDamage: OnDamage = () => undefined,
 ): Generator<TableCursor, void, void> {
   let from: Uint8Array | undefined = range.lower ?? new Uint8Array(0);
@@ -37,7 +37,7 @@ function* entriesUpToDamage(
   table: TableReader,
   from: Uint8Array,
   upper: Uint8Array | undefined,
-  findings: FindingList,
+  findings: Pick<FindingList, 'addError'>,
   onDamage: OnDamage,
 ): Generator<TableCursor, Uint8Array | undefined, void> {
   let cursor: TableCursor | undefined;

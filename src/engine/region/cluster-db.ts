@@ -3,14 +3,15 @@
  * instead of the local clock, and keeps MVCC history from a safe point on. It also exports and installs the data of Raft
  * snapshots.
  */
+import { assert } from '../../base/assert.js';
 import type { Env } from '../../base/env.js';
+import { CorruptionError } from '../../base/errors.js';
 import { MIB } from '../../base/limits.js';
 import type { BatchOperation } from '../batch.js';
 import { ChangesSince } from './changes-since.js';
 import { type KeyRange, rangesMeet } from '../compaction/drop-rules.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
 import type { Core } from '../core.js';
-import { Db } from '../db.js';
 import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import type { ExportJob } from '../external/export-history.js';
@@ -24,6 +25,9 @@ import type { OpenOptions } from '../options.js';
 import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
+import { keyRangeOf, LostRanges } from './lost-ranges.js';
+import { Salvager } from './salvager.js';
+import { DbWithSystemRows } from './system-row-copy.js';
 import { partsOf, RegionExport } from './region-export.js';
 import type { History, Snapshot, SnapshotRegistry } from '../read/snapshot.js';
 import type { TableMeta } from '../table-meta.js';
@@ -32,7 +36,9 @@ import type { TreeVersion } from '../tree-version.js';
 export { INCOMING_DIRECTORY };
 
 export class ClusterDb {
-  readonly db: Db;
+  readonly db: DbWithSystemRows;
+  readonly salvager: Salvager;
+  readonly lost: LostRanges;
   /** Point reads that evaluate expiry at a time given by the caller. */
   readonly reader: EntryReader;
   readonly #core: Core;
@@ -41,8 +47,10 @@ export class ClusterDb {
   readonly #exports: Set<Int32Array>;
   readonly #sizes: RangeSizes;
 
-  constructor(db: Db, core: Core) {
+  constructor(db: DbWithSystemRows, core: Core) {
     this.db = db;
+    this.salvager = new Salvager(db);
+    this.lost = new LostRanges(db);
     this.reader = db.entryReader();
     this.#core = core;
     this.#snapshots = core.snapshots;
@@ -65,7 +73,7 @@ export class ClusterDb {
    * Starts exporting the current rows of [start, end) in all families of a region, with every version that a read at or after
    * `safePoint` can see. An undefined bound is unbounded. The export writes its tables part by part, and the caller must close
    * it.
-   * @throws IoError, ClosedError
+   * @throws IoError, ClosedError; CorruptionError if rows of the range are lost
    */
   async beginExport(
     start: Uint8Array | undefined,
@@ -73,6 +81,11 @@ export class ClusterDb {
     safePoint: number,
   ): Promise<RegionExport> {
     const { tree, seqMax } = await this.#tablesOfNow();
+    const lost = this.lost.errorIn({ start, end });
+    if (lost !== undefined) {
+      tree.release();
+      throw lost;
+    }
     const ranges = rangesOf(start, end);
     const metas = this.#metasOf(tree.version, ranges).map(({ meta }) => meta);
     const host = {
@@ -107,6 +120,8 @@ export class ClusterDb {
       };
       const run = (): Promise<unknown> => this.#core.env.executor.run(EXPORT_LANE, job);
       return (await this.#core.tree.runJob(run)) as readonly string[];
+    } catch (error) {
+      throw this.#reported(error);
     } finally {
       tree.release();
       this.#exports.delete(cancel);
@@ -197,7 +212,22 @@ export class ClusterDb {
     const directory = env.fs.join(workdir, INCOMING_DIRECTORY);
     const plan = { directory, name: SYSTEM_ROWS, table: tableSettings(options), tableBytes: MIB };
     const written = await writeSystemRows(env, plan, system);
-    await this.db.ingester?.replace(rangesOf(start, end), [...paths, ...written]);
+    const { ingester } = this.db;
+    assert(ingester !== undefined, 'cluster db: it is not read-only');
+    const known = this.lost.all;
+    try {
+      const replaced = ingester.replace(rangesOf(start, end), [...paths, ...written]);
+      await this.db.trackSystemRows(system, replaced);
+    } catch (error) {
+      throw this.#reported(error);
+    }
+    this.lost.remove(keyRangeOf({ start, end }), known);
+  }
+
+  /** Returns the error, after passing it to the salvager if it is corruption. */
+  #reported(error: unknown): unknown {
+    if (error instanceof CorruptionError) this.salvager.report(error);
+    return error;
   }
 
   /** True if [start, end) has a write above version `since`. Deletes count, but expiry does not. An undefined bound is unbounded. */
@@ -224,6 +254,7 @@ export class ClusterDb {
     plan: { readonly above: number; readonly upTo: number; readonly bytesMax: number },
   ): ChangesSince {
     const host = () => {
+      this.lost.checkRange({ start, end });
       const { state, visibleSeq } = this.reader;
       return { state, visibleSeq, valueLog: this.#core.tree.valueLog };
     };
@@ -260,7 +291,7 @@ export async function openClusterDb(
     core.snapshots.history = ALL_HISTORY;
     core.mayUseReserve = true;
     core.tree.readForecasts();
-    return new ClusterDb(new Db(env, workdir, core.options, core), core);
+    return new ClusterDb(new DbWithSystemRows(env, workdir, core.options, core), core);
   };
   return openFor(env, workdir, given, make, modes);
 }

@@ -18,6 +18,7 @@ import {
 } from './change-safety.js';
 import { type FollowerActivity, SILENT_ELECTIONS } from './follower-activity.js';
 import type { Peer, RaftTimes } from '../peer.js';
+import type { Regions } from '../regions.js';
 import type { StoreTimestamps } from '../time/store-timestamps.js';
 
 const POLL_MS = 20;
@@ -34,6 +35,7 @@ export interface GuardHost {
   readonly clock: Clock;
   readonly times: RaftTimes;
   readonly activity: FollowerActivity;
+  readonly regions: Regions;
   /** Undefined in a cluster without PD. */
   readonly pd: Pick<StoreTimestamps, 'stores'> | undefined;
   /** Schedules a turn of the store for this peer. */
@@ -94,11 +96,15 @@ export class ChangeGuard {
       const ids = [...stores].flatMap(([id, storeId]) => (holds(id) ? [storeId] : []));
       return new Set(isNew ? [...ids, planned.joins] : ids);
     };
+    const isCorrupt = (id: number): boolean =>
+      id === peer.region.peerId
+        ? peer.corruption !== ''
+        : this.#host.regions.fitness.isReplicaUnfit(peer.storeOf(id), regionId);
     const isAutomatic = planned.isAutomatic === true || isScheduled(regionId, planned, report);
     const leaving = report.stores.find(({ storeId }) => storeId === planned.leaves);
     return {
       voters: members.voters.map((id) => stores.get(id) ?? 0),
-      healthy: storesWhere((id) => (progress.get(id)?.match ?? 0) >= probe),
+      healthy: storesWhere((id) => (progress.get(id)?.match ?? 0) >= probe && !isCorrupt(id)),
       answering: storesWhere((id) => !this.#host.activity.isSilent(peer, id)),
       hosts: new Map(report.stores.flatMap(({ storeId, host }) => (host ? [[storeId, host]] : []))),
       isRequested: !isAutomatic || leaving?.state === 'draining',

@@ -10,7 +10,7 @@ export interface VoterChange {
 /** What the leader knows about the replicas of its region. All ids are store ids. */
 export interface ReplicaFacts {
   readonly voters: readonly number[];
-  /** Replicas that have acknowledged an entry which the leader appended after the change came up. */
+  /** Replicas that have acknowledged an entry which the leader appended after the change came up, and are not corrupt. */
   readonly healthy: ReadonlySet<number>;
   /** Replicas that answer the leader, including those that lag. */
   readonly answering: ReadonlySet<number>;

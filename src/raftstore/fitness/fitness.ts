@@ -83,6 +83,11 @@ export class Fitness {
     return report.unfitRegions.has(regionId) ? report.handicap | BAD_REPLICA : report.handicap;
   }
 
+  /** True if another store has recently reported that its replica of the region is corrupt. */
+  isReplicaUnfit(storeId: number, regionId: number): boolean {
+    return ((this.handicapOf(storeId, regionId) ?? 0) & BAD_REPLICA) !== 0;
+  }
+
   /** The spare disk space that another store has reported, or undefined if it has not reported recently. */
   spareBytesOf(storeId: number): number | undefined {
     return this.#recentReport(storeId)?.spareBytes;

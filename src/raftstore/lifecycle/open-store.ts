@@ -35,6 +35,7 @@ import { systemPut } from '../applier.js';
 import { ClusterState } from '../cluster/cluster-state.js';
 import { initialRows } from './initial-metadata.js';
 import type { Regions } from '../regions.js';
+import { withRejoinHint } from '../repair/corrupt-store.js';
 import { Store, type StoreOptions } from '../store.js';
 
 export interface OpenStoreOptions extends StoreOptions {
@@ -76,9 +77,13 @@ export async function openStore(
 ): Promise<OpenedStore> {
   prepare(env, workdir, options);
   const engine = { ...options.engine, createIfMissing: isNew(options) };
-  const db = await openClusterDb(env, workdir, engine, options.modes);
+  const db = await openClusterDb(env, workdir, engine, options.modes).catch((error: unknown) => {
+    throw withRejoinHint(error);
+  });
   let log: RaftLog | undefined;
   try {
+    await db.salvager.start();
+    db.lost.load();
     const cluster = new ClusterState(db, env.log, await storeRow(env, db, workdir, options));
     if (cluster.store.clusterId === '' && options.clusterId !== '') {
       await cluster.saveStore({ ...cluster.store, clusterId: options.clusterId });
@@ -100,8 +105,9 @@ export async function openStore(
     return { store, regions, cluster, db, log, close: closerOf(store, log, db) };
   } catch (error) {
     log?.close();
+    db.salvager.close();
     await db.db.close().catch(() => undefined);
-    throw error;
+    throw withRejoinHint(error);
   }
 }
 
@@ -116,6 +122,7 @@ function closerOf(store: Store, log: RaftLog, db: ClusterDb): () => Promise<void
     runAll('Cannot close cleanly: see errors', [
       () => {
         store.close();
+        db.salvager.close();
       },
       () => store.idle(),
       () => {

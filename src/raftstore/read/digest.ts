@@ -39,6 +39,10 @@ export function digestPage(
     const message = 'Cannot compute a digest: the replica is behind';
     return refused('NOKV_BUSY', message, { isRetryable: true });
   }
+  if (db.lost.errorIn(region) !== undefined) {
+    const message = 'Cannot compute a digest: the replica is being repaired';
+    return refused('NOKV_BUSY', message, { isRetryable: true });
+  }
   try {
     const { version, timeMs } = call.at;
     // A transaction that began before the snapshot may still commit into it, and replicas resolve its locks at different times.

@@ -30,6 +30,7 @@ import { containsRead } from '../region/contains.js';
 import { spannedSeveralRegions } from '../region/merge.js';
 import type { RegionMeta } from '../region/metadata.js';
 import { wallMsOf } from '../region/timestamp.js';
+import { checkNotLost } from '../repair/lost-rows.js';
 import { EXPIRED, found, NO_RESPONSE_ROOM, NOT_LEADER, refusedFor } from '../responses.js';
 import { keyLocked } from '../txn/lock-view.js';
 import { staleSnapshotAt } from './stale-read.js';
@@ -172,6 +173,7 @@ export class ReadQueue {
     if (call.at.timeMs >= region.nowMs || region.state !== 'live' || region.dependsOn !== undefined)
       return false;
     try {
+      checkNotLost(this.#host.db.lost, region, call);
       const at = staleSnapshotAt(call.at, times, region.safePoint);
       if (at === TIME_UNKNOWN || (usesPdTimestamps && at.version > region.maxVersion)) return false;
       // A snapshot that spans several regions, now or at that time, is inconsistent if PD was down then. The client gets the
@@ -286,6 +288,7 @@ export class ReadQueue {
 
   /** Evaluates a read. Returns its result, or what it has to wait for. @throws the refusal of the read */
   #read(call: Call): Found {
+    checkNotLost(this.#host.db.lost, this.#host.row, call);
     if (call.kind === 'validate') return this.#validate(call);
     if (call.kind !== 'get' && call.kind !== 'scan') throw new RaftError('invalid', 'no such read');
     const { row: region, clock } = this.#host;

@@ -69,13 +69,16 @@ export class SnapshotInstaller {
     // During the transfer the peer may have been removed, or may have caught up. Entries that it has acknowledged must not be dropped.
     if (!regions.isCurrent(peer) || peer.coversSnapshot(snapshot)) return false;
     this.#checkRangeFree(snapshot);
-    const region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
+    let region = { ...snapshot, peerId: peer.region.peerId, origin: snapshot.applied };
     this.#pause(peer);
     let sources: readonly Peer[] = [];
     let isInstalled = false;
     try {
       await drained(peer);
-      assertAdvances(peer.region, region);
+      if (snapshot.applied > peer.region.applied) assertAdvances(peer.region, region);
+      // This is a repair, and the replica keeps its log (repair/lost-rows.ts). The entries just applied may have changed its epoch.
+      else if (peer.coversSnapshot(snapshot)) return false;
+      else region = { ...region, origin: peer.region.origin };
       // The sources are looked up only now, because the entries just applied may have merged some of them.
       sources = regions.mergeSourcesOf(snapshot);
       for (const source of sources) this.#pause(source);
@@ -90,7 +93,8 @@ export class SnapshotInstaller {
       throw error;
     } finally {
       this.#paused.clear();
-      if (isRunning()) {
+      // The entries after the index of a repair snapshot may have removed the peer meanwhile.
+      if (isRunning() && regions.isCurrent(peer)) {
         regions.startPeer(isInstalled ? region : peer.region);
         for (const source of sources) {
           if (isInstalled) destroyer.destroyMerged(source, true);

@@ -70,6 +70,12 @@ export class SnapshotReceiver {
     clearDirectory(host.env.fs, host.directory);
   }
 
+  /** The index of the snapshot that this peer is receiving or waiting for, or Infinity. A repair needs the log from there on. */
+  indexFor(peer: Peer): number {
+    const offer = [this.#incoming, ...this.#waiting].find((one) => one?.peer === peer);
+    return offer?.region.applied ?? Number.POSITIVE_INFINITY;
+  }
+
   get isInstalling(): boolean {
     return this.#incoming?.isInstalling === true;
   }

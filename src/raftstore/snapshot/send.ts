@@ -136,6 +136,11 @@ export class SnapshotSender {
     if (this.#offer !== undefined) this.#offer.peerId = peerId;
   }
 
+  /** True while a snapshot of this leader is in transfer. */
+  isSending(peer: Peer): boolean {
+    return this.#offer?.peer === peer;
+  }
+
   pull(fromStore: number, pull: SnapshotPull): void {
     const offer = this.#offer;
     if (offer?.ticket !== pull.ticket) {

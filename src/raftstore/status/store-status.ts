@@ -73,9 +73,10 @@ export function nodeStatus(from: StatusHost): NodeStatus {
   };
 }
 
-/** True for the leader itself, and for a follower that answers it. A broken connection shows sooner than silence does. */
-function isActive({ book, activity }: StatusHost, leader: Peer, peerId: number): boolean {
+/** True for the leader itself, and for a healthy follower that answers it. A broken connection shows sooner than silence does. */
+function isActive({ book, activity, regions }: StatusHost, leader: Peer, peerId: number): boolean {
   if (peerId === leader.region.peerId) return true;
+  if (regions.fitness.isReplicaUnfit(leader.storeOf(peerId), leader.regionId)) return false;
   return book.isConnected(leader.storeOf(peerId)) && !activity.isSilent(leader, peerId);
 }
 
@@ -92,6 +93,7 @@ export function membersOf({ members, stores }: RegionMeta): Member[] {
 export function problemOf(peer: Peer): string {
   const { problem, snapshotFailure: failure, stalledMergeTarget: target } = peer;
   if (problem !== '') return problem;
+  if (peer.corruption !== '') return peer.corruption;
   if (target !== 0) return `waiting for region ${target} to commit or roll back the merge`;
   return failure?.applied === peer.region.applied ? `snapshot failed: ${failure.reason}` : '';
 }

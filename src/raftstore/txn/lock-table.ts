@@ -4,7 +4,9 @@
  */
 import { compareArrays } from '../../base/bytes.js';
 import type { BatchOperation } from '../../engine/batch.js';
+import { CorruptionError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { keyRangeOf } from '../../engine/region/lost-ranges.js';
 import { KIND_PUT } from '../../engine/entry.js';
 import { locksOf, ROW_FAMILIES } from '../../engine/key.js';
 import { LOCKS_FAMILIES } from '../../engine/requests.js';
@@ -65,11 +67,17 @@ export class LockTable {
   readonly #byName: Map<string, HeldLock>;
   readonly #byStart: Map<number, Map<string, HeldLock>>;
 
-  /** Loads the region's locks from the engine. @throws CorruptionError, FormatError */
-  constructor(db: ClusterDb, { start, end }: RegionMeta) {
+  /** Loads the region's locks from the engine. If some are unreadable, all rows of the region count as lost. @throws FormatError */
+  constructor(db: ClusterDb, { start, end, state }: RegionMeta) {
     this.#byName = new Map();
     this.#byStart = new Map();
-    for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
+    try {
+      for (const [family, name] of LOCKS_FAMILIES) this.#load(db, family, name, { start, end });
+    } catch (error) {
+      if (!(error instanceof CorruptionError)) throw error;
+      if (state === 'live') db.lost.add([keyRangeOf({ start, end })], error, false);
+      db.salvager.report(error);
+    }
   }
 
   #load(

@@ -87,6 +87,7 @@ export function decide(
   const { draft } = context;
   const { startTs, primary } = transaction;
   assert(commitTs === 0 || commitTs > startTs, 'resolve-lock: commitTs is above startTs');
+  const resolutions = readResolutions(context, startTs, commitTs, false);
   const record = { startTs, commitTs };
   draft.changes.commitRecords.set(startTs, record);
   draft.add({
@@ -98,25 +99,50 @@ export function decide(
     expiresAt: wallMsOf(startTs) + 1,
     version: startTs,
   });
-  return resolveLocks(context, transaction, commitTs, false);
+  return addResolutions(context, startTs, commitTs, resolutions);
 }
 
-/**
- * Removes all locks of a transaction in this region, and writes their values at `commitTs` unless that is 0.
- * `mayBeRepeated` is true if the region may have committed the transaction before.
- */
+/** Removes all locks of a transaction in this region, and writes their values at `commitTs` unless that is 0. */
 export function resolveLocks(
   context: TxnContext,
   { startTs }: TransactionId,
   commitTs: number,
-  mayBeRepeated = true,
 ): TxnStatus {
-  const { locks, draft } = context;
-  locks.ranges.release(startTs);
-  for (const lock of locks.of(startTs, draft.changes)) {
-    const { family, key } = lock;
+  const resolutions = readResolutions(context, startTs, commitTs, true);
+  return addResolutions(context, startTs, commitTs, resolutions);
+}
+
+/** A lock to remove, with its row if the row's value is to be written. */
+interface Resolution {
+  readonly lock: HeldLock;
+  readonly stored: LockRecord | undefined;
+}
+
+/**
+ * Does all reads of a step before the draft changes, so that a read that fails leaves no half of a commit in the draft.
+ * `mayBeRepeated` is true if the region may have committed the transaction before.
+ */
+function readResolutions(
+  context: TxnContext,
+  startTs: number,
+  commitTs: number,
+  mayBeRepeated: boolean,
+): Resolution[] {
+  return Array.from(context.locks.of(startTs, context.draft.changes), (lock) => {
     const isWritten = commitTs > 0 && !(mayBeRepeated && isLateLock(context, lock, commitTs));
-    const stored = isWritten ? readLockRow(context, lock) : undefined;
+    return { lock, stored: isWritten ? readLockRow(context, lock) : undefined };
+  });
+}
+
+function addResolutions(
+  { locks, draft }: TxnContext,
+  startTs: number,
+  commitTs: number,
+  resolutions: readonly Resolution[],
+): TxnStatus {
+  locks.ranges.release(startTs);
+  for (const { lock, stored } of resolutions) {
+    const { family, key } = lock;
     if (stored?.value !== undefined) {
       const { value, expiresAt } = stored;
       draft.add({ kind: KIND_PUT, family, key, value, expiresAt, version: commitTs });

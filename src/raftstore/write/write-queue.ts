@@ -24,6 +24,7 @@ import type { Entry } from '../../raft/core/index.js';
 import type { DiskSpace } from '../fitness/disk-space.js';
 import type { RegionEntry } from '../region/entry.js';
 import type { RegionMeta } from '../region/metadata.js';
+import { checkNotLost } from '../repair/lost-rows.js';
 import {
   EXPIRED,
   FORGOTTEN,
@@ -365,6 +366,7 @@ export class WriteQueue implements AdminProposer {
     const { call, requestId } = request;
     if (call.kind !== 'settle') mustHoldAll(region, call as Write);
     this.#host.space.admit(region, call, write.bytes);
+    checkNotLost(db.lost, region, call);
     if (call.kind === 'lock' || call.kind === 'settle') {
       const result = evaluateTxnStep({ db, locks, writes, region, draft }, call);
       return { client: 0, number: 0, unmet: -1, untilMs, reply: found(result), resolve };

@@ -20,7 +20,7 @@ export const ALARM_RULES = {
   },
   'corrupt-store': {
     meaning: 'has a corrupt file that belongs to no single replica',
-    help: 'Stop the node, and inspect its workdir with: nokv check --workdir WORKDIR',
+    help: 'Stop the node, and let it fetch its replicas again with: nokv stores rejoin --workdir WORKDIR',
     severity: 'failure',
   },
   'replica-mismatch': {

@@ -33,6 +33,7 @@ import {
   KIND_PULL,
   KIND_RAFT,
   KIND_REMOVAL,
+  KIND_REPAIR,
   KIND_HIBERNATE,
 } from '../format.js';
 import type { FrameWriter } from '../net/frame-writer.js';
@@ -62,6 +63,12 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
       return;
     case 'removal':
       writeRemoval(writer, message.note);
+      return;
+    case 'repair':
+      writer.begin(KIND_REPAIR);
+      writer.varint(message.note.regionId);
+      writer.varint(message.note.peerId);
+      writer.end();
       return;
     case 'rest':
       writer.begin(KIND_HIBERNATE);
@@ -100,6 +107,8 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
       return readPiece(reader);
     case KIND_REMOVAL:
       return readRemoval(reader);
+    case KIND_REPAIR:
+      return { kind: 'repair', note: { regionId: reader.read(), peerId: reader.read() } };
     case KIND_MERGE:
       return readMerge(reader);
     case KIND_IDENTITY:

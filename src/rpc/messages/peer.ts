@@ -139,6 +139,13 @@ export interface FitnessMessage {
 /** A store with more unfit replicas than this reports all of its replicas as unfit. */
 export const UNFIT_REGIONS_MAX = 1_000;
 
+/** A corrupt replica asks its leader for a Raft snapshot (raftstore/repair/repair.ts). Since protocol version 4. */
+export interface RepairMessage {
+  readonly regionId: number;
+  /** The sender's peer id. */
+  readonly peerId: number;
+}
+
 /** A one-way message between stores. It may be lost. `note` is the payload; its type documents the kind. */
 export type PeerMessage =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
@@ -149,5 +156,6 @@ export type PeerMessage =
   | { readonly kind: 'identity'; readonly note: IdentityMessage }
   | { readonly kind: 'clock'; readonly note: ClockMessage }
   | { readonly kind: 'fitness'; readonly note: FitnessMessage }
+  | { readonly kind: 'repair'; readonly note: RepairMessage }
   | { readonly kind: 'pull'; readonly note: SnapshotPull }
   | { readonly kind: 'piece'; readonly note: SnapshotChunk };

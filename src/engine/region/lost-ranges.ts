@@ -1,0 +1,169 @@
+/**
+ * The ranges of user keys whose rows on this store are incomplete or wrong. A salvage has dropped unreadable entries there, so a read
+ * could miss a row or see an older version. The store refuses such reads until a Raft snapshot has replaced the range.
+ *
+ * A loss in one family counts for all families, because a missing lock or commit record also makes the locked row unreliable. The ranges
+ * belong to keys and not to regions, so they need no care in a split or a merge. They are stored in one system row
+ * (docs/internals/formats/cluster-rows.md).
+ */
+import { ByteReader } from '../../base/byte-reader.js';
+import { ByteWriter } from '../../base/byte-writer.js';
+import { compareArrays } from '../../base/bytes.js';
+import { CorruptionError } from '../../base/errors.js';
+import { type KeyRange, outsideOf, rangesMeet } from '../compaction/drop-rules.js';
+import { joinRanges } from '../compaction/picker.js';
+import type { Db } from '../db.js';
+import { KIND_PUT } from '../entry.js';
+import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor, REGION_FAMILIES } from '../key.js';
+
+const utf8 = new TextEncoder();
+export const LOST_RANGES_KEY = utf8.encode('cluster/lost-ranges');
+const FORMAT = 1;
+
+/** A range of user keys. An undefined bound is open. */
+export interface UserRange {
+  readonly start: Uint8Array | undefined;
+  readonly end: Uint8Array | undefined;
+}
+
+/** The bounds are encoded keys of the default family, which stands for all families. */
+export interface LostRange extends KeyRange {
+  /** Reads of the range fail with this error. */
+  readonly error: CorruptionError;
+  /** False if the range is kept in memory only. */
+  readonly isStored: boolean;
+}
+
+export class LostRanges {
+  readonly #db: Db;
+  #all: readonly LostRange[];
+
+  constructor(db: Db) {
+    this.#db = db;
+    this.#all = [];
+  }
+
+  /** The array is replaced at each change. */
+  get all(): readonly LostRange[] {
+    return this.#all;
+  }
+
+  get isEmpty(): boolean {
+    return this.#all.length === 0;
+  }
+
+  /** @throws CorruptionError, IoError */
+  load(): void {
+    const bytes = this.#db.entryReader().get(FAMILY_SYSTEM, LOST_RANGES_KEY, 1);
+    if (bytes !== undefined) this.#all = decodeLostRanges(bytes, this.#db.workdir);
+  }
+
+  /** Returns the error of a lost range that overlaps `range`, if there is one. */
+  errorIn(range: UserRange): CorruptionError | undefined {
+    return this.isEmpty ? undefined : this.#find(keyRangeOf(range));
+  }
+
+  /** @throws CorruptionError if a key of the range is lost */
+  checkRange(range: UserRange): void {
+    const error = this.errorIn(range);
+    if (error !== undefined) throw error;
+  }
+
+  /** @throws CorruptionError if the key is lost */
+  checkKey(key: Uint8Array): void {
+    const lower = encodeKey(FAMILY_DEFAULT, key);
+    const error = this.#find({ lower, upper: keySuccessor(lower) });
+    if (error !== undefined) throw error;
+  }
+
+  /** Adds ranges in memory. They replace the parts of earlier ones that they overlap, so a repeated call adds nothing. */
+  add(ranges: readonly KeyRange[], error: CorruptionError, isStored: boolean): void {
+    // A stored range must not give way to one that a restart forgets.
+    const earlier = this.#all.flatMap((lost) =>
+      lost.isStored && !isStored ? [lost] : without(lost, ranges),
+    );
+    const added = ranges.map(({ lower, upper }) => ({ lower, upper, error, isStored }));
+    this.#all = [...earlier, ...added];
+  }
+
+  /** Makes the current ranges durable. @throws (rejects) the errors of a commit */
+  save(): Promise<void> {
+    const value = encodeLostRanges(this.#all.filter(({ isStored }) => isStored));
+    const row = { family: FAMILY_SYSTEM, key: LOST_RANGES_KEY, value, expiresAt: 0, version: 0 };
+    return this.#db.commit([{ kind: KIND_PUT, ...row }], 'disk');
+  }
+
+  /**
+   * Takes `range` out of the lost ranges in `known`, because its rows have been replaced or are no longer needed. A range that is not in
+   * `known` stays, because it may be a loss among the new rows.
+   */
+  remove(range: KeyRange, known: readonly LostRange[]): void {
+    const removed = new Set(known.filter((lost) => rangesMeet(lost, range)));
+    if (removed.size === 0) return;
+    this.#all = this.#all.flatMap((lost) => (removed.has(lost) ? without(lost, [range]) : [lost]));
+    // If the write fails, the next start of the store only repairs the range once more.
+    if ([...removed].some(({ isStored }) => isStored)) this.save().catch(() => undefined);
+  }
+
+  #find(range: KeyRange): CorruptionError | undefined {
+    return this.#all.find((lost) => rangesMeet(lost, range))?.error;
+  }
+}
+
+/** `ranges` are sorted and disjoint. */
+const without = (lost: LostRange, ranges: readonly KeyRange[]): LostRange[] =>
+  outsideOf(lost, ranges).map((piece) => ({ ...lost, ...piece }));
+
+/** Encodes a range of user keys in the form of a LostRange. */
+export function keyRangeOf({ start, end }: UserRange): KeyRange {
+  return {
+    lower: start === undefined ? Uint8Array.of(FAMILY_DEFAULT) : encodeKey(FAMILY_DEFAULT, start),
+    upper: end === undefined ? Uint8Array.of(FAMILY_DEFAULT + 1) : encodeKey(FAMILY_DEFAULT, end),
+  };
+}
+
+/** Returns the user keys that ranges of encoded keys cover in any family of a region, as sorted, disjoint ranges of the default family. */
+export function userKeysOf(ranges: readonly KeyRange[]): KeyRange[] {
+  const all = keyRangeOf({ start: undefined, end: undefined });
+  const moved = (bound: Uint8Array): Uint8Array =>
+    Uint8Array.from(bound).fill(FAMILY_DEFAULT, 0, 1);
+  const pieces = REGION_FAMILIES.flatMap((family) => {
+    const whole = { lower: Uint8Array.of(family), upper: Uint8Array.of(family + 1) };
+    return ranges
+      .filter((range) => rangesMeet(range, whole))
+      .map(({ lower, upper }) => ({
+        lower: compareArrays(lower, whole.lower) <= 0 ? all.lower : moved(lower),
+        upper: compareArrays(upper, whole.upper) >= 0 ? all.upper : moved(upper),
+      }));
+  });
+  return joinRanges(pieces);
+}
+
+function encodeLostRanges(ranges: readonly LostRange[]): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(FORMAT);
+  writer.varint(ranges.length);
+  for (const { lower, upper, error } of ranges) {
+    writer.sized(lower);
+    writer.sized(upper);
+    writer.sized(utf8.encode(error.file));
+    writer.varint(error.offset);
+    writer.sized(utf8.encode(String(error.details['what'])));
+  }
+  return writer.copy();
+}
+
+/** @throws CorruptionError */
+function decodeLostRanges(bytes: Uint8Array, workdir: string): LostRange[] {
+  const reader = new ByteReader(bytes, 0, bytes.length);
+  const text = (): string => new TextDecoder().decode(reader.sized());
+  const format = reader.u8();
+  const ranges: LostRange[] = [];
+  for (let left = reader.read(); left > 0 && reader.ok; left--) {
+    const [lower, upper] = [reader.sized().slice(), reader.sized().slice()];
+    const where = { file: text(), offset: reader.read() };
+    ranges.push({ lower, upper, error: new CorruptionError(text(), where), isStored: true });
+  }
+  if (format === FORMAT && reader.isDone) return ranges;
+  throw new CorruptionError('row of lost ranges does not decode', { file: workdir, offset: 0 });
+}

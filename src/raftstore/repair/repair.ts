@@ -1,0 +1,263 @@
+/**
+ * Repairs corrupt replicas in place, without PD and without a configuration change (docs/internals/corruption-repair.md).
+ *
+ * 1. The engine quarantines a corrupt file, and salvages what is readable (engine/region/salvager.ts). The keys that it cannot read
+ *    become lost ranges, provided that other stores have replicas of them.
+ * 2. A replica is corrupt while it overlaps a lost range, or while a file on which it has failed is in quarantine. It keeps voting and
+ *    appending, because its Raft log is intact, but it is unfit to lead (fitness/handover.ts).
+ * 3. The replica asks the leader for a Raft snapshot.
+ * 4. The installation of the snapshot replaces the region's rows and clears its lost ranges (lost-rows.ts).
+ */
+import type { Env } from '../../base/env.js';
+import { CorruptionError, IoError } from '../../base/errors.js';
+import { type KeyRange, rangesMeet } from '../../engine/compaction/drop-rules.js';
+import { CORRUPT_DIRECTORY } from '../../engine/files/file-names.js';
+import type { ClusterDb } from '../../engine/region/cluster-db.js';
+import { keyRangeOf } from '../../engine/region/lost-ranges.js';
+import type { QuarantinedFile } from '../../engine/region/salvager.js';
+import { Message, MSG_SNAP } from '../../raft/core/index.js';
+import type { Failure } from '../../rpc/messages/calls.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../rpc/messages/cluster-record.js';
+import type { RepairMessage } from '../../rpc/messages/peer.js';
+import type { Transport } from '../../rpc/services.js';
+import type { FollowerActivity } from '../admin/follower-activity.js';
+import type { Peer } from '../peer.js';
+import type { Regions } from '../regions.js';
+import { clearDirectory } from '../snapshot/clear-directory.js';
+import type { SnapshotSender } from '../snapshot/send.js';
+
+/** A corrupt replica repeats its request for a snapshot at this interval. */
+const REQUEST_TICKS = 5;
+/** The first protocol version that has repair messages. */
+const REPAIR_PROTOCOL = 4;
+
+export interface RepairHost {
+  readonly env: Pick<Env, 'fs' | 'log'>;
+  readonly db: ClusterDb;
+  readonly regions: Regions;
+  readonly transport: Transport;
+  readonly activity: FollowerActivity;
+  readonly sender: SnapshotSender;
+  send(leader: Peer, message: Message): void;
+  /** Stops the store. */
+  onFailure(error: unknown): void;
+}
+
+export class Repair {
+  readonly #host: RepairHost;
+  /** Holds the salvaged files until the repair has ended, in case that no healthy replica is left. */
+  readonly #directory: string;
+  /** The quarantined file on which a request has failed, by region id. The salvage tells only later which keys are affected. */
+  readonly #suspects: Map<number, QuarantinedFile>;
+  /** The ids of the regions whose local replica is corrupt. */
+  #corrupt: ReadonlySet<number>;
+  /** For each local leader, a follower that waits for its snapshot. */
+  readonly #requests: Map<Peer, number>;
+  #ticks: number;
+
+  constructor(host: RepairHost) {
+    const { env, db } = host;
+    this.#host = host;
+    this.#directory = env.fs.join(db.db.workdir, CORRUPT_DIRECTORY);
+    this.#suspects = new Map();
+    this.#corrupt = new Set();
+    this.#requests = new Map();
+    this.#ticks = 0;
+    if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+    db.salvager.listener = {
+      admitLoss: (lost, error, paths) => this.#admitLoss(lost, error, paths),
+      onUnrecoverable: (error) => {
+        host.onFailure(error);
+      },
+    };
+  }
+
+  /**
+   * Takes any CorruptionError of the store's files. A corrupt table or value-log segment is repaired, and a file that has been replaced
+   * meanwhile is ignored. Corruption in the manifest, the WAL or the Raft log stops the store.
+   */
+  onCorruption(error: CorruptionError): void {
+    this.#host.db.salvager.report(error);
+  }
+
+  /** Stops serving this store's replica of a region, and fetches it again from the leader. `reason` says what is wrong with it. */
+  replace(regionId: number, reason: string): void {
+    const { db, regions } = this.#host;
+    const region = regions.peers.get(regionId)?.region;
+    if (region?.state !== 'live' || db.lost.errorIn(region) !== undefined) return;
+    const error = new CorruptionError(reason, { file: db.db.workdir, offset: 0 });
+    const isStored = regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4);
+    db.lost.add([keyRangeOf(region)], error, isStored);
+    // If the write fails, the range is still repaired unless the store restarts first. The next comparison then finds it again.
+    if (isStored) db.lost.save().catch(() => undefined);
+    this.#refresh();
+  }
+
+  /** Handles a request that has failed with NOKV_CORRUPTION. Returns true if another replica can probably answer it. */
+  onFailedRequest(peer: Peer, { details }: Failure): boolean {
+    const [file, offset] = [String(details['file']), Number(details['offset'])];
+    // Other errors come from a lost range or from a row that does not decode, and say nothing about a file.
+    if (/\.(?:sst|vlog|rlog)$/.test(file)) {
+      const error = new CorruptionError(String(details['what']), { file, offset });
+      const quarantined = this.#host.db.salvager.report(error);
+      if (quarantined !== undefined) this.#suspects.set(peer.regionId, quarantined);
+    }
+    if (peer.corruption === '') this.#refresh();
+    if (peer.corruption === '' && !/\.(?:sst|vlog)$/.test(file)) return false;
+    return !peer.isLeader || this.#hasSuccessor(peer);
+  }
+
+  receive(fromStore: number, { regionId, peerId }: RepairMessage): void {
+    const peer = this.#host.regions.peers.get(regionId);
+    if (peer?.region.stores.get(peerId) === fromStore) this.#requests.set(peer, peerId);
+  }
+
+  tick(): void {
+    const { db } = this.#host;
+    this.#serveRequests();
+    if (db.lost.isEmpty && db.salvager.files.size + this.#corrupt.size === 0) return;
+    if (++this.#ticks % REQUEST_TICKS !== 0) return;
+    this.#forgetUnowned();
+    for (const file of db.salvager.files.values()) {
+      if (file.refused.length > 0 && this.#obstacleTo(file.refused) === '')
+        db.salvager.salvage(file);
+    }
+    this.#refresh();
+  }
+
+  #serveRequests(): void {
+    const { fitness } = this.#host.regions;
+    for (const [leader, peerId] of this.#requests) {
+      const isWanted = fitness.isReplicaUnfit(leader.storeOf(peerId), leader.regionId);
+      const isDue = isWanted && leader.isLeader && leader.corruption === '';
+      if (!isDue || this.#offerSnapshot(leader, peerId)) this.#requests.delete(leader);
+    }
+  }
+
+  /**
+   * Offers a Raft snapshot, unless one is on its way. The Raft core takes no part, and goes on replicating to the follower. Returns false
+   * if the store cannot start a snapshot now.
+   */
+  #offerSnapshot(leader: Peer, peerId: number): boolean {
+    const { sender } = this.#host;
+    if (sender.isSending(leader)) return true;
+    const message = new Message(MSG_SNAP, peerId);
+    message.from = leader.region.peerId;
+    message.term = leader.term;
+    message.snapshot = sender.offer(leader);
+    if (message.snapshot !== undefined) this.#host.send(leader, message);
+    return message.snapshot !== undefined;
+  }
+
+  /** Finds the corrupt replicas, and takes the next step for each. */
+  #refresh(): void {
+    const { env, db, regions } = this.#host;
+    for (const [regionId, { fileNumber }] of this.#suspects) {
+      if (!db.salvager.files.has(fileNumber)) this.#suspects.delete(regionId);
+    }
+    const corrupt = new Set<number>();
+    for (const peer of this.#livePeers()) {
+      peer.corruption = this.#corruptionOf(peer);
+      if (peer.corruption === '') continue;
+      corrupt.add(peer.regionId);
+      regions.alarms.raise('corrupt-replica', peer.corruption, peer.regionId);
+      regions.fitness.setReplicaUnfit(peer.regionId, true);
+      this.#requestSnapshot(peer);
+    }
+    for (const regionId of this.#corrupt) {
+      if (corrupt.has(regionId)) continue;
+      regions.alarms.clear('corrupt-replica', regionId);
+      regions.fitness.setReplicaUnfit(regionId, false);
+    }
+    if (this.#corrupt.size > 0 && db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+    this.#corrupt = corrupt;
+  }
+
+  #livePeers(): Peer[] {
+    return [...this.#host.regions.peers.values()].filter(({ region }) => region.state === 'live');
+  }
+
+  #corruptionOf({ region }: Peer): string {
+    const { lost, salvager } = this.#host.db;
+    const range = keyRangeOf(region);
+    for (const { refused, error } of salvager.files.values()) {
+      if (refused.some((one) => rangesMeet(one, range)))
+        return `${error.message}; it is not repaired, because ${this.#obstacleTo(refused)}`;
+    }
+    return (lost.errorIn(region) ?? this.#suspects.get(region.regionId)?.error)?.message ?? '';
+  }
+
+  #requestSnapshot(peer: Peer): void {
+    const { db, transport } = this.#host;
+    const { regionId, peerId } = peer.region;
+    const storeId = peer.storeOf(peer.leader);
+    if (peer.isLeader || storeId === 0 || db.lost.errorIn(peer.region) === undefined) return;
+    // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole transfer.
+    if ([...db.salvager.files.values()].some(({ refused }) => refused.length === 0)) return;
+    if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;
+    transport.send(storeId, { kind: 'repair', note: { regionId, peerId } });
+  }
+
+  /** True if a healthy voter answers the leader and can catch up from its log. Otherwise the corrupt replica keeps leading. */
+  #hasSuccessor(leader: Peer): boolean {
+    const { regions, activity } = this.#host;
+    const { members, peerId, regionId } = leader.region;
+    return leader.node.status().progress.all.some(({ id, next }) => {
+      if (id === peerId || !members.voters.includes(id)) return false;
+      const isHealthy = !regions.fitness.isReplicaUnfit(leader.storeOf(id), regionId);
+      return isHealthy && !activity.isSilent(leader, id) && next >= leader.log.firstIndex();
+    });
+  }
+
+  /** Returns why the store must not give up the unreadable rows in these ranges, or '' if it may. */
+  #obstacleTo(lost: readonly KeyRange[]): string {
+    // An older release would not know of the lost ranges, and would serve the incomplete rows.
+    if (!this.#host.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4))
+      return `the cluster version is below ${CLUSTER_VERSION_OF_PROTOCOL_4}`;
+    const alone = this.#livePeers().find(({ region }) => {
+      if (region.members.voters.some((id) => id !== region.peerId)) return false;
+      return lost.some((range) => rangesMeet(range, keyRangeOf(region)));
+    });
+    return alone === undefined ? '' : `region ${alone.regionId} has no other voter`;
+  }
+
+  async #admitLoss(
+    lost: KeyRange[],
+    error: CorruptionError,
+    paths: readonly string[],
+  ): Promise<boolean> {
+    if (this.#obstacleTo(lost) !== '') return false;
+    const { db } = this.#host;
+    db.lost.add(lost, error, true);
+    this.#keep(paths);
+    this.#refresh();
+    await db.lost.save();
+    return true;
+  }
+
+  /** Links files into the directory of corrupt files. The repair goes on if the file system cannot do that. */
+  #keep(paths: readonly string[]): void {
+    const { fs, log } = this.#host.env;
+    try {
+      fs.makeDirectory(this.#directory);
+      for (const path of paths) {
+        const link = fs.join(this.#directory, path.split(/[\\/]/).at(-1) ?? '');
+        if (fs.stat(link) === undefined) fs.link(path, link);
+      }
+      fs.syncDirectory(this.#directory);
+    } catch (error) {
+      if (!(error instanceof IoError)) throw error;
+      log.write('warn', 'cannot keep a corrupt file', { message: error.message });
+    }
+  }
+
+  /** Forgets the lost ranges that overlap no replica. A replica that comes to such a range starts from a snapshot. */
+  #forgetUnowned(): void {
+    const { env, db } = this.#host;
+    const owned = this.#livePeers().map(({ region }) => keyRangeOf(region));
+    const unowned = db.lost.all.filter((lost) => !owned.some((range) => rangesMeet(range, lost)));
+    if (unowned.length === 0) return;
+    db.lost.remove(keyRangeOf({ start: undefined, end: undefined }), unowned);
+    if (db.lost.isEmpty) clearDirectory(env.fs, this.#directory);
+  }
+}

@@ -1,0 +1,241 @@
+/** A store that meets corruption gives up its leaderships, and fetches the affected replicas again. */
+import { describe, expect, it } from 'vitest';
+import { CorruptionError } from '../../../src/base/errors.js';
+import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
+import { IDS } from '../store-group.js';
+import { bytes, put } from '../two-regions.js';
+import { CorruptGroup, valueOf } from './corrupt-group.js';
+
+const isChunk = ({ kind }: { readonly kind: string }): boolean => kind === 'piece';
+
+describe('a corrupt block on a leader', () => {
+  it('sends the reader to a healthy replica, and is repaired', async () => {
+    const world = await new CorruptGroup(1).start();
+    world.corruptBlock(1, 'a20');
+    expect(await world.read('a20')).toBe('NOKV_NOT_LEADER');
+    expect(world.corruptRegions(1)).toEqual([1]);
+    expect(await world.readAtLeader('a20')).toBe(valueOf('a20'));
+    expect(await world.leaderOf(1)).not.toBe(1);
+    expect(await world.leaderOf(2)).toBe(1);
+    await world.untilRepaired();
+    expect(world.count(1, 'snapshot installed')).toBe(1);
+    expect(world.disk(1).list('/store/corrupt')).toEqual([]);
+    await world.close();
+  });
+
+  it('refuses a write whose condition it cannot check, without an effect', async () => {
+    const world = await new CorruptGroup(2).start();
+    world.corruptBlock(1, 'a20');
+    const conditions = [{ family: FAMILY_DEFAULT, key: bytes('a20'), value: undefined }];
+    const call = { kind: 'write', conditions, operations: [put('a20', 'new')] } as const;
+    const { outcome, failure } = await world.ask('a20', call);
+    expect([outcome, failure?.code]).toEqual(['none', 'NOKV_NOT_LEADER']);
+    await world.untilRepaired();
+    await world.close();
+  });
+
+  it('leaves no half of a commit in the entry of other writes', async () => {
+    const world = await new CorruptGroup(3).start();
+    const id = world.transaction(await world.timestamp(), 'b');
+    await world.lock(id, 'b', 'locked'.repeat(3000));
+    await world.finish(world.store(1).db.db.flush());
+    world.corruptBlock(1, 'b', locksOf(FAMILY_DEFAULT));
+    const commitTs = await world.timestamp();
+    const commit = { kind: 'settle', transaction: id, key: bytes('b'), commitTs } as const;
+    const other = { ...commit, transaction: world.transaction(commitTs, 'c'), commitTs: 0 };
+    const answers = Promise.all([
+      world.group.ask(world.store(1), { ...commit, step: 'commit', isExpired: false }),
+      world.group.ask(world.store(1), { ...other, step: 'roll-back', isExpired: false }),
+    ]);
+    expect((await world.finish(answers))[0].outcome).toBe('none');
+    await world.untilRepaired();
+    expect(await world.settle(id, 'b', 'ask')).toBe('open');
+    await world.close();
+  });
+});
+
+describe('a repair', () => {
+  it('covers both regions of a shared block, through a power cut between them', async () => {
+    const world = await new CorruptGroup(4).start();
+    const { group } = world;
+    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    world.store(2).store.repair.onCorruption(world.corruptBlock(2, 'x00'));
+    await group.until(() => world.count(2, 'snapshot installed') === 1);
+    await world.finish(world.store(2).db.db.sync());
+    group.kill(2, 1);
+    await group.start(2);
+    await group.until(() => world.corruptRegions(2).length > 0);
+    expect(world.corruptRegions(2)).toEqual([2]);
+    expect(world.isComplete(2)).toBe(false);
+    group.isLost = () => false;
+    await world.untilRepaired();
+    await world.close();
+  });
+
+  it('keeps the writes that the replica acknowledged during the transfer', async () => {
+    const limits = { keptBytes: 2000, keptBytesMax: 4000 };
+    const world = await new CorruptGroup(5, { limits }).start();
+    const { group } = world;
+    group.isLost = isChunk;
+    world.store(2).store.repair.replace(1, 'its digest differs');
+    await group.pass(1_000);
+    group.cutOff.add(3);
+    for (let i = 0; i < 30; i++) expect(await world.write(`b${i}`, '.'.repeat(300))).toBe('done');
+    group.isLost = () => false;
+    await world.untilRepaired();
+    expect([
+      world.count(2, 'snapshot installed'),
+      world.count(2, 'snapshot no longer needed'),
+    ]).toEqual([1, 0]);
+    group.kill(1);
+    group.cutOff.clear();
+    expect(await world.readAtLeader('b29')).toBe('.'.repeat(300));
+    await world.close();
+  });
+
+  it('heals three stores at once, with a leader and a follower of one region among them', async () => {
+    const world = await new CorruptGroup(6).start();
+    for (const [i, key] of ['a10', 'a20', 'x20'].entries()) {
+      world.store(i + 1).store.repair.onCorruption(world.corruptBlock(i + 1, key));
+    }
+    await world.untilRepaired();
+    expect([await world.leaderOf(1), await world.leaderOf(2)]).toEqual([3, 1]);
+    await world.close();
+  });
+
+  it.each([
+    ['filter', 0],
+    ['index', 2],
+    ['footer', 2],
+  ] as const)(
+    'of a corrupt %s takes %i snapshots, and keeps the system rows',
+    async (part, count) => {
+      const world = await new CorruptGroup(7).start();
+      world.store(1).store.repair.onCorruption(world.corruptPart(1, part));
+      await world.untilRepaired();
+      expect(world.count(1, 'snapshot installed')).toBe(count);
+      world.group.kill(1, 1);
+      await world.group.start(1);
+      await world.untilRepaired();
+      await world.close();
+    },
+  );
+
+  it('removes a corrupt value-log segment', async () => {
+    const world = await new CorruptGroup(8, { engine: { valueThreshold: 100 } }).start();
+    const [name] = world.disk(1).list('/store/vlog/bucket-000');
+    const path = `/store/vlog/bucket-000/${name}`;
+    const offset = Buffer.from(world.disk(1).readFile(path)).indexOf(valueOf('x20'));
+    world.corrupt(1, path, offset);
+    expect(await world.readAtLeader('x20')).toBe(valueOf('x20'));
+    await world.untilRepaired();
+    expect(world.count(1, 'snapshot installed')).toBe(1);
+    expect(world.disk(1).stat(path)).toBeUndefined();
+    await world.close();
+  });
+
+  it('starts when a compaction meets the corruption, and compaction goes on', async () => {
+    const engine = { autoCompaction: true, l0CompactionTrigger: 3 };
+    const world = await new CorruptGroup(9, { engine }).start();
+    world.corruptBlock(2, 'a20');
+    for (let i = 0; i < 6; i++) {
+      await world.write('b', `${i}`);
+      await world.finish(world.store(2).db.db.flush());
+    }
+    await world.untilRepaired();
+    expect(world.count(2, 'corrupt file salvaged')).toBe(1);
+    await world.group.until(() => world.store(2).db.reader.state.tree.runs.length < 3);
+    await world.close();
+  });
+
+  it('starts when the export of a snapshot meets the corruption', async () => {
+    const world = await new CorruptGroup(10).start();
+    world.corruptBlock(1, 'a20');
+    world.store(2).store.repair.replace(1, 'its digest differs');
+    await world.untilRepaired();
+    expect(await world.leaderOf(1)).toBe(3);
+    await world.close();
+  });
+});
+
+describe('a corrupt replica', () => {
+  it('gets no leadership, and does not count as healthy', async () => {
+    const world = await new CorruptGroup(11).start();
+    const { group } = world;
+    group.isLost = isChunk;
+    world.store(2).store.repair.replace(1, 'its digest differs');
+    await group.pass(300);
+    const { failure } = await group.do({ kind: 'lead', storeId: 2 });
+    expect(failure?.message).toContain('store 2 has a corrupt replica');
+    const { result } = await group.do({ kind: 'status' });
+    const region = result?.kind === 'status' ? result.status.regions[0] : undefined;
+    const active = region?.progress.filter(({ isActive }) => isActive);
+    expect(active?.map(({ storeId }) => storeId).sort()).toEqual([1, 3]);
+    const removal = await group.do({
+      kind: 'members',
+      isAdded: false,
+      storeId: 3,
+      peerId: 0,
+      address: '',
+    });
+    expect(removal.failure?.message).toContain('too few of the others have caught up');
+    await world.close();
+  });
+
+  it('keeps serving its other keys if no replica is healthy, and keeps the corrupt file', async () => {
+    const world = await new CorruptGroup(12).start();
+    for (const id of IDS) world.corruptBlock(id, 'a20');
+    expect(await world.readAtLeader('a20')).toBe('NOKV_CORRUPTION');
+    await world.group.pass(3_000);
+    const term = world.peerOn(1, 1)?.term;
+    await world.group.pass(3_000);
+    expect(world.peerOn(1, 1)?.term).toBe(term);
+    expect(await world.read('a20')).toBe('NOKV_CORRUPTION');
+    expect(await world.scan('a', 0)).toBe('NOKV_CORRUPTION');
+    expect(await world.write('a20', 'new')).toBe('NOKV_CORRUPTION');
+    expect([await world.write('a01', 'new'), await world.read('a01')]).toEqual(['done', 'new']);
+    for (const id of IDS) expect(world.disk(id).list('/store/corrupt')).toHaveLength(1);
+    await world.close();
+  });
+});
+
+describe('corruption that a store finds while it opens', () => {
+  it('is repaired if it is in a filter or in the locks', async () => {
+    const world = await new CorruptGroup(13).start();
+    await world.lock(world.transaction(await world.timestamp(), 'b'), 'b', 'locked'.repeat(3000));
+    await world.group.pass(500);
+    await world.finish(world.store(3).db.db.flush());
+    world.corruptPart(2, 'filter');
+    world.corruptBlock(3, 'b', locksOf(FAMILY_DEFAULT));
+    for (const id of [2, 3]) {
+      world.group.kill(id);
+      await world.finish(world.group.start(id));
+    }
+    await world.untilRepaired();
+    expect(world.peerOn(3, 1)?.locks.isEmpty).toBe(false);
+    await world.close();
+  });
+
+  it('names the way out if it is in the system rows', async () => {
+    const world = await new CorruptGroup(14).start();
+    world.corruptBlock(2, 'cluster/store', FAMILY_SYSTEM);
+    world.group.kill(2);
+    await expect(world.finish(world.group.start(2))).rejects.toMatchObject({
+      code: 'NOKV_CORRUPTION',
+      hint: expect.stringContaining('nokv stores rejoin') as string,
+    });
+    await world.close();
+  });
+});
+
+it('stops a store whose Raft log is corrupt, and ignores a file that has been replaced', async () => {
+  const world = await new CorruptGroup(15).start();
+  const { store, regions } = world.store(2);
+  const errorIn = (file: string) => new CorruptionError('bad record', { file, offset: 0 });
+  store.repair.onCorruption(errorIn('/store/99999.sst'));
+  expect(store.failure).toBe('');
+  store.repair.onCorruption(errorIn('/store/raft/00001.rlog'));
+  expect(store.failure).toContain('nokv stores rejoin');
+  expect(regions.alarms.has('corrupt-store')).toBe(true);
+  await world.close();
+});
