@@ -15,6 +15,7 @@ import { type BatchInput, familyOf, rangeOf, SYSTEM_FAMILY } from '../engine/req
 import { createNodeEnv } from '../env/node-env.js';
 import { asRedisRow, coversEmptyKey } from './redis-empty-key.js';
 import type { RowRange, StoredRow } from './row-store.js';
+import { isStrayName } from '../base/stray-names.js';
 
 /** What could not be read, and what that means for the rest. */
 export interface SalvageReport {
@@ -146,7 +147,7 @@ function mustBeStandalone({ fs }: Env, workdir: string): void {
 
 function mustBeEmpty({ fs }: Env, out: string): void {
   const stat = fs.stat(out);
-  if (stat === undefined || (stat.isDirectory && fs.list(out).length === 0)) return;
+  if (stat === undefined || (stat.isDirectory && fs.list(out).every(isStrayName))) return;
   throw new NokvError('NOKV_INVALID', `Cannot repair into ${out}: it is not empty`, {
     hint: 'Name a directory that does not exist',
     details: { path: out },

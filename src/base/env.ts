@@ -4,6 +4,7 @@
  * from one seed in a test. src/env holds the real implementations and the simulated disk.
  */
 import type { MemorySize } from './memory-size.js';
+import type { Failpoints } from './failpoints.js';
 import type { SimulationHooks } from './simulation.js';
 
 /** Time. The wall clock may jump; the monotonic one does not. */
@@ -294,6 +295,10 @@ export interface Env {
   readonly threads?: Threads | undefined;
   /** Receives RECOVERY_METRIC lines during open. Absent unless tracing was requested. */
   readonly trace?: ((line: string) => void) | undefined;
+  /** Receives the lines of the Raft core. Absent unless Raft debug logging was requested. */
+  readonly raftDebugLog?: Log | undefined;
+  /** Absent unless NOKV_FAILPOINTS is set, or in the simulator. */
+  readonly failpoints?: Failpoints | undefined;
   /** Present only in the simulator. */
   readonly simulation?: SimulationHooks | undefined;
 }

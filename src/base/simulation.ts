@@ -2,6 +2,7 @@
  * Hooks through which the deterministic simulator steers the product into rare paths. A real Env has none, so every call site reads
  * `env.simulation?.…` and falls back to the ordinary behaviour.
  */
+import type { Failpoints } from './failpoints.js';
 
 /** Places at which the simulator may inject a legal but unlikely event, like FoundationDB's BUGGIFY. */
 export type BuggifyPoint =
@@ -38,13 +39,12 @@ export const RARE_BRANCHES = [
 ] as const;
 export type RareBranch = (typeof RARE_BRANCHES)[number];
 
-export interface SimulationHooks {
+/** The simulator also serves as `env.failpoints`, and aims some of its faults at those points. */
+export interface SimulationHooks extends Failpoints {
   /** True if the event shall happen now. */
   buggify(point: BuggifyPoint): boolean;
   /** The value of a constant in this run; `usual` is its value in production. */
   knob(name: Knob, usual: number): number;
   /** Counts that the product took a rare branch. */
   reach(branch: RareBranch): void;
-  /** A client is about to send the commit of a primary key. The simulator aims faults at this moment. */
-  beforeCommit(primary: Uint8Array): void;
 }

@@ -3,7 +3,7 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { scopeFlag } from '../cli/flags/cluster-flags.js';
 import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js';
-import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
@@ -108,9 +108,11 @@ export default class Pd extends BaseCommand<typeof Pd> {
     }),
     'tick-ms': tickFlag,
     ...accessFlags,
+    ...logFlags,
   };
 
   override async run(): Promise<void> {
+    this.ignoreHangup();
     const { flags } = this;
     const { servePd } = await import('../node/pd/serve-pd.js');
     const place =
@@ -129,6 +131,8 @@ export default class Pd extends BaseCommand<typeof Pd> {
       secret: nodeSecretOf(flags),
       allowEverybody: flags['let-everybody-in'],
       tickMs: flags['tick-ms'],
+      logLevel: flags['log-level'],
+      raftDebugLog: flags['raft-debug-log'],
       schedule: {
         replicas: flags.replicas,
         deadMs: flags['dead-after'],

@@ -3,7 +3,7 @@ import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { optionalWorkdirFlag, keyspaceEventsFlag, optionsFlag } from '../cli/flags/common-flags.js';
 import { regionSizeFlag, snapshotRateFlag } from '../cli/flags/cluster-flags.js';
-import { accessFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
+import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
@@ -119,10 +119,12 @@ export default class Serve extends BaseCommand<typeof Serve> {
     'snapshot-rate': snapshotRateFlag,
     'tick-ms': tickFlag,
     ...accessFlags,
+    ...logFlags,
     options: optionsFlag,
   };
 
   override async run(): Promise<void> {
+    this.ignoreHangup();
     const [{ serve }, options] = await Promise.all([
       import('../node/store/serve.js'),
       this.#options(),
@@ -151,6 +153,8 @@ export default class Serve extends BaseCommand<typeof Serve> {
       secret: nodeSecretOf(flags),
       allowEverybody: flags['let-everybody-in'],
       tickMs: flags['tick-ms'],
+      logLevel: flags['log-level'],
+      raftDebugLog: flags['raft-debug-log'],
       regionBytes: flags['region-size'],
       snapshotRate: flags['snapshot-rate'],
       regionRows: flags['region-rows'] === 0 ? Infinity : flags['region-rows'],

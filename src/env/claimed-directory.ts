@@ -22,6 +22,7 @@ import { takeDirectoryLock } from './lock/directory-lock.js';
 import { NodeClock } from './node-clock.js';
 import { createNodeHost } from './node-host.js';
 import { realPathOf } from './real-path.js';
+import { isStrayName } from '../base/stray-names.js';
 
 const MARKER = 'BENCH.json';
 const MARK = '{"madeBy":"nokv bench ycsb"}\n';
@@ -106,7 +107,7 @@ function lockOf(path: string): Promise<DirectoryLock> {
 }
 
 function checkFree(directory: string): void {
-  const isFree = readdirSync(directory).every((name) => LOCK_PATTERN.test(name));
+  const isFree = readdirSync(directory).every((name) => LOCK_PATTERN.test(name) || isStrayName(name));
   if (isFree || existsSync(join(directory, MARKER))) return;
   throw new NokvError('NOKV_INVALID', `Cannot use ${directory}: it holds data of something else`, {
     hint: 'Name another --workdir, or give --overwrite to destroy what is there',
@@ -117,7 +118,7 @@ function checkFree(directory: string): void {
 /** Requires the lock, whose file stays. */
 function removeContent(directory: string): void {
   for (const name of readdirSync(directory)) {
-    if (name === MARKER || LOCK_PATTERN.test(name)) continue;
+    if (name === MARKER || LOCK_PATTERN.test(name) || isStrayName(name)) continue;
     rmSync(join(directory, name), { recursive: true, force: true, maxRetries: ATTEMPTS_MAX });
   }
 }

@@ -3,6 +3,7 @@ import { parseBoolean } from '../base/boolean-text.js';
 import type { Env, Log, LogLevel } from '../base/env.js';
 import { NodeClock } from './node-clock.js';
 import { NodeExecutor } from './workers/node-executor.js';
+import { processFailpoints } from './node-failpoints.js';
 import { NodeFs } from './node-fs.js';
 import { createNodeHost } from './node-host.js';
 import { NodeLog } from './node-log.js';
@@ -15,14 +16,22 @@ export interface NodeEnvOptions {
   /** Default: a NodeLog on standard error. */
   readonly log?: Log;
   /** Lines below this level are discarded (also those of jobs). Default 'info'. */
-  readonly logLevel?: LogLevel;
+  readonly logLevel?: LogLevel | undefined;
+  /** Logs the decisions of the Raft core at level 'debug', whatever `logLevel` is. */
+  readonly raftDebugLog?: boolean | undefined;
   /** See NodeFsOptions. */
   readonly keepAccessTimes?: boolean;
   /** See NodeExecutorOptions. */
   readonly workerUrl?: URL;
 }
 
-/** Creates the Env. It starts no thread and opens no file until it is used. */
+/** The options that the flags of a server command set. */
+export type LogOptions = Pick<NodeEnvOptions, 'logLevel' | 'raftDebugLog'>;
+
+/**
+ * Creates the Env. It starts no thread and opens no file until it is used.
+ * @throws NokvError NOKV_INVALID if the variable NOKV_FAILPOINTS is malformed
+ */
 export function createNodeEnv(options: NodeEnvOptions = {}): Env {
   const logLevel = options.logLevel ?? 'info';
   const log = options.log ?? new NodeLog({ level: logLevel });
@@ -38,6 +47,8 @@ export function createNodeEnv(options: NodeEnvOptions = {}): Env {
     memory: new NodeMemory(),
     net: new NodeNet(),
     threads: new NodeThreads(),
+    raftDebugLog: options.raftDebugLog === true ? (options.log ?? new NodeLog({ level: 'debug' })) : undefined,
+    failpoints: processFailpoints(),
     trace: parseBoolean(process.env['RECOVERY_TRACE_METRICS']) === true ? traceToStderr : undefined,
   };
 }

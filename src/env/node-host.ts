@@ -14,7 +14,7 @@ export function createNodeHost(): Host {
   };
 }
 
-/** Reads the descriptor limit from /proc on Linux. process.report has it on other systems too, but takes milliseconds. */
+/** Reads the descriptor limit from /proc on Linux. Returns undefined on other systems. */
 export function readOpenFilesMax(): number | undefined {
   try {
     const limits = readFileSync('/proc/self/limits', 'latin1');

@@ -1,16 +1,11 @@
 /**
- * The log of a process: one JSON object per line on standard error,
- *
- *   {"time":"2024-05-01T12:00:00.000Z","level":"info","event":"flush-end","table":17}
- *
- * Written by the blocking call, so that the lines before a crash are there. A line that cannot be
- * written (closed or full pipe) is dropped and counted: logging never fails its caller.
+ * The log of a process, on standard error. It uses a blocking write, so that the lines before a crash are not lost. A line that
+ * cannot be written, because the pipe is closed or full, is dropped and counted: logging never fails its caller.
  */
 import { writeSync } from 'node:fs';
 import type { Log, LogFields, LogLevel } from '../base/env.js';
-import { harmlessJson } from '../base/harmless-text.js';
+import { isLogged, logLine } from '../base/log-line.js';
 
-const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
 const STANDARD_ERROR = 2;
 
 export interface NodeLogOptions {
@@ -37,7 +32,7 @@ export class NodeLog implements Log {
   }
 
   write(level: LogLevel, event: string, fields?: LogFields): void {
-    if (RANK[level] < RANK[this.level]) return;
+    if (!isLogged(level, this.level)) return;
     try {
       this.#write(this.#format(level, event, fields));
       this.#dropped = 0;
@@ -46,18 +41,9 @@ export class NodeLog implements Log {
     }
   }
 
-  /** A field cannot replace time, level or event: it is written with a leading underscore then. */
   #format(level: LogLevel, event: string, fields: LogFields | undefined): string {
-    const line: Record<string, unknown> = {
-      time: new Date(this.#nowMs()).toISOString(),
-      level,
-      event,
-    };
-    if (this.#dropped > 0) line['droppedLines'] = this.#dropped;
-    for (const [name, value] of Object.entries(fields ?? {})) {
-      line[Object.hasOwn(line, name) ? `_${name}` : name] = value;
-    }
-    return `${harmlessJson(JSON.stringify(line))}\n`;
+    const all = this.#dropped > 0 ? { droppedLines: this.#dropped, ...fields } : fields;
+    return logLine(new Date(this.#nowMs()).toISOString(), level, event, all);
   }
 }
 

@@ -4,6 +4,7 @@ import * as os from 'node:os';
 import { getHeapStatistics } from 'node:v8';
 import type { MemorySize } from '../base/memory-size.js';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/secrets.js';
+import { readOpenFilesMax } from './node-host.js';
 
 export interface MemoryFigures {
   /** The resident set size of the process in bytes. */
@@ -50,12 +51,20 @@ export function usedMemoryShare(): number {
   return heap.used_heap_size / heap.heap_size_limit + heap.external_memory / availableMemory();
 }
 
-/** Returns the limit on open descriptors, or Infinity if there is none or it is unknown. */
+/**
+ * Returns the limit on open descriptors, or Infinity if there is none or it is unknown. `process.report.getReport()` has the limit
+ * too, but it blocks the thread for a reverse DNS lookup of every open socket.
+ */
 export function descriptorLimit(): number {
-  const report: unknown = process.report?.getReport();
-  const { userLimits } = report as { userLimits?: { open_files?: { soft?: unknown } } };
-  const limit = userLimits?.open_files?.soft;
-  return typeof limit === 'number' ? limit : Infinity;
+  return readOpenFilesMax() ?? shellDescriptorLimit();
+}
+
+/** For systems without /proc. A child process inherits the limit. */
+function shellDescriptorLimit(): number {
+  if (process.platform === 'win32') return Infinity;
+  const { spawnSync } = process.getBuiltinModule('node:child_process');
+  const { stdout } = spawnSync('/bin/sh', ['-c', 'ulimit -n'], { encoding: 'latin1' });
+  return Number(stdout) || Infinity;
 }
 
 /** Processor time of the whole process so far, seconds. */

@@ -3,6 +3,7 @@ import { accessSync, constants, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { IoError } from '../base/errors.js';
 import { errnoOf } from './system-error.js';
+import { isStrayName } from '../base/stray-names.js';
 
 /** The user id that a directory belongs to, when it is not the one that this process gives to new files. */
 export function foreignOwner(directory: string): number | undefined {
@@ -17,6 +18,7 @@ export function writeObstacle(directory: string): IoError | undefined {
   try {
     accessSync(path, constants.W_OK | constants.X_OK);
     for (const entry of readdirSync(directory, { withFileTypes: true })) {
+      if (isStrayName(entry.name)) continue;
       path = join(directory, entry.name);
       if (entry.isFile()) accessSync(path, constants.W_OK);
       const inside = entry.isDirectory() ? writeObstacle(path) : undefined;

@@ -49,7 +49,7 @@ export interface StoredProgress extends Progress {
 
 /** @throws IoError */
 export function writeProgress(
-  { fs, clock }: Pick<Env, 'fs' | 'clock'>,
+  { fs, clock, failpoints }: Pick<Env, 'fs' | 'clock' | 'failpoints'>,
   workdir: string,
   progress: Progress,
 ): void {
@@ -57,6 +57,7 @@ export function writeProgress(
   // eslint-disable-next-line no-restricted-globals
   const stored = { ...progress, updated_at: new Date(clock.nowMs()).toISOString() };
   replaceText(fs, workdir, PROGRESS_NAME, `${JSON.stringify(stored)}\n`);
+  failpoints?.hit(`migrate-${progress.stage}`);
 }
 
 /** Returns undefined if the file is missing, malformed, or names an unknown stage. @throws IoError */

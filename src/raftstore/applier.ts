@@ -15,6 +15,7 @@
 import { assert } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
 import type { NokvError } from '../base/errors.js';
+import type { Failpoints } from '../base/failpoints.js';
 import { KEY_BYTES_MAX, MIB } from '../base/limits.js';
 import type { BatchOperation } from '../engine/batch.js';
 import type { ClusterDb } from '../engine/region/cluster-db.js';
@@ -36,6 +37,7 @@ export interface ApplierHost {
   readonly clock: Clock;
   readonly log: Log;
   readonly db: ClusterDb;
+  readonly failpoints?: Failpoints | undefined;
   /** The position up to which the Raft log is durable. */
   position(): LogPosition;
   /** The entries of `message` are visible in the engine. The host passes the message's responses to the Raft core. */
@@ -175,7 +177,9 @@ export class Applier {
         region.memberVersion !== peer.region.memberVersion ||
         region.rangeVersion !== peer.region.rangeVersion,
     );
+    if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'before', works);
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
+    if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'after', works);
     for (const { peer, message, region, entries, decoded, sources } of works) {
       if (region.memberVersion !== peer.region.memberVersion) {
         logMembers(this.#host.log, peer.region, region);
@@ -204,6 +208,15 @@ export class Applier {
         await clock.sleep(RETRY_MS);
       }
     }
+  }
+}
+
+/** Hits the failpoints of the splits and merge steps in a batch. */
+function hitFailpoints(failpoints: Failpoints | undefined, when: 'before' | 'after', works: readonly AppliedWork[]): void {
+  if (failpoints === undefined) return;
+  for (const { split, merge } of works.flatMap(({ decoded }) => decoded)) {
+    if (split !== undefined) failpoints.hit(`${when}-split`);
+    if (merge !== undefined) failpoints.hit(`${when}-merge-${merge.kind}`);
   }
 }
 

@@ -63,6 +63,7 @@ import {
 import { SafePoint } from './txn/safe-point.js';
 import type { StoredChanges } from './changefeed/stored-changes.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
+import { raftLoggerOf } from './status/raft-logger.js';
 import { TrafficMeter } from './status/traffic-meter.js';
 import { WriteEvaluator } from './write/write-evaluator.js';
 
@@ -76,7 +77,7 @@ export interface RaftTimes {
 }
 
 export interface PeerHost {
-  readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'simulation'>;
+  readonly env: Pick<Env, 'clock' | 'random' | 'log' | 'raftDebugLog' | 'simulation'>;
   readonly db: ClusterDb;
   readonly times: RaftTimes;
   /** The store's size budget for Raft logs. */
@@ -192,6 +193,7 @@ export class Peer {
       id: region.peerId,
       storage: log,
       random: env.random,
+      logger: raftLoggerOf(env.raftDebugLog, region.regionId),
       electionTicks: times.electionTicks,
       heartbeatTicks: times.heartbeatTicks,
       applied: region.applied,

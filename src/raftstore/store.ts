@@ -291,6 +291,7 @@ export class Store implements StoreService {
       clock: this.#env.clock,
       log: this.#env.log,
       db: this.#db,
+      failpoints: this.#env.failpoints,
       position: () => this.#log.position,
       waitingPeer: (regionId) => this.regions.waitingPeer(regionId),
       peerOf: (regionId) => this.regions.peers.get(regionId),
@@ -318,6 +319,7 @@ export class Store implements StoreService {
 
   #newInstaller(): SnapshotInstaller {
     return new SnapshotInstaller({
+      failpoints: this.#env.failpoints,
       db: this.#db,
       regions: this.regions,
       destroyer: this.#destroyer,

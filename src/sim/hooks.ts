@@ -1,4 +1,5 @@
 /** The simulator's side of `env.simulation`: the constants of one seed, its injected events, and the rare branches that it took. */
+import type { Failpoint } from '../base/failpoints.js';
 import type { Prng } from '../base/prng.js';
 import {
   type BuggifyPoint,
@@ -74,7 +75,7 @@ export class SeedHooks implements SimulationHooks {
     this.branches[branch]++;
   }
 
-  beforeCommit(primary: Uint8Array): void {
-    this.onCommit?.(primary);
+  hit(point: Failpoint, key?: Uint8Array): void {
+    if (point === 'before-commit' && key !== undefined) this.onCommit?.(key);
   }
 }

@@ -16,8 +16,10 @@
 import { Command } from '@oclif/core/command';
 import { boolean } from '@oclif/core/flags';
 import type { InferredArgs, InferredFlags } from '@oclif/core/interfaces';
+import type { LogLevel } from '../../base/env.js';
 import { IoError, type NokvError } from '../../base/errors.js';
 import { harmless, harmlessJson } from '../../base/harmless-text.js';
+import { isLogged, logLine } from '../../base/log-line.js';
 import { isTruthy, JSON_SCHEMA } from '../format/envelope.js';
 import { failureOf, usageErrorOf, type Failure } from './failure.js';
 import { InterruptSource } from './interrupt.js';
@@ -138,10 +140,22 @@ export abstract class BaseCommand<T extends typeof Command> extends Command {
       else for (const line of [...lines, `version  ${version}`]) await this.output.line(line);
       await this.output.flush();
       await this.interrupted();
-      this.note('stopping');
+      this.logEvent('stopping');
     });
     if (this.jsonEnabled()) await this.jsonLine({ end: true });
     else await this.output.line('stopped');
+  }
+
+  /** Keeps a server running after SIGHUP, which logrotate, `systemctl reload` and a closing terminal send. */
+  protected ignoreHangup(): void {
+    process.on('SIGHUP', () => this.logEvent('SIGHUP ignored; send SIGTERM to stop'));
+  }
+
+  /** Prints a note of a server as a log line of level info, so that its standard error has one format. */
+  protected logEvent(event: string): void {
+    const { 'log-level': threshold = 'info' } = this.flags as { 'log-level'?: LogLevel };
+    if (this.flags.quiet || !isLogged('info', threshold)) return;
+    process.stderr.write(logLine(new Date().toISOString(), 'info', event));
   }
 
   /** Keeps the event loop alive until `work` settles, for work that holds no timer or socket of its own. */

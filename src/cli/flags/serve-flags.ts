@@ -1,8 +1,10 @@
-/** Flags shared by `serve` and `pd`: access control, the Raft tick, and the addresses of the other nodes. */
-import { boolean, integer, string } from '@oclif/core/flags';
+/** Flags shared by `serve` and `pd`: access control, logging, the Raft tick, and the addresses of the other nodes. */
+import { boolean, integer, option, string } from '@oclif/core/flags';
 import { NokvError } from '../../base/errors.js';
+import { LOG_LEVELS } from '../../base/log-line.js';
 
 const ACCESS = 'ACCESS CONTROL';
+const LOGGING = 'LOGGING';
 
 export const accessFlags = {
   secret: string({
@@ -43,6 +45,25 @@ export const accessFlags = {
       'listen on a non-loopback address without a secret or TLS; anyone who reaches the port can read and delete all data',
     env: 'NOKV_LET_EVERYBODY_IN',
     helpGroup: ACCESS,
+    default: false,
+  }),
+};
+
+/** The flag has no default of its own, because a store and its Redis gateway have different ones. */
+export const logLevelFlag = (usual: 'info' | 'warn') =>
+  option({
+    description: `lowest level of the log lines on standard error (default ${usual})`,
+    env: 'NOKV_LOG_LEVEL',
+    options: LOG_LEVELS,
+    helpGroup: LOGGING,
+  })();
+
+export const logFlags = {
+  'log-level': logLevelFlag('info'),
+  'raft-debug-log': boolean({
+    description: 'log every election, vote and log conflict of Raft, whatever --log-level is',
+    env: 'NOKV_RAFT_DEBUG_LOG',
+    helpGroup: LOGGING,
     default: false,
   }),
 };

@@ -443,7 +443,6 @@ export class ClusterCalls {
   ): Promise<ResultOf<'settle'>> {
     const step = { transaction, step: 'commit', commitTs, isExpired: false } as const;
     const sent = new WriteAttempts();
-    this.#env.simulation?.beforeCommit(transaction.primary.key);
     try {
       return await this.#sendTxnStep(transaction.primary.key, step, endMs, sent);
     } catch (error) {

@@ -15,6 +15,7 @@
  */
 import { assert } from '../../base/assert.js';
 import { compareArrays } from '../../base/bytes.js';
+import type { Env } from '../../base/env.js';
 import { ConflictError, NokvError, TimeoutError } from '../../base/errors.js';
 import { containsKey } from '../../raftstore/region/contains.js';
 import type { Result } from '../../rpc/messages/calls.js';
@@ -25,7 +26,7 @@ import { type RetryEnv, RetryPause } from '../routing/retry-pause.js';
 import type { Write, WritePart } from './split-write.js';
 
 export interface TwoPhaseHost {
-  readonly env: RetryEnv;
+  readonly env: RetryEnv & Pick<Env, 'failpoints'>;
   readonly locks: LockResolver;
   readonly sendTxnStep: SendTxnStep;
   /** True if every store locks the ranges that a prewrite clears. Without those locks, inserts would starve a validated clear. */
@@ -162,6 +163,8 @@ class Commit {
   /** Runs all steps before the commit point. Returns the commitTs, or the reason why the attempt ends here. */
   async #prepare(): Promise<number | Attempt> {
     const { locking } = this.#plan;
+    const { failpoints } = this.#host.env;
+    failpoints?.hit('before-prewrite', this.#id.primary.key);
     // All prewrites must finish before a failure is handled, because a rollback must not overtake a prewrite.
     const ends = await Promise.allSettled(locking.map((part) => this.#prewrite(part)));
     const versions: number[] = [];
@@ -171,6 +174,7 @@ class Commit {
       if (unmet >= 0) return { unmet: (locking[i] as WritePart).indexes[unmet] as number };
       versions.push(version);
     }
+    failpoints?.hit('after-prewrite', this.#id.primary.key);
     const highest = versions.reduce((a, b) => Math.max(a, b), 0);
     const patienceMs = this.#host.env.clock.monotonicMs() + this.#plan.commitTsMs;
     let commitTs: number;
@@ -266,7 +270,10 @@ class Commit {
   }
 
   async #commit(commitTs: number): Promise<Attempt> {
+    const { failpoints } = this.#host.env;
+    failpoints?.hit('before-commit', this.#id.primary.key);
     const decision = await this.#host.commitPrimary(this.#id, commitTs, this.#endMs);
+    failpoints?.hit('after-commit', this.#id.primary.key);
     this.#resolveSecondaries(decision);
     if (decision.state === 'committed') return { unmet: -1 };
     return {

@@ -7,6 +7,7 @@ import {
   keyspaceEventsFlag,
   optionsFlag,
 } from '../../cli/flags/common-flags.js';
+import { logLevelFlag } from '../../cli/flags/serve-flags.js';
 import { formatCountOf, formatDuration } from '../../cli/format/units.js';
 import { serveUntilFailure } from '../../cli/command/server-failure.js';
 import { inlineMore } from '../../cli/command/inlining.js';
@@ -140,6 +141,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
       min: -1,
     }),
     'notify-keyspace-events': keyspaceEventsFlag,
+    'log-level': logLevelFlag('warn'),
     options: optionsFlag,
   };
 
@@ -147,9 +149,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     const { flags } = this;
     const startMs = performance.now();
     const { signal } = this;
-    // Survive the closing of the terminal that started the gateway.
-    const stayOn = (): void => this.note('SIGHUP ignored; send SIGTERM to stop');
-    process.on('SIGHUP', stayOn);
+    this.ignoreHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
     const node = await startRedisNode(nodeOptions(flags, this.config.version));
     // Do this after the start, because a changed V8 flag invalidates the code cache of Node's built-in modules.
@@ -157,7 +157,7 @@ export default class Redis extends BaseCommand<typeof Redis> {
     await serveUntilFailure(node, async () => {
       await this.#printReady(node, performance.now() - startMs);
       await untilStopped(node, signal);
-      this.note('stopping: clients get their replies, data becomes durable');
+      this.logEvent('stopping: clients get their replies, data becomes durable');
     });
     if (this.jsonEnabled()) await this.jsonLine({ end: true, commands: node.commands });
     else await this.output.line(`stopped after ${formatCountOf(node.commands, 'command')}`);
@@ -256,6 +256,7 @@ function nodeOptions(flags: Flags, nokvVersion: string): RedisNodeOptions {
     timeoutSeconds: flags.timeout,
     slowlogMicroseconds: flags['slowlog-log-slower-than'],
     keyspaceEvents: flags['notify-keyspace-events'],
+    logLevel: flags['log-level'],
     nokvVersion,
   };
 }

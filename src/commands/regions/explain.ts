@@ -1,8 +1,8 @@
-import { integer } from '@oclif/core/args';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { fold, LINE_WIDTH } from '../../cli/format/fold.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import type { Explanation } from '../../tools/diagnose/explain-region.js';
+import { idArgument } from '../../cli/flags/id-argument.js';
 
 /** The width of the label column. */
 const LABEL_WIDTH = 10;
@@ -17,10 +17,9 @@ export default class RegionsExplain extends InspectingCommand<typeof RegionsExpl
     '<%= config.bin %> regions explain 3 --json',
   ];
   static override args = {
-    region: integer({
+    region: idArgument({
       description: 'id of the region, as `nokv regions` shows it',
       required: true,
-      min: 1,
     }),
   };
   static override flags = clusterFlags;

@@ -1,7 +1,7 @@
-import { integer as integerArg } from '@oclif/core/args';
 import { integer } from '@oclif/core/flags';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { idArgument } from '../../cli/flags/id-argument.js';
 
 export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge> {
   static override summary = 'Merge a region into an adjacent one.';
@@ -13,10 +13,9 @@ export default class RegionsMerge extends InspectingCommand<typeof RegionsMerge>
     '<%= config.bin %> regions merge 7 --into 3 --json',
   ];
   static override args = {
-    region: integerArg({
+    region: idArgument({
       description: 'id of the source region, which ceases to exist',
       required: true,
-      min: 1,
     }),
   };
   static override flags = {

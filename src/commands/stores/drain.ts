@@ -1,9 +1,9 @@
-import { integer } from '@oclif/core/args';
 import { boolean } from '@oclif/core/flags';
 import { clusterFlags, durationFlag } from '../../cli/flags/common-flags.js';
 import { formatCountOf } from '../../cli/format/units.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { storeJson } from '../../cli/reports/store-report.js';
+import { idArgument } from '../../cli/flags/id-argument.js';
 
 export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
   static override summary = 'Move all leaders and replicas off a store.';
@@ -15,7 +15,7 @@ export default class StoresDrain extends InspectingCommand<typeof StoresDrain> {
     '<%= config.bin %> stores drain 3 --undo',
   ];
   static override args = {
-    store: integer({ description: 'id of the store', required: true, min: 1 }),
+    store: idArgument({ description: 'id of the store', required: true, }),
   };
   static override flags = {
     wait: durationFlag({

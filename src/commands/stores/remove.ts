@@ -1,6 +1,6 @@
-import { integer } from '@oclif/core/args';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { idArgument } from '../../cli/flags/id-argument.js';
 
 export default class StoresRemove extends InspectingCommand<typeof StoresRemove> {
   static override summary = 'Remove an empty, stopped store from the cluster.';
@@ -12,7 +12,7 @@ export default class StoresRemove extends InspectingCommand<typeof StoresRemove>
     '<%= config.bin %> stores remove 3 --json',
   ];
   static override args = {
-    store: integer({ description: 'id of the store', required: true, min: 1 }),
+    store: idArgument({ description: 'id of the store', required: true, }),
   };
   static override flags = clusterFlags;
 

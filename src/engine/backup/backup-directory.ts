@@ -11,7 +11,7 @@ import { lockPatiently } from '../../base/patient-lock.js';
 import { writeWhole } from '../../log/write-whole.js';
 import { makeDurableDirectory } from '../files/durable-directory.js';
 import { BACKUPS_NAME, CURRENT_NAME, LOCK_NAME } from '../files/file-names.js';
-import { EVERYWHERE } from '../inspect/workdir-files.js';
+import { isStrayName } from '../../base/stray-names.js';
 import type { VersionEdit } from '../manifest/version-edit.js';
 import {
   type BackupHead,
@@ -250,7 +250,7 @@ export class BackupDirectory {
 export function othersIn(fs: Fs, path: string): string | undefined {
   return fs
     .list(path)
-    .find((name) => !isOfLock(name) && !EVERYWHERE.has(name) && name !== `${BACKUPS_NAME}.tmp`);
+    .find((name) => !isOfLock(name) && !isStrayName(name) && name !== `${BACKUPS_NAME}.tmp`);
 }
 
 function isOfLock(name: string): boolean {

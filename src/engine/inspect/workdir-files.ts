@@ -17,6 +17,7 @@ import {
   RESTORING_NAME,
   VALUE_LOG_DIRECTORY,
 } from '../files/file-names.js';
+import { isStrayName } from '../../base/stray-names.js';
 
 export type WorkdirFileKind =
   FileKind | 'current' | 'lock' | 'mode' | 'temporary' | 'raftLog' | 'copy' | 'changes' | 'foreign';
@@ -30,16 +31,6 @@ export interface WorkdirFile {
   readonly fileNumber: number;
   readonly bytes: number;
 }
-
-/** Names that file systems, desktops and git create in otherwise empty directories. */
-export const EVERYWHERE: ReadonlySet<string> = new Set([
-  'lost+found',
-  '.DS_Store',
-  'desktop.ini',
-  'Thumbs.db',
-  '.gitkeep',
-  '.gitignore',
-]);
 
 /**
  * Lists all files by name, skipping any that vanish meanwhile. An inaccessible foreign directory counts as one file.
@@ -82,7 +73,7 @@ export function lostCurrent(fs: Fs, workdir: string): CorruptionError | undefine
  */
 export function foreignNameIn(fs: Fs, workdir: string): string | undefined {
   return fs.list(workdir).find((name) => {
-    if (EVERYWHERE.has(name)) return false;
+    if (isStrayName(name)) return false;
     const stat = statOf(fs, fs.join(workdir, name), [], name);
     return (
       stat !== undefined &&

@@ -8,6 +8,7 @@
 import type { JobEnv, Log, LogFields, LogLevel } from '../../base/env.js';
 import { errorToPlain } from '../../base/errors.js';
 import type { PlainError } from '../../base/errors.js';
+import { isLogged } from '../../base/log-line.js';
 
 /** workerData of a job worker. */
 export interface JobWorkerData {
@@ -83,13 +84,11 @@ function runJob(
   }
 }
 
-const RANK: Readonly<Record<LogLevel, number>> = { debug: 0, info: 1, warn: 2, error: 3 };
-
 /** A log whose lines are written by the main thread. */
 export function forwardingLog(port: JobPort, level: LogLevel): Log {
   return {
     write(lineLevel, event, fields): void {
-      if (RANK[lineLevel] < RANK[level]) return;
+      if (!isLogged(lineLevel, level)) return;
       port.postMessage({ kind: 'log', level: lineLevel, event, fields });
     },
   };

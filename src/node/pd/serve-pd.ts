@@ -1,7 +1,7 @@
 /** The process behind `nokv pd`: a PD member on the real machine, and its HTTP endpoint. */
 import { NokvError } from '../../base/errors.js';
 import { ClusterAdmin } from '../../client/admin/cluster-admin.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
@@ -18,7 +18,7 @@ import { memberAlarms } from './member-alarms.js';
 import { MEMBER_ALARMS_VIEW, PdSite } from './pd-site.js';
 import { type PdMember, startPdMember } from './member.js';
 
-export interface ServePdOptions extends TlsFiles {
+export interface ServePdOptions extends TlsFiles, LogOptions {
   readonly workdir: string;
   readonly clusterId: string;
   readonly member: number;
@@ -50,7 +50,7 @@ const HTTP_TIMESTAMP_MS = 3_000;
 
 /** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
 export async function servePd(options: ServePdOptions): Promise<ServedPd> {
-  const env = createNodeEnv();
+  const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
   const { clusterId, addresses, tickMs = DEFAULT_TIMES.tickMs } = options;
   const tls = tlsOf(env.fs, options);
   const secret = options.secret === undefined ? undefined : sharedSecretOf(options.secret);

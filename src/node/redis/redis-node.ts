@@ -7,6 +7,7 @@ import type {
   ConnectionHandler,
   ListenAddress,
   Listener,
+  LogLevel,
   Net,
   TlsMaterial,
 } from '../../base/env.js';
@@ -72,6 +73,8 @@ export interface RedisNodeOptions {
   readonly nokvVersion: string;
   /** Allows creating the database in a directory that holds other files. */
   readonly amongFiles: boolean;
+  /** Default 'warn'. */
+  readonly logLevel?: LogLevel | undefined;
 }
 
 export interface TlsFiles {
@@ -91,7 +94,7 @@ const GRACE_MS = 3000;
 export async function startRedisNode(options: RedisNodeOptions): Promise<RedisNode> {
   // Validate the flags before a workdir is created.
   eventFlagsOf(options);
-  const env = createNodeEnv({ logLevel: 'warn' });
+  const env = createNodeEnv({ logLevel: options.logLevel ?? 'warn' });
   const tls = options.tls === undefined ? undefined : readTls(env.fs, options.tls);
   const store = await openStoreOf(env, options, tls);
   const node = new RedisNode(options, env, store);

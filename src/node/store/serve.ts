@@ -1,7 +1,7 @@
 /** The process behind `nokv serve`: a store node on the real machine, with an optional HTTP endpoint and Redis gateway. */
 import { NokvError } from '../../base/errors.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
-import { createNodeEnv } from '../../env/node-env.js';
+import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
 import { sharedSecretOf } from '../../env/shared-secret.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { pinnedTo, type RecordHolder } from '../../rpc/messages/cluster-record.js';
@@ -16,7 +16,7 @@ import { healthOf, startEndpoint, warningsOf } from './node-endpoint.js';
 import { nodeStats } from './node-stats.js';
 import { type TlsFiles, tlsOf } from '../../config/tls-files.js';
 
-export interface ServeOptions extends TlsFiles {
+export interface ServeOptions extends TlsFiles, LogOptions {
   readonly workdir: string;
   readonly clusterId: string;
   readonly storeId: number;
@@ -64,7 +64,7 @@ export interface ServedNode {
 
 /** @throws what startNode throws; NokvError NOKV_INVALID, IoError */
 export async function serve(options: ServeOptions): Promise<ServedNode> {
-  const env = createNodeEnv();
+  const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
   const { secret, tickMs = DEFAULT_TIMES.tickMs } = options;
   const engine = options.optionsFile === undefined ? {} : await loadOptions(options.optionsFile);
   const tls = tlsOf(env.fs, options);
@@ -147,5 +147,6 @@ async function startRedis(
     scriptMsMax: 400,
     nokvVersion: redis.nokvVersion,
     amongFiles: false,
+    logLevel: options.logLevel,
   });
 }

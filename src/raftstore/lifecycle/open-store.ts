@@ -37,6 +37,7 @@ import { initialRows } from './initial-metadata.js';
 import type { Regions } from '../regions.js';
 import { withRejoinHint } from '../repair/corrupt-store.js';
 import { Store, type StoreOptions } from '../store.js';
+import { isStrayName } from '../../base/stray-names.js';
 
 export interface OpenStoreOptions extends StoreOptions {
   /** The store ids of the replicas of a cluster that starts with a single region. */
@@ -145,7 +146,7 @@ function prepare(env: Env, workdir: string, options: OpenStoreOptions): void {
   // This is a standalone database. Opening the engine reports that with the right error.
   if (hasDatabase(fs, workdir)) return;
   const files = fs.stat(workdir) === undefined ? [] : fs.list(workdir);
-  if (files.some((name) => name !== MODE_TEMP_NAME)) {
+  if (files.some((name) => name !== MODE_TEMP_NAME && !isStrayName(name))) {
     throw new NokvError('NOKV_INVALID', `Cannot start in ${workdir}: it holds other files`, {
       details: { workdir },
       hint: 'Give the store a directory of its own',

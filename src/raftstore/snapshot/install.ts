@@ -10,6 +10,7 @@
  */
 import { AssertionError } from '../../base/assert.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
+import type { Failpoints } from '../../base/failpoints.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { assertAdvances } from '../region/invariants.js';
 import type { RegionMeta } from '../region/metadata.js';
@@ -21,6 +22,7 @@ import type { Regions } from '../regions.js';
 
 export interface SnapshotInstallerHost {
   readonly db: ClusterDb;
+  readonly failpoints?: Failpoints | undefined;
   readonly regions: Regions;
   readonly destroyer: Destroyer;
   readonly orphanedData: OrphanedDataCleaner;
@@ -85,8 +87,10 @@ export class SnapshotInstaller {
       for (const source of sources) await drained(source);
       if (!isRunning()) throw new ClosedError('install a snapshot');
       const gone = sources.map((source) => regionPut(mergedAway(source.region, region)));
+      this.#host.failpoints?.hit('before-snapshot-install');
       await db.installRows(region.start, region.end, paths, [regionPut(region), ...gone]);
       isInstalled = true;
+      this.#host.failpoints?.hit('after-snapshot-install');
       return true;
     } catch (error) {
       if (error instanceof AssertionError) this.#host.onFailure(error);

@@ -131,7 +131,7 @@ export class Machine implements NetHost {
       log,
       host: { bootId: `sim-boot-${disk.bootCount}`, pid: 100 + disk.processCount, name: this.name },
       net: this.#net.netOf(process, this),
-      ...(simulation && { simulation }),
+      ...(simulation && { simulation, failpoints: simulation }),
     };
     const executors: InlineExecutor[] = [];
     const newEnv = (): Env => {

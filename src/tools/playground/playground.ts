@@ -49,6 +49,7 @@ import {
   TOPOLOGY_NAME,
   writeTopology,
 } from '../../config/topology-file.js';
+import { isStrayName } from '../../base/stray-names.js';
 
 const { fs, clock, log } = createNodeEnv();
 
@@ -440,7 +441,7 @@ const urlOf = (address: string | undefined): string | null =>
 /** @throws NokvError NOKV_INVALID if the folder holds other files and no playground */
 function checkHome(path: string): void {
   if (fs.stat(path) === undefined || fs.stat(fs.join(path, TOPOLOGY_NAME)) !== undefined) return;
-  if (fs.list(path).every((name) => name === HOME_LOCK_NAME)) return;
+  if (fs.list(path).every((name) => name === HOME_LOCK_NAME || isStrayName(name))) return;
   throw new NokvError('NOKV_INVALID', `Cannot create a cluster in ${path}: it holds other files`, {
     hint: 'Name a new folder with --home',
   });
